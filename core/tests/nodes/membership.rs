@@ -81,7 +81,7 @@ fn a_wiped_node_is_refused_under_its_old_identity_and_replaced_in_one_change() {
     let group = node.start_group(keeping_nothing(group_options(&initial)), machine).unwrap();
     let failure = eventually("the refusal", || status(&group).warning);
     assert_eq!(failure.code, Code::InitialMembersConflict);
-    assert!(failure.message.contains("replace the old one"), "{}", failure.message);
+    assert!(failure.message.contains("remove the old one"), "{}", failure.message);
     propose(&members[0].group, "the others do not mind").unwrap();
 
     let steps = [Change::remove(3), add_voter(&folder, 3)];
