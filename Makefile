@@ -164,7 +164,7 @@ soak: build ## ROUNDS=200 crashes, a callback that blocks for a minute, 4 GiB to
 	LIBRAFT_CRASH_ROUNDS=$(ROUNDS) $(CARGO) test --locked --release -p libraft-tests --test processes crash -- --nocapture
 	LIBRAFT_KILLED_MIB=4096 LIBRAFT_KILLS=20 $(CARGO) test --locked --release -p libraft-tests --test processes snapshot_kills -- --nocapture
 	LIBRAFT_KILLED_MIB=4096 LIBRAFT_KILLS=0 LIBRAFT_KILLED_BYTES_PER_SECOND=5242880 $(CARGO) test --locked --release -p libraft-tests --test processes snapshot_kills -- --nocapture
-	LIBRAFT_STREAM_MIB=102400 $(CARGO) test --locked --release -p libraft --lib a_state_of_any_length
+	$(SIM) --seed 1 --steps 1000 --state-mib 102400 --quiet
 	LIBRAFT_ENDURANCE_MIB=51200 $(CARGO) test --locked --release -p libraft-storage --test endurance -- --nocapture
 	@$(MAKE) --no-print-directory soak-bindings
 

@@ -107,6 +107,14 @@ bugs! {
     StopVotingWithTheMachine,
     /// A member keeps the state into which it has applied an entry that the group skips.
     KeepAStateWithASkippedEntry,
+    /// A machine that is still opening when the group skips an entry is taken not to have applied it.
+    TrustAMachineThatOpens,
+    /// A member gets a snapshot from before the group was recovered, or skipped an entry.
+    SendASnapshotFromBeforeARepair,
+    /// A recovery ignores the configuration entries at the end of the log.
+    RecoverWithAnOldMembership,
+    /// A program that is too old for its group takes a snapshot, and goes on from there.
+    IgnoreTheVersionOfASnapshot,
     /// A new member gets a raft id that a removed one had.
     ReuseRaftIds,
     /// Messages for an earlier incarnation of the node are accepted.

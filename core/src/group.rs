@@ -233,7 +233,8 @@ impl Group {
 
     /// Has the group commit that no state machine applies the entry at `index`, because it makes `apply` fail. Only the leader
     /// can do this, also if its own machine has failed. Start the program again afterwards. For `raftctl`.
-    pub(crate) fn skip_entry(&self, index: Index, completer: Completer) -> Result<()> {
+    #[doc(hidden)]
+    pub fn skip_entry(&self, index: Index, completer: Completer) -> Result<()> {
         self.node.check_process()?;
         self.handle.reserve(1, 0)?;
         let completion = Call::One { completer, bytes: 0 };

@@ -155,7 +155,8 @@ impl StoppedNode {
     /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is no member.
     pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
         let group = self.group(group_id)?;
-        let (log_id, records) = (group.log_id, recover_alone(group, self.identity.node_id)?);
+        let log_id = group.log_id;
+        let records = recover_alone(group, &*self.log.reader(log_id), self.identity.node_id)?;
         for record in records {
             self.log.append(log_id, record, true);
         }

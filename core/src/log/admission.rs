@@ -64,6 +64,13 @@ impl Log {
         self.admission(bytes) == Admission::Admitted
     }
 
+    /// Whether the disk has too little room to keep entries that a snapshot covers. There must be enough to move the whole journal
+    /// into sled, and to renew sled, which copies it.
+    pub fn is_space_scarce(&self) -> bool {
+        let journal_bytes = self.segment_bytes * self.options.segments_max as u64;
+        self.allocatable_bytes() < journal_bytes + self.maintenance.disk_bytes
+    }
+
     /// Bytes that the journal may still allocate. The free space on the disk limits them, and so does the
     /// largest number of segments that the journal may have.
     pub(super) fn growth_bytes(&self) -> u64 {

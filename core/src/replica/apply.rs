@@ -262,6 +262,7 @@ impl ApplyQueue {
         self.unapplied_bytes = 0;
         self.reading = None;
         self.waits_for_restore = true;
+        self.outstanding.iter_mut().for_each(|batch| batch.bytes = 0);
     }
 
     /// The machine was restored from the snapshot.
@@ -274,7 +275,7 @@ impl ApplyQueue {
 impl<C> Replica<C> {
     /// Hands committed entries to the state machine, as many as it can take.
     pub(super) fn feed_machine(&mut self) {
-        while let Some((low, high)) = self.apply.wanted() {
+        while let Some((low, high)) = self.wanted_by_machine() {
             let Some(raft) = self.raft.as_ref() else { return };
             let entries_max = if low <= self.meta.failed_through { 1 } else { BATCH_ENTRIES_MAX };
             let high = high.min(low + entries_max);
@@ -287,6 +288,10 @@ impl<C> Replica<C> {
             };
             self.submit(&entries);
         }
+    }
+
+    fn wanted_by_machine(&self) -> Option<(Index, Index)> {
+        self.apply.wanted().filter(|_| self.persist.is_durable(self.skip_recorded_with))
     }
 
     fn submit(&mut self, entries: &[Entry]) {
@@ -330,7 +335,8 @@ impl<C> Replica<C> {
             }
             Err(error) => return self.fail(error),
         };
-        if is_applied {
+        // If the machine must wait by now, the entries are read again later.
+        if is_applied && self.wanted_by_machine().is_some() {
             let continues = |(at, entry): (usize, &Entry)| entry.index == low + at as u64;
             if entries.is_empty() || !entries.iter().enumerate().all(continues) {
                 let message = format!("the log did not return entry {low}, which is to be applied");

@@ -136,9 +136,8 @@ pub struct Replica<C> {
     pub(super) trouble: Trouble,
     pub(super) reported_leadership: ReportedLeadership,
     pub(super) failure: Option<Error>,
-    /// Entries that the group skips since an index, which this replica has found in its log at the start. The machine may have
-    /// applied them: that is known when it is open.
-    pub(super) found_skips: Vec<(Index, Index)>,
+    /// The number of the effects that last recorded whether the machine has applied a skipped entry.
+    pub(super) skip_recorded_with: u64,
     /// The state machine has failed, and gets nothing more. The replica only votes and acknowledges.
     pub(super) only_votes: bool,
     /// A problem that the user should see, although the replica keeps running.
@@ -174,6 +173,8 @@ impl<C> Replica<C> {
             last_user_index: None,
             former_formations: Vec::new(),
             state_since: 0,
+            skipped_index: 0,
+            repaired_index: 0,
             failed_through: 0,
         };
         Replica {
@@ -215,7 +216,7 @@ impl<C> Replica<C> {
             trouble: Trouble::default(),
             reported_leadership: ReportedLeadership::default(),
             failure: None,
-            found_skips: Vec::new(),
+            skip_recorded_with: 0,
             only_votes: false,
             warning: None,
             options,
@@ -328,7 +329,8 @@ impl<C> Replica<C> {
             }
             Event::NotSent { envelope } => self.not_sent(envelope),
             Event::HandOver => self.hand_over(),
-            Event::Space { admission, of_refused } => {
+            Event::Space { admission, of_refused, is_scarce } => {
+                self.snapshots.space_is_scarce = is_scarce;
                 self.admission = admission;
                 self.trouble.space(of_refused, self.now);
             }

@@ -153,6 +153,8 @@ pub enum Event<C> {
         admission: Admission,
         /// Whether the log admits an entry as large as the largest one that it has refused.
         of_refused: Admission,
+        /// The disk has no room for more log than the options ask for.
+        is_scarce: bool,
     },
     /// Storage failed for good: the replica neither votes nor acknowledges any more.
     StorageFailed {

@@ -43,12 +43,13 @@ impl<C> Replica<C> {
         term: Term,
         received: SnapshotMeta,
     ) {
-        if self.is_removed() || self.snapshots.installing.is_some() {
-            return;
-        }
-        if let Some(failure) = self.failure.clone().filter(|_| self.only_votes) {
-            // Its log ends before those of the others begin, and its machine cannot take their state.
+        let is_installing = self.snapshots.installing.is_some();
+        if let Some(failure) = self.failure.clone().filter(|_| self.only_votes && is_installing) {
+            // An earlier snapshot waits for the next start. The leader would send this one again and again.
             return self.fail(failure);
+        }
+        if self.is_removed() || is_installing {
+            return;
         }
         let Some(raft) = self.raft.as_ref() else { return };
         let term_checked = check_term(raft, term);
@@ -113,11 +114,11 @@ impl<C> Replica<C> {
         let begun = self
             .replace_log(first, hard_state, recorded_with)
             .and_then(|()| start::make_raft(self, storage, hard_state, index));
+        if let Err(error) = begun {
+            return self.fail(error);
+        }
         self.out.must_sync = true;
         self.persist.requires_sync();
-        if let Err(error) = begun {
-            self.fail(error);
-        }
     }
 
     /// Replaces the log by the snapshot in `ready`. Returns its index, or 0 if there is none.
@@ -155,6 +156,10 @@ impl<C> Replica<C> {
         let SnapshotMeta { snapshot, index, term, membership } = snapshot;
         self.membership = Membership::from_bytes(&membership)?;
         self.membership.check_level(self.options.feature_level)?;
+        let understood = self.membership.check_machine_version(self.options.group.machine_version);
+        if understood.is_err() && !is_on(Bug::IgnoreTheVersionOfASnapshot) {
+            return understood;
+        }
         let last_user_index = self.membership.last_user_index.take();
         self.write_last_user_index(last_user_index);
         self.history.clear();
@@ -195,6 +200,10 @@ impl<C> Replica<C> {
             return;
         };
         installing.durable = true;
+        if self.only_votes {
+            // The machine has failed. The next start restores it.
+            return;
+        }
         let SnapshotMeta { snapshot, term, .. } = installing.snapshot;
         if is_on(Bug::RecordARestoreBeforeItIsDone) {
             self.out.records.push(Record::Restored { snapshot });
@@ -215,6 +224,9 @@ impl<C> Replica<C> {
         self.persist.requires_sync();
         self.snapshots.not_before_durable = self.persist.next_number();
         let index = installing.snapshot.index;
+        if let Err(error) = self.check_skipped(index) {
+            return self.state_lost(error, true);
+        }
         self.snapshots.machine_synced(index);
         if self.options.machine_kind == MachineKind::OnDisk {
             self.snapshots.has_superfluous_state = true;
@@ -227,10 +239,6 @@ impl<C> Replica<C> {
         if self.snapshots.needs_state {
             self.snapshots.needs_state = false;
             self.warning = None;
-        }
-        if self.meta.state_since != 0 && index >= self.meta.state_since {
-            self.meta.state_since = 0;
-            self.out.records.push(Record::Meta(self.meta.to_bytes()));
         }
         self.apply.restored();
         self.apply.set_last_user_index(self.meta.last_user_index.unwrap_or(0));

@@ -37,6 +37,10 @@ struct MetaRecord {
     state_since: u64,
     #[prost(uint64, tag = "10")]
     failed_through: u64,
+    #[prost(uint64, tag = "11")]
+    skipped_index: u64,
+    #[prost(uint64, tag = "12")]
+    repaired_index: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -65,11 +69,15 @@ pub struct Meta {
     pub last_user_index: Option<Index>,
     /// The ids that the group had before it was recovered from the loss of its majority. Oldest first.
     pub former_formations: Vec<Uuid>,
-    /// If not 0, the machine has applied an entry that the group skips, and needs another member's state from this index or later.
+    /// If not 0, the machine may have applied the entry at `skipped_index`, which the group skips since this index.
     pub state_since: Index,
+    pub skipped_index: Index,
     /// The last entry of the batch at which `apply` failed. Up to here, entries go to the machine one by one, so that the next
     /// error names the right one.
     pub failed_through: Index,
+    /// Where the group was last recovered, or decided to skip an entry. No member is sent an older snapshot: it would replay the log
+    /// without knowing of that.
+    pub repaired_index: Index,
 }
 
 impl Meta {
@@ -91,6 +99,8 @@ impl Meta {
             former_formations: self.former_formations.iter().map(uuid).collect(),
             state_since: self.state_since,
             failed_through: self.failed_through,
+            skipped_index: self.skipped_index,
+            repaired_index: self.repaired_index,
         };
         record.encode_to_vec().into()
     }
@@ -121,6 +131,8 @@ impl Meta {
             former_formations: former,
             state_since: record.state_since,
             failed_through: record.failed_through,
+            skipped_index: record.skipped_index,
+            repaired_index: record.repaired_index,
         })
     }
 }
@@ -213,6 +225,8 @@ mod tests {
             last_user_index: Some(99),
             former_formations: vec![Uuid([5; 16])],
             state_since: 70,
+            skipped_index: 60,
+            repaired_index: 71,
             failed_through: 71,
         };
         assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);

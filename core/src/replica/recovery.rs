@@ -3,13 +3,17 @@
 //! Its log gets a record that makes this replica the only member, and a new formation. The other members keep the old formation.
 //! So they can neither disturb the group, nor go on without it: they stop when they meet it.
 
+use raft::eraftpb::EntryType;
+
+use super::conf_change::ConfChange;
 use super::core::Replica;
 use super::membership::{ConfiguredRole, Membership};
 use super::meta::{recovered_formation_id, Meta};
+use super::start::FOLD_BYTES_MAX;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::{NodeId, RaftId, Uuid};
-use crate::log::{HardState, Record, RecoveredGroup};
+use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::status::Member;
 
@@ -45,8 +49,12 @@ impl HeldGroup {
 
 /// The records that make this node the only member of a group. Everything in its log counts as committed from then on.
 ///
-/// **Errors**: `MembershipInvalid` if the node is no voter of the group, or the group never formed.
-pub fn recover_alone(group: &RecoveredGroup, node_id: NodeId) -> Result<Vec<Record>> {
+/// **Errors**: `MembershipInvalid` if the node is no member of the group, or the group never formed; those of `reader`.
+pub fn recover_alone(
+    group: &RecoveredGroup,
+    reader: &dyn EntryReader,
+    node_id: NodeId,
+) -> Result<Vec<Record>> {
     let refuse = |message: &str| Error::rejected(Code::MembershipInvalid, message);
     if group.meta.is_empty() || group.membership.is_empty() {
         return Err(refuse("the group has never formed on this node: use `raftctl forget-group`"));
@@ -58,6 +66,12 @@ pub fn recover_alone(group: &RecoveredGroup, node_id: NodeId) -> Result<Vec<Reco
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
     let mut membership = Membership::from_bytes(&group.membership)?;
+    if let Some(newest) = newest_in_log(group, reader)? {
+        // Its versions and skipped entries may have been in force. This node goes on even if it was about to be removed.
+        let names_it = newest.get(meta.raft_id).is_some();
+        let members = if names_it { newest.members.clone() } else { membership.members };
+        membership = Membership { members, ..newest };
+    }
     membership.members.retain(|member| member.raft_id == meta.raft_id && member.node_id == node_id);
     let [own] = &mut membership.members[..] else {
         return Err(refuse("this node is no member of the group any more"));
@@ -67,6 +81,10 @@ pub fn recover_alone(group: &RecoveredGroup, node_id: NodeId) -> Result<Vec<Reco
     let end = (group.last_index, end_term);
     meta.former_formations.push(meta.formation);
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
+    // No entry says that the others have left, so new members must begin behind this point.
+    meta.repaired_index = group.last_index + 1;
+    // There is no other state to wait for.
+    (meta.skipped_index, meta.state_since) = (0, 0);
     // The former initial members must not take this replica for one of them, and form the old group anew.
     meta.initial_nodes.clear();
     meta.stored.clear();
@@ -76,6 +94,20 @@ pub fn recover_alone(group: &RecoveredGroup, node_id: NodeId) -> Result<Vec<Reco
     let hard_state = HardState { vote: 0, commit: group.last_index, ..group.hard_state };
     let hard_state = HardState { term: hard_state.term + 1, ..hard_state };
     Ok(vec![membership, Record::HardState(hard_state), Record::Meta(meta.to_bytes())])
+}
+
+/// The membership of the last configuration entry behind the one that the log has recorded.
+fn newest_in_log(group: &RecoveredGroup, reader: &dyn EntryReader) -> Result<Option<Membership>> {
+    let (mut newest, mut next) = (None, group.membership_index.max(group.compacted_index) + 1);
+    while next <= group.last_index {
+        let entries = reader.read(next, group.last_index + 1, FOLD_BYTES_MAX)?;
+        let last = entries.iter().rfind(|entry| entry.entry_type != EntryType::EntryNormal);
+        if let Some(entry) = last.filter(|_| !is_on(Bug::RecoverWithAnOldMembership)) {
+            newest = Some(ConfChange::from_bytes(&entry.data)?.1);
+        }
+        next += entries.len() as u64;
+    }
+    Ok(newest)
 }
 
 /// After so many election timeouts with a leader, a group has not lost its majority.

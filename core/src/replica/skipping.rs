@@ -12,8 +12,9 @@ use super::core::Replica;
 use super::membership::Membership;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
-use crate::ids::Index;
+use crate::ids::{Index, RaftId};
 use crate::log::Record;
+use crate::machine::MachineKind;
 use crate::message::Completion;
 
 /// The most entries that a group skips. Each is a defect of the program, and every change of the membership names them all.
@@ -46,6 +47,10 @@ impl<C> Replica<C> {
         if let Err(error) = self.check_skippable(index) {
             return self.out.completions.push((completion, Err(error)));
         }
+        if let Some(raft) = self.raft.as_mut() {
+            // A leader without a machine keeps offering its place to others that have none, and takes no entry meanwhile.
+            raft.raft.abort_leader_transfer();
+        }
         let change = ConfChange::skip(&self.membership, index);
         match self.propose_configuration(&change) {
             Some(proposed) => self.await_change(proposed, completion),
@@ -64,19 +69,24 @@ impl<C> Replica<C> {
             return Err(Error::rejected(Code::NotLeader, message).with_leader(self.leader()));
         };
         self.check_no_change()?;
-        let (first, committed) = (raft.store().compacted_index() + 1, raft.raft.raft_log.committed);
-        if !(first..=committed).contains(&index) {
-            return refuse(format!("entry {index} cannot be skipped: the log has the committed entries {first} to {committed}"));
+        let committed = raft.raft.raft_log.committed;
+        if index > committed {
+            return refuse(format!(
+                "entry {index} cannot be skipped: the last committed entry is {committed}"
+            ));
         }
         if self.membership.skipped.len() >= SKIPPED_MAX {
             return refuse(format!("the group skips {SKIPPED_MAX} entries already"));
         }
-        let others = self.membership.members.iter().filter(|m| m.raft_id != self.meta.raft_id);
-        let mut told = others.filter_map(|member| self.peer_health.get(member.raft_id));
-        let is_applied = |applied: Index| applied >= index;
-        if is_applied(self.apply.applied())
-            && told.all(|peer| is_applied(peer.reported.applied_index))
-        {
+        // Some member must build the state without the entry. A machine that is still opening reports 0, and may have applied it.
+        let is_before = |applied: Index| (1..index).contains(&applied);
+        let can_skip = |raft_id: RaftId| {
+            let (peer, progress) = (self.peer_health.get(raft_id), raft.raft.prs().get(raft_id));
+            peer.is_some_and(|peer| is_before(peer.reported.applied_index))
+                && progress.is_some_and(|p| p.matched >= raft.store().compacted_index())
+        };
+        let mut members = self.membership.members.iter().map(|member| member.raft_id);
+        if !is_before(self.apply.applied()) && !members.any(can_skip) {
             return refuse(format!(
                 "all members that answer have applied entry {index}, so it is not the one that stops them; look at their status"
             ));
@@ -87,31 +97,75 @@ impl<C> Replica<C> {
     /// A membership is in force since `since`. If it skips an entry that this machine has applied, the machine needs the state of
     /// another member. Called before the membership is recorded.
     pub(super) fn notice_skipped(&mut self, next: &Membership, since: Index) {
-        let reached = match self.only_votes {
-            true => self.apply.applied(),
-            false => self.apply.submitted(),
-        };
         let is_news = |index: &&Index| !self.membership.skipped.contains(index);
-        let applied = next.skipped.iter().filter(is_news).find(|index| **index <= reached);
-        let Some(index) = applied.copied().filter(|_| !is_on(Bug::KeepAStateWithASkippedEntry))
-        else {
+        let Some(index) = next.skipped.iter().filter(is_news).min().copied() else { return };
+        if since <= self.meta.repaired_index {
+            // It was noticed before the last start.
             return;
+        }
+        let may_have_applied = match self.apply.is_open {
+            true => index <= self.apply.submitted(),
+            // Unless it has failed at this very entry, that is known when it is open.
+            false => {
+                self.apply.current() != Some((index, index)) && !is_on(Bug::TrustAMachineThatOpens)
+            }
         };
-        self.meta.state_since = since;
-        self.out.records.push(Record::Meta(self.meta.to_bytes()));
-        if !self.only_votes {
+        let may_have_applied = may_have_applied && !is_on(Bug::KeepAStateWithASkippedEntry);
+        let meta = &mut self.meta;
+        meta.repaired_index = since;
+        if may_have_applied {
+            let is_first = meta.state_since == 0;
+            meta.skipped_index = if is_first { index } else { meta.skipped_index.min(index) };
+            meta.state_since = since;
+        }
+        self.record_skip();
+        if may_have_applied && self.apply.is_open {
             self.state_lost(has_applied_skipped(index), true);
         }
     }
 
-    /// Whether a snapshot has a state that this member may go on from.
-    pub(super) fn has_skipped_the_same(&self, index: Index, membership: &Membership) -> bool {
-        let mut covered = self.membership.skipped.iter().filter(|skipped| **skipped <= index);
-        covered.all(|skipped| membership.skipped.contains(skipped))
+    /// Whether a state at this index may have the effect of a skipped entry. A later one does not: a machine that has applied the
+    /// entry gets nothing more once the group has decided.
+    pub(super) fn may_hold_skipped(&self, index: Index) -> bool {
+        (self.meta.skipped_index..self.meta.state_since).contains(&index)
+    }
+
+    /// The machine was opened or restored, with the state at `index`.
+    ///
+    /// **Errors**: `RestoreFailed` if it must not go on from there.
+    pub(super) fn check_skipped(&mut self, index: Index) -> Result<()> {
+        let since = self.meta.state_since;
+        if self.may_hold_skipped(index) {
+            return Err(has_applied_skipped(self.meta.skipped_index));
+        }
+        if index >= since || self.options.machine_kind == MachineKind::OnDisk {
+            self.trust_state();
+        } else {
+            // The storage may still have a snapshot with the entry, which the next start would find. A new one replaces it.
+            self.snapshots.wanted = self.snapshots.wanted.max(Some(since));
+        }
+        Ok(())
+    }
+
+    /// Neither the machine nor the snapshot that it starts from has the effect of a skipped entry.
+    pub(super) fn trust_state(&mut self) {
+        if self.meta.state_since != 0 {
+            (self.meta.skipped_index, self.meta.state_since) = (0, 0);
+            self.record_skip();
+        }
+    }
+
+    /// The machine gets no entry until this is durable. Otherwise the next start could not tell whether it has applied the
+    /// skipped entry, or has gone past it.
+    fn record_skip(&mut self) {
+        self.out.records.push(Record::Meta(self.meta.to_bytes()));
+        self.out.must_sync = true;
+        self.persist.requires_sync();
+        self.skip_recorded_with = self.persist.next_number();
     }
 }
 
-pub fn has_applied_skipped(index: Index) -> Error {
+fn has_applied_skipped(index: Index) -> Error {
     let message =
         format!("the state machine has applied entry {index}, which the group skips by now");
     Error::rejected(Code::RestoreFailed, message)

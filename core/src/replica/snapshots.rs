@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use raft::eraftpb::{Entry, Message};
-use raft::{ProgressState, SnapshotStatus};
+use raft::SnapshotStatus;
 
 use super::core::{Phase, Replica};
 use super::effect::{MachineWork, SendSnapshot};
@@ -27,7 +27,7 @@ use crate::message::PeerIdentity;
 /// After a failed snapshot, no automatic one is taken for this many election timeouts. A member to which transfers fail is sent
 /// one as often.
 const RETRY_ELECTIONS: u64 = 5;
-/// The most bytes of log that a transfer keeps from being compacted, if snapshots are not taken by size.
+/// The most bytes of log that a transfer keeps from being compacted on a disk without room, if snapshots are not taken by size.
 const PINNED_BYTES_MAX: u64 = 1 << 30;
 /// The distance between two marks of the [`Tail`], in bytes of log.
 const MARK_BYTES: u64 = 64 << 10;
@@ -60,6 +60,8 @@ pub struct Snapshots<C> {
     rests: BTreeMap<RaftId, Rest>,
     pub search: StateSearch,
     pins: Vec<Pin>,
+    /// The disk has no room for more log than the options ask for.
+    pub space_is_scarce: bool,
     tail: Tail,
     /// The machine's own state is durable up to here.
     synced_index: Index,
@@ -95,6 +97,8 @@ struct Pin {
     peer: RaftId,
     index: Index,
     bytes_total: u64,
+    /// The tick at which the peer was last seen to make progress.
+    moved_at: u64,
 }
 
 /// Knows how many bytes of log follow an index, to the precision of `MARK_BYTES`. The log that is
@@ -149,6 +153,7 @@ impl<C> Snapshots<C> {
             rests: BTreeMap::new(),
             search: StateSearch::default(),
             pins: Vec::new(),
+            space_is_scarce: false,
             tail: Tail::default(),
             synced_index: 0,
             installing: None,
@@ -277,6 +282,10 @@ impl<C> Replica<C> {
         if !self.apply.is_open || self.apply.waits_for_restore || index == 0 {
             return None;
         }
+        if self.may_hold_skipped(index) {
+            // The next start would not trust such a snapshot.
+            return None;
+        }
         if index < self.apply.applying() && is_on(Bug::DateASnapshotAhead) {
             index = self.apply.applying();
         }
@@ -393,6 +402,9 @@ impl<C> Replica<C> {
         raft.mut_store().set_snapshot(snapshot);
         self.snapshots.last_index = index;
         self.snapshots.has_superfluous_state = false;
+        if index >= self.meta.state_since {
+            self.trust_state();
+        }
         self.write_last_user_index(membership.last_user_index);
         self.compact();
     }
@@ -400,19 +412,7 @@ impl<C> Replica<C> {
     /// Compacts the log as far as the newest snapshot allows.
     fn compact(&mut self) {
         let Some(raft) = self.raft.as_ref() else { return };
-        let leads = self.leads();
-        let caught_up = |pin: &Pin| {
-            let progress = raft.raft.prs().get(pin.peer);
-            progress.is_none_or(|p| p.state == ProgressState::Replicate && p.matched >= pin.index)
-        };
-        let limit = match self.options.group.snapshot_log_bytes {
-            0 => PINNED_BYTES_MAX,
-            bytes => bytes.saturating_mul(4),
-        };
         let total = self.snapshots.bytes_total;
-        self.snapshots
-            .pins
-            .retain(|pin| leads && !caught_up(pin) && total - pin.bytes_total <= limit);
         let snapshot = raft.store().snapshot_index();
         let retained = match self.trouble.refuses_entries() {
             true => 0,
@@ -426,6 +426,7 @@ impl<C> Replica<C> {
         if self.options.machine_kind == MachineKind::OnDisk {
             index = index.min(self.snapshots.synced_index);
         }
+        self.release_pins(index);
         let pinned = self.snapshots.pins.iter().map(|pin| pin.index).min();
         index = index.min(self.apply.submitted()).min(pinned.unwrap_or(Index::MAX));
         let applying = self.apply.applying();
@@ -439,6 +440,33 @@ impl<C> Replica<C> {
         // Record the membership first: the entry that contains it may be compacted.
         self.write_membership(applying);
         self.out.records.push(Record::Compact { index, term });
+    }
+
+    /// Lets go of the log that peers have by now, or must do without. Without pins, the log would be compacted up to `index`.
+    ///
+    /// While the disk has room, a peer that makes progress keeps its pin. Otherwise a long transfer would be followed by the next.
+    fn release_pins(&mut self, index: Index) {
+        let Some(raft) = self.raft.as_ref().filter(|_| self.leads()) else {
+            return self.snapshots.pins.clear();
+        };
+        let bytes_max = match self.options.group.snapshot_log_bytes {
+            0 => PINNED_BYTES_MAX,
+            bytes => bytes.saturating_mul(4),
+        };
+        let (now, stall_ticks) = (self.now, RETRY_ELECTIONS * self.options.node.election_ticks);
+        let Snapshots { pins, sending, bytes_total, space_is_scarce, .. } = &mut self.snapshots;
+        pins.retain_mut(|pin| {
+            let Some(progress) = raft.raft.prs().get(pin.peer) else { return false };
+            // A transfer that stalls ends by itself.
+            if sending.contains(&pin.peer) || progress.matched > pin.index {
+                (pin.index, pin.moved_at) = (pin.index.max(progress.matched), now);
+            }
+            let may_grow = !*space_is_scarce && now - pin.moved_at < stall_ticks;
+            match progress.matched >= pin.index {
+                true => may_grow && progress.matched < index,
+                false => may_grow || *bytes_total - pin.bytes_total <= bytes_max,
+            }
+        });
     }
 
     /// A new member has nothing yet. It gets the newest snapshot there is, although that was taken before it was added, and then
@@ -468,12 +496,18 @@ impl<C> Replica<C> {
             return self.report_snapshot(message.to, false);
         }
         let metadata = message.get_snapshot().get_metadata();
+        if metadata.index < self.meta.repaired_index && !is_on(Bug::SendASnapshotFromBeforeARepair)
+        {
+            self.want_snapshot(self.meta.repaired_index);
+            return self.report_snapshot(message.to, false);
+        }
         let snapshot = Uuid::from_slice(message.get_snapshot().data.get(..16).unwrap_or(&[]));
         let Some(snapshot) = snapshot else { return self.snapshot_sent(message.to, false) };
         let bytes_total = self.snapshots.bytes_total;
         self.snapshots.pins.retain(|pin| pin.peer != message.to);
         if !is_on(Bug::DropThePinOfASnapshot) {
-            let pin = Pin { peer: message.to, index: metadata.index, bytes_total };
+            let pin =
+                Pin { peer: message.to, index: metadata.index, bytes_total, moved_at: self.now };
             self.snapshots.pins.push(pin);
         }
         self.send_state(message.to, message.term, snapshot);
@@ -512,6 +546,8 @@ impl<C> Replica<C> {
         self.snapshots.sending.remove(&to);
         if succeeded {
             self.snapshots.rests.remove(&to);
+            let pins = self.snapshots.pins.iter_mut();
+            pins.filter(|pin| pin.peer == to).for_each(|pin| pin.moved_at = self.now);
         } else {
             self.snapshots.pins.retain(|pin| pin.peer != to);
             let node = &self.options.node;

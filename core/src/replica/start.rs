@@ -37,7 +37,7 @@ const FIRST_RAFT_ID: u64 = 1;
 /// Committed entries that raft-rs hands out at once, in bytes.
 const COMMITTED_BYTES_MAX: u64 = 4 << 20;
 /// Bytes of entries read at once in the search for configuration entries.
-const FOLD_BYTES_MAX: u64 = 1 << 20;
+pub const FOLD_BYTES_MAX: u64 = 1 << 20;
 
 /// Restores a replica from its log. Without one, the group forms, or the replica waits to be added.
 pub fn recover<C>(replica: &mut Replica<C>, recovered: Option<&RecoveredGroup>) -> Result<()> {
@@ -125,13 +125,13 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     }
     if !group.membership.is_empty() {
         replica.membership = Membership::from_bytes(&group.membership)?;
-        replica.membership.check_level(replica.options.feature_level)?;
-        replica.membership.check_machine_version(replica.options.group.machine_version)?;
         replica.membership.last_user_index = None;
         let index = group.membership_index;
         replica.history.push_back((index, group.membership.clone()));
     }
     fold(replica, &storage, group.membership_index.max(group.compacted_index), commit)?;
+    replica.membership.check_level(replica.options.feature_level)?;
+    replica.membership.check_machine_version(replica.options.group.machine_version)?;
     if replica.membership.is_joint() && is_on(Bug::ForgetTheOldHalf) {
         replica.membership = replica.membership.after_joint();
     }
@@ -214,14 +214,7 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
     replica.apply.begin(given);
     replica.apply.set_last_user_index(machine_applied);
     replica.snapshots.machine_synced(machine_applied);
-    // A read may have waited for the machine. In a quiet group no entry follows that would complete it.
-    replica.reads.applied(replica.apply.applied(), &mut replica.out.completions);
-    let skips = std::mem::take(&mut replica.found_skips);
-    if let Some((_, since)) = skips.iter().find(|(index, _)| *index <= machine_applied) {
-        replica.meta.state_since = *since;
-        replica.out.records.push(Record::Meta(replica.meta.to_bytes()));
-    }
-    let has_skipped = replica.meta.state_since == 0;
+    let has_skipped = replica.check_skipped(machine_applied).is_ok();
     replica.snapshots.needs_state = applied < compacted_index || !has_skipped;
     if replica.snapshots.needs_state {
         replica.apply.waits_for_restore = true;
@@ -231,6 +224,10 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
         };
         let message = format!("{why}; the replica waits for a snapshot of another member");
         replica.warning = Some(Error::rejected(Code::RestoreFailed, message));
+    }
+    if has_skipped {
+        // A read may have waited for the machine. In a quiet group no entry follows that would complete it.
+        replica.reads.applied(replica.apply.applied(), &mut replica.out.completions);
     }
     Ok(())
 }
@@ -268,9 +265,7 @@ fn fold<C>(
             let is_configuration = entry.entry_type != EntryType::EntryNormal;
             if is_configuration && !is_on(Bug::ForgetTheConfigurationAtRestart) {
                 let (change, membership) = ConfChange::from_bytes(&entry.data)?;
-                let known = &replica.membership.skipped;
-                let new = membership.skipped.iter().filter(|index| !known.contains(index));
-                replica.found_skips.extend(new.map(|index| (*index, entry.index)));
+                replica.notice_skipped(&membership, entry.index);
                 replica.membership = membership;
                 replica.history.push_back((entry.index, change.membership().clone()));
             }

@@ -52,7 +52,7 @@ impl<C> Replica<C> {
         let next = answering.iter().find(|id| **id > last).or(answering.first());
         let Some(to) = answering.iter().find(|id| **id == last).or(next).copied() else { return };
         let Some(raft) = self.raft.as_ref() else { return };
-        let index = raft.store().compacted_index().max(self.meta.state_since);
+        let index = raft.store().compacted_index().max(self.meta.repaired_index);
         self.snapshots.search.asked = to;
         self.snapshots.search.ask_at = self.now + self.options.node.election_ticks;
         self.post(to, PeerMessage::StateWanted { index });
@@ -142,11 +142,6 @@ impl<C> Replica<C> {
         if !self.snapshots.needs_state || !is_in_log {
             return false;
         }
-        let membership = Membership::from_bytes(&received.membership);
-        let skips = |membership| self.has_skipped_the_same(received.index, &membership);
-        if !membership.is_ok_and(skips) && !is_on(Bug::KeepAStateWithASkippedEntry) {
-            return true;
-        }
         if !self.is_named_in(received) && is_on(Bug::RefuseStateFromBeforeItJoined) {
             return false;
         }
@@ -168,6 +163,10 @@ impl<C> Replica<C> {
         let is_committed = |offer: &mut SnapshotMeta| offer.index <= committed;
         let Some(offer) = self.snapshots.search.offer.take_if(is_committed) else { return };
         let SnapshotMeta { snapshot, index, term, .. } = offer;
+        if index < self.meta.repaired_index {
+            // It may have the effect of an entry that the group skips. The member is asked again.
+            return;
+        }
         let membership = Membership::from_bytes(&offer.membership);
         self.write_last_user_index(membership.ok().and_then(|members| members.last_user_index));
         self.out.records.push(Record::Restoring { snapshot, index });

@@ -18,6 +18,8 @@ pub struct Behaviour {
     pub failing_once_in: u64,
     pub pending_once_in: u64,
     pub reentrant_once_in: u64,
+    /// `apply` does not fail at the command that makes it fail elsewhere.
+    pub applies_poison: bool,
 }
 
 impl Behaviour {
@@ -35,6 +37,7 @@ impl Behaviour {
             failing_once_in: often(Fault::FailingCallback, 100, 1000),
             pending_once_in: often(Fault::PendingCallback, 2, 20),
             reentrant_once_in: often(Fault::Reentrant, 5, 50),
+            applies_poison: false,
         }
     }
 
@@ -79,6 +82,8 @@ pub struct MachineShape {
     pub padding: usize,
     /// Each save writes some bytes that no other one writes, although the state is the same.
     pub varies: bool,
+    /// A state that is streamed begins with this much filler: see `large_state.rs`.
+    pub filler_mib: u64,
 }
 
 impl MachineShape {
@@ -86,6 +91,6 @@ impl MachineShape {
         let kinds = [MachineKind::InMemory, MachineKind::Concurrent, MachineKind::OnDisk];
         let kind = *random.pick(&kinds).unwrap_or(&MachineKind::InMemory);
         let (quick, padding) = (random.once_in(2), random.skewed(1, 200_000) as usize);
-        MachineShape { kind, quick, padding, varies: false }
+        MachineShape { kind, quick, padding, varies: false, filler_mib: 0 }
     }
 }

@@ -7,13 +7,14 @@ use libraft::directory::{claim, Claim, Identity};
 use libraft::disk::MemoryDisk;
 use libraft::error::{Code, Error, Result};
 use libraft::ids::{GroupId, Index, Uuid};
-use libraft::log::{Record, RecoveredGroup};
+use libraft::log::Record;
 use libraft::runtime::{Environment, Network, SteppedNode, Turn};
 use libraft::snapshot::BlockSizes;
 
 use crate::disk::Folder;
 use crate::event::{Event, LifeId, Time, MS, SECOND};
 use crate::hub::Life;
+use crate::large_state::SparseStore;
 use crate::machine::lock;
 use crate::network::{address, Endpoint};
 use crate::node::{Running, RunningBarrier, Spawned, Stage, Work};
@@ -83,7 +84,7 @@ impl World {
             identity,
             log_disk: Arc::new(log),
             snapshot_disk: Arc::new(snapshots),
-            block_sizes: BLOCK_SIZES,
+            block_sizes: if self.has_large_state() { BlockSizes::default() } else { BLOCK_SIZES },
             data_disk: Arc::new(data),
             network: Box::new(network),
             address: address(life.node),
@@ -93,11 +94,17 @@ impl World {
         };
         let mut options = node.options.clone();
         if let Some(store) = node.storage.clone() {
-            options.snapshot_storage = Some(Arc::new(CalledStore { store, life: life.clone() }));
+            let store = CalledStore { store, life: life.clone() };
+            options.snapshot_storage = match self.has_large_state() {
+                true => Some(Arc::new(SparseStore(store))),
+                false => Some(Arc::new(store)),
+            };
         }
         let mut stepped = SteppedNode::open(options, around)?;
         let recovered = stepped.recovered();
-        let held = recovered.map(|group| held(&stepped, group)).collect::<Result<Vec<Held>>>()?;
+        let held = recovered
+            .map(|group| Held::read(group, |low, high| stepped.read_log(group, low, high)))
+            .collect::<Result<Vec<Held>>>()?;
         let place = life.place;
         life.tell(move |see| see(&Observation::Opened { place, held: held.clone() }));
         let observed = life.clone();
@@ -458,13 +465,4 @@ impl LogEnds {
             _ => None,
         }
     }
-}
-
-fn held(stepped: &SteppedNode, group: &RecoveredGroup) -> Result<Held> {
-    let (low, high) = (group.compacted_index + 1, group.last_index + 1);
-    let mut entries = Vec::new();
-    if low < high {
-        entries = stepped.read_log(group, low, high)?;
-    }
-    Ok(Held { group: group.clone(), entries })
 }

@@ -14,6 +14,7 @@ use crate::settings::{Fault, Settings};
 const USAGE: &str = "\
 sim --seed N [--steps K] [--without KIND,KIND] [--quiet]            one world, with its transcript
 sim --seeds A..B [--steps K] [--without KIND,KIND] [--failures N]   many worlds, on all cores
+sim --seed N --state-mib M [--quiet]                                a state of this size goes to a new member
 sim --long [--steps K]                                              worlds until stopped";
 /// If many worlds fail, smaller ones are searched only for this many of them.
 const MINIMISED: usize = 3;
@@ -22,6 +23,7 @@ const MINIMISED: usize = 3;
 struct Order {
     seeds: Range<u64>,
     steps: u64,
+    state_mib: u64,
     without: BTreeSet<Fault>,
     one: bool,
     long: bool,
@@ -44,7 +46,8 @@ pub fn main(arguments: &[String]) -> ExitCode {
 fn parse(arguments: &[String]) -> Option<Order> {
     let (seeds, without) = (0..0, BTreeSet::new());
     let (one, long, quiet) = (false, false, false);
-    let mut order = Order { seeds, steps: 10_000, without, one, long, quiet, failures_max: 20 };
+    let mut order =
+        Order { seeds, steps: 10_000, state_mib: 0, without, one, long, quiet, failures_max: 20 };
     let mut arguments = arguments.iter();
     while let Some(argument) = arguments.next() {
         match argument.as_str() {
@@ -58,6 +61,7 @@ fn parse(arguments: &[String]) -> Option<Order> {
             }
             "--long" => (order.seeds, order.long) = (0..u64::MAX, true),
             "--steps" => order.steps = arguments.next()?.parse().ok()?,
+            "--state-mib" => order.state_mib = arguments.next()?.parse().ok()?,
             "--failures" => order.failures_max = arguments.next()?.parse().ok()?,
             "--without" => {
                 let names = arguments.next()?.split(',').filter(|name| !name.is_empty());
@@ -73,7 +77,7 @@ fn parse(arguments: &[String]) -> Option<Order> {
 impl Order {
     fn settings(&self, seed: u64) -> Settings {
         let (steps, without) = (self.steps, self.without.clone());
-        Settings { steps, without, ..Settings::new(seed) }
+        Settings { steps, without, state_mib: self.state_mib, ..Settings::new(seed) }
     }
 }
 

@@ -8,7 +8,7 @@ use libraft::error::Code;
 use libraft::NodeStatus;
 
 use crate::event::{Event, SECOND};
-use crate::heal::{Demand, Probe, SETTLED_AFTER};
+use crate::heal::{Demand, SETTLED_AFTER};
 use crate::node::Node;
 use crate::object_store::ObjectStore;
 use crate::observation::{Judge, Observation};
@@ -30,11 +30,7 @@ impl World {
         }
         let (copy, is_old) = self.copy(original);
         let until = self.now() + TRIES_FOR;
-        let probes: Vec<Vec<Probe>> = self
-            .nodes
-            .iter()
-            .map(|_| self.groups.iter().map(|_| Probe::new(1)).collect())
-            .collect();
+        let probes = self.probes();
         let demands: [&Demand<'_>; 4] = [
             &|world| world.not_yet(until),
             &|world| world.not_told(copy, original).filter(|_| !is_old),

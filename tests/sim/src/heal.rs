@@ -55,11 +55,7 @@ impl World {
         let last_life = self.last_life;
         self.begin_healing();
         let until = self.now() + PROGRESS_WITHIN;
-        let probes: Vec<Vec<Probe>> = self
-            .nodes
-            .iter()
-            .map(|_| self.groups.iter().map(|_| Probe::new(1)).collect())
-            .collect();
+        let probes = self.probes();
         let begin: [&Demand<'_>; 3] =
             [&|world| world.not_restarted(last_life), &|world| world.not_replaced(), &|world| {
                 world.not_recovered()
@@ -85,6 +81,8 @@ impl World {
         }
         if let Some(original) = self.copied.filter(|_| !self.is_broken()) {
             self.run_beside(original, judge);
+        } else if let Some(repair) = self.repair.filter(|_| !self.is_broken()) {
+            self.repair(repair, judge);
         }
         let until = self.now() + PROGRESS_WITHIN;
         self.demand(&[&|world| world.not_closed()], until, judge);
@@ -92,6 +90,11 @@ impl World {
         if let Some(what) = unnamed.filter(|_| !self.is_broken()) {
             self.hub.break_rule(Violation { rule: "space", what });
         }
+    }
+
+    /// One swap and one read for each node and group.
+    pub fn probes(&self) -> Vec<Vec<Probe>> {
+        self.nodes.iter().map(|_| self.groups.iter().map(|_| Probe::new(1)).collect()).collect()
     }
 
     /// One node is ill, and all others must serve.
@@ -208,7 +211,7 @@ impl World {
     }
 
     /// The nodes that are members of a group, or what is missing.
-    fn member_nodes(&self, group_id: u64) -> Result<Vec<&Node>, String> {
+    pub fn member_nodes(&self, group_id: u64) -> Result<Vec<&Node>, String> {
         let Some(members) = self.members(group_id) else {
             return Err(format!("group {group_id} has no leader"));
         };

@@ -14,13 +14,16 @@ use libraft::StateMachine;
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::Caller;
 use crate::hub::Life;
-use crate::observation::Observation;
+use crate::large_state::{check_filler, write_filler};
+use crate::observation::{Observation, Violation};
 use crate::random::Random;
-use crate::registers::Registers;
+use crate::registers::{Payload, Registers};
 use crate::trace::Trace;
 
 /// The padding of a saved state consists of sections of this size.
 const SECTION_BYTES: usize = 4096;
+/// The counter of the calls of `apply` that failed at [`Payload::POISON`].
+pub const POISON_FAILURES: &str = "failures at a poisoned entry";
 
 /// The registers of a running machine, which clients may read.
 pub type Shared = Arc<Mutex<Registers>>;
@@ -69,6 +72,8 @@ impl Store {
 pub struct RegisterMachine {
     pub life: Life,
     pub group_id: GroupId,
+    /// The newest version of itself that it understands.
+    pub version: u64,
     pub shape: MachineShape,
     pub behaviour: Behaviour,
     pub shared: Shared,
@@ -102,13 +107,25 @@ impl RegisterMachine {
         }
     }
 
+    /// Shows the judge what has happened to the state. A poisoned state is outside the history of the group, and must be replaced.
+    fn tell(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
+        if !lock(&self.shared).is_poisoned() {
+            self.life.tell(told);
+        }
+    }
+
     fn apply_one(&self, entry: libraft::machine::AppliedEntry) -> Bytes {
+        if entry.machine_version > self.version {
+            let (place, version) = (self.life.place, self.version);
+            let what = format!("{place} understands version {version}, and is given {entry:?}");
+            self.life.hub.break_rule(Violation { rule: "version", what });
+        }
         let mut registers = lock(&self.shared);
         let result = registers.apply(entry.index, entry.term, &entry.data);
         let hash = registers.hash;
         drop(registers);
         let (place, group_id) = (self.life.place, self.group_id);
-        self.life.tell(move |see| {
+        self.tell(move |see| {
             see(&Observation::Applied { place, group_id, entry: &entry, result, hash });
         });
         Bytes::copy_from_slice(&result.to_le_bytes())
@@ -120,7 +137,7 @@ impl RegisterMachine {
         let bytes = self.saved_bytes(&registers);
         let (place, group_id, content) = (self.life.place, self.group_id, hash_of(&bytes));
         let (applied, hash) = (registers.applied, registers.hash);
-        self.life.tell(move |see| {
+        self.tell(move |see| {
             see(&Observation::Saved { place, group_id, applied, hash, content });
         });
         bytes
@@ -167,8 +184,7 @@ impl StateMachine for RegisterMachine {
         let (place, group_id, kind) = (self.life.place, self.group_id, self.shape.kind);
         let applied = registers.applied;
         *lock(&self.shared) = registers;
-        self.life
-            .tell(move |see| see(&Observation::MachineOpened { place, group_id, kind, applied }));
+        self.tell(move |see| see(&Observation::MachineOpened { place, group_id, kind, applied }));
         self.answer(reply, Ok(Opened { applied_index: applied }));
     }
 
@@ -180,6 +196,11 @@ impl StateMachine for RegisterMachine {
             return self.answer(request.reply, Err(failure));
         }
         let Apply { entries, reply } = request;
+        let has_poison = entries.iter().any(|entry| Payload::is_poison(&entry.data));
+        if has_poison && !self.behaviour.applies_poison {
+            self.life.hub.count(POISON_FAILURES);
+            return self.answer(reply, Err(MachineError::new("the command is poisoned")));
+        }
         let results = entries.into_iter().map(|entry| self.apply_one(entry)).collect();
         if self.is_on_disk() {
             self.store.put(self.registers());
@@ -205,7 +226,8 @@ impl StateMachine for RegisterMachine {
         }
         let bytes = self.save();
         let (life, behaviour) = (self.life.clone(), self.behaviour.clone());
-        self.answer(reply, Ok(Box::new(Prepared { bytes, life, behaviour })));
+        let filler_mib = self.shape.filler_mib;
+        self.answer(reply, Ok(Box::new(Prepared { filler_mib, bytes, life, behaviour })));
     }
 
     fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
@@ -224,7 +246,8 @@ impl StateMachine for RegisterMachine {
             return self.answer(reply, Err(failure));
         }
         let mut bytes = Vec::new();
-        if let Err(error) = reader.read_to_end(&mut bytes) {
+        let checked = check_filler(&mut reader, self.shape.filler_mib);
+        if let Err(error) = checked.and_then(|()| reader.read_to_end(&mut bytes)) {
             return self.answer(reply, Err(error.into()));
         }
         let Some(registers) = decode_saved(&bytes) else {
@@ -237,7 +260,7 @@ impl StateMachine for RegisterMachine {
             self.store.sync();
         }
         *lock(&self.shared) = registers;
-        self.life.tell(move |see| {
+        self.tell(move |see| {
             see(&Observation::Restored { place, group_id, applied, hash, content });
         });
         self.answer(reply, Ok(()));
@@ -267,6 +290,7 @@ fn decode_saved(bytes: &[u8]) -> Option<Registers> {
 }
 
 struct Prepared {
+    filler_mib: u64,
     bytes: Vec<u8>,
     life: Life,
     behaviour: Behaviour,
@@ -274,6 +298,7 @@ struct Prepared {
 
 impl PreparedSnapshot for Prepared {
     fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        write_filler(writer, self.filler_mib)?;
         for piece in wanted(&self.bytes, writer).chunks(10_000) {
             self.behaviour.dawdle(&self.life);
             if self.behaviour.fails(&self.life) {

@@ -46,6 +46,8 @@ pub struct Node {
     /// Its disk is set to fail writes or syncs.
     pub disk_fails: bool,
     pub behaviour: Behaviour,
+    /// The `machine_version` of its program, once that was upgraded.
+    pub machine_version: u64,
     /// The time since which it is not open.
     pub down_since: Time,
     /// When it last went down and lost its directory. It must wait until it is added to the groups that

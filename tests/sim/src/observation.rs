@@ -41,6 +41,18 @@ pub struct Held {
     pub entries: Vec<Entry>,
 }
 
+impl Held {
+    /// `read` returns the entries in `[low, high)`.
+    pub fn read(
+        group: &RecoveredGroup,
+        read: impl FnOnce(Index, Index) -> libraft::Result<Vec<Entry>>,
+    ) -> libraft::Result<Held> {
+        let (low, high) = (group.compacted_index + 1, group.last_index + 1);
+        let entries = if low < high { read(low, high)? } else { Vec::new() };
+        Ok(Held { group: group.clone(), entries })
+    }
+}
+
 /// What a client requests from a group. The state machine is a map of registers, which are all 0 at first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
@@ -80,6 +92,13 @@ pub enum Observation<'a> {
     /// The directory is lost for good, or was replaced by an older image. Nothing that was durable has to be
     /// there.
     Lost { place: Place },
+    /// The operator has made a stopped node the only member of a group, with these durable records. Its log is the history of the
+    /// group from now on.
+    Recovered { place: Place, group_id: GroupId, records: Vec<Record> },
+    /// The groups were recovered without this node. What it does is no part of their history.
+    LeftBehind { place: Place },
+    /// The operator has deleted all groups of a stopped node.
+    Forgot { place: Place },
     /// The status of a group after a turn of its node, and its voters there: the incoming and the outgoing
     /// half.
     Status { place: Place, group_id: GroupId, status: &'a GroupStatus, voters: [Vec<RaftId>; 2] },
@@ -110,6 +129,24 @@ pub enum Observation<'a> {
     Completed { call: CallId, answer: Answer },
     /// A limit of the library, and how much of it is in use.
     Bound { place: Place, what: &'static str, used: u64, limit: u64 },
+}
+
+impl Observation<'_> {
+    /// The node whose log, replica or state machine this is about.
+    pub fn replica_at(&self) -> Option<Place> {
+        match self {
+            Observation::Opened { place, .. }
+            | Observation::Appended { place, .. }
+            | Observation::Durable { place, .. }
+            | Observation::Status { place, .. }
+            | Observation::MachineOpened { place, .. }
+            | Observation::Applied { place, .. }
+            | Observation::Saved { place, .. }
+            | Observation::Restored { place, .. }
+            | Observation::BlockArrived { place, .. } => Some(*place),
+            _ => None,
+        }
+    }
 }
 
 /// A rule that was broken.

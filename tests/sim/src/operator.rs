@@ -27,6 +27,13 @@ pub struct Operator {
     state: Arc<Mutex<State>>,
 }
 
+impl Operator {
+    /// Whether a change was requested that has not completed.
+    pub fn is_waiting(&self) -> bool {
+        lock(&self.state).asked.is_some()
+    }
+}
+
 #[derive(Default)]
 struct State {
     /// The life in which a change was requested that has not completed, and the leader's term at that time.
@@ -38,11 +45,11 @@ struct State {
 }
 
 /// A group's leader, and the members that it reports.
-struct Led {
+pub struct Led {
     life: Life,
-    group: Group,
+    pub group: Group,
     term: Term,
-    members: Vec<Member>,
+    pub members: Vec<Member>,
 }
 
 impl World {
@@ -54,7 +61,7 @@ impl World {
         self.give_up_on_lost_change(group);
         // Once the node has its state again, members may change.
         self.not_recovered();
-        if lock(&self.groups[group].operator.state).asked.is_some() {
+        if self.groups[group].operator.is_waiting() {
             return;
         }
         let Some(led) = self.led(group) else { return };
@@ -128,7 +135,7 @@ impl World {
 
     /// The leader of a group, if it is running. If several nodes believe that they lead, the one with the
     /// highest term counts.
-    fn led(&self, group: usize) -> Option<Led> {
+    pub fn led(&self, group: usize) -> Option<Led> {
         let group_id = self.groups[group].options.group_id;
         let serving = self.nodes.iter().filter(|node| node.serves());
         let led = serving.filter_map(|node| {
@@ -223,7 +230,7 @@ impl World {
         }
     }
 
-    fn change(&mut self, group: usize, led: &Led, what: &'static str, steps: Vec<Change>) {
+    pub fn change(&mut self, group: usize, led: &Led, what: &'static str, steps: Vec<Change>) {
         if steps.is_empty() {
             return;
         }

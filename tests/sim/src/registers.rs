@@ -17,6 +17,8 @@ pub struct Payload {
 
 impl Payload {
     pub const BYTES: usize = 17;
+    /// A command that makes `apply` fail. No client uses its register.
+    pub const POISON: Payload = Payload { call: CallId::MAX, key: u8::MAX, value: 1 };
 
     pub fn encode(&self, padding: usize) -> Bytes {
         let mut bytes = BytesMut::with_capacity(Payload::BYTES + padding);
@@ -25,6 +27,10 @@ impl Payload {
         bytes.put_u64_le(self.value);
         bytes.put_bytes(self.key, padding);
         bytes.freeze()
+    }
+
+    pub fn is_poison(bytes: &[u8]) -> bool {
+        bytes.len() == Payload::BYTES && Payload::decode(bytes) == Some(Payload::POISON)
     }
 
     /// `None` for bytes that no client of a world proposes.
@@ -62,6 +68,11 @@ impl Registers {
         let replaced = Payload::decode(payload)
             .and_then(|Payload { key, value, .. }| self.values.insert(key, value));
         replaced.unwrap_or(0)
+    }
+
+    /// Whether [`Payload::POISON`] was applied.
+    pub fn is_poisoned(&self) -> bool {
+        self.values.contains_key(&Payload::POISON.key)
     }
 
     pub fn read(&self, key: u8) -> u64 {

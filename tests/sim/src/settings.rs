@@ -114,12 +114,14 @@ pub struct Settings {
     pub transcript: bool,
     /// Whether to hash everything that happens. It takes a third of a world's time.
     pub trace: bool,
+    /// If not 0, the world has no faults, and sends a state of this size to a new member: see `large_state.rs`.
+    pub state_mib: u64,
 }
 
 impl Settings {
     pub fn new(seed: u64) -> Settings {
         let without = BTreeSet::new();
-        Settings { seed, steps: 10_000, without, transcript: false, trace: false }
+        Settings { seed, steps: 10_000, without, transcript: false, trace: false, state_mib: 0 }
     }
 }
 

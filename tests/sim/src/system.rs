@@ -69,6 +69,10 @@ impl System for Machinery {
             waited += pause;
             pause *= 2;
         }
+        if self.life.is_over() {
+            // Its sleeps let no other task run, and one of those may have to give the signal.
+            tasks::pause();
+        }
     }
 
     /// Does not wait, because nothing else runs at the same time.

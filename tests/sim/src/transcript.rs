@@ -69,6 +69,11 @@ impl fmt::Display for Observation<'_> {
                 let held: Vec<String> = held.iter().map(Held::to_string).collect();
                 write!(f, "{place} opens: {}", held.join("; "))
             }
+            Observation::Recovered { place, group_id, .. } => {
+                write!(f, "{place} is made the only member of group {group_id}")
+            }
+            Observation::LeftBehind { place } => write!(f, "{place} is no member any more"),
+            Observation::Forgot { place } => write!(f, "{place} forgets its groups"),
             Observation::Appended { place, group_id, lsn, record } => {
                 write!(f, "{place} appends {lsn} for group {group_id}: ")?;
                 show_record(f, record)

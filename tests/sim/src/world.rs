@@ -17,6 +17,7 @@ use crate::node::{HostedGroup, Node, Seen};
 use crate::observation::{Judge, Observation, Place, Violation};
 use crate::operator::Operator;
 use crate::random::Random;
+use crate::repairs::Repair;
 use crate::report::Report;
 use crate::settings::{Fault, Settings};
 use crate::storages::give_storages;
@@ -49,6 +50,10 @@ pub struct World {
     pub joins_quietly: Option<usize>,
     /// At the end, a copy of this node's directory runs beside it.
     pub copied: Option<usize>,
+    /// At the end, the operator does this, unless a copy runs.
+    pub repair: Option<Repair>,
+    /// This group has an entry that machines cannot apply. It is not stopped when it fails, since it must vote.
+    pub poisoned: Option<u64>,
     /// Clients make no more calls.
     pub quiet: bool,
     /// An older image was put back on some node. Until this time no other node may lose its memory.
@@ -74,7 +79,9 @@ pub struct Plan {
 pub fn run(settings: &Settings, judge: &mut dyn Judge) -> Report {
     let mut world = World::new(settings);
     let steps = world.drive(settings.steps, judge);
-    if !world.is_broken() {
+    if world.has_large_state() {
+        world.send_large_state(judge);
+    } else if !world.is_broken() {
         world.heal(judge);
     }
     world.end(judge);
@@ -164,11 +171,16 @@ impl World {
             patient,
             joins_quietly,
             copied,
+            repair: Repair::drawn(&mut Random::new(settings.seed ^ 0x3c906)),
+            poisoned: None,
             storage_random: newest,
             quiet: false,
             frozen_until: 0,
             hub,
         };
+        if settings.state_mib > 0 {
+            world.give_large_state(settings.state_mib);
+        }
         world.begin(random.between(2, 6) as usize);
         world
     }
@@ -221,6 +233,13 @@ impl World {
             }
         }
         steps
+    }
+
+    pub fn run_for(&mut self, length: Time, judge: &mut dyn Judge) {
+        let until = self.now() + length;
+        while self.now() < until && !self.is_broken() {
+            self.drive(1, judge);
+        }
     }
 
     fn happen(&mut self, event: Event) {
@@ -302,7 +321,8 @@ impl World {
 
     fn start_group(&mut self, node: usize, life: LifeId, group: usize) {
         let (plan, known) = (&self.groups[group], &mut self.nodes[node]);
-        let options = plan.options_on(node, known.lost_at);
+        let mut options = plan.options_on(node, known.lost_at);
+        options.machine_version = options.machine_version.max(known.machine_version);
         let group_id = options.group_id;
         if known.set_back && known.lost_at < Some(plan.created_at) {
             // The node would take part in forming the group and then lose its directory. It joins after its
@@ -319,6 +339,7 @@ impl World {
         let machine = RegisterMachine {
             life: running.life.clone(),
             group_id,
+            version: options.machine_version,
             shape: plan.shape.clone(),
             behaviour,
             shared: shared.clone(),
@@ -389,7 +410,8 @@ impl World {
 
     /// Decides what happens to a group that is out of service.
     fn group_failed(&mut self, node: usize, group_id: u64, failure: &libraft::Error) {
-        if self.nodes[node].is_copy {
+        let is_poisoned = self.poisoned == Some(group_id) && failure.code == Code::ApplyFailed;
+        if self.nodes[node].is_copy || is_poisoned {
             return;
         }
         if self.is_told_to_stop(node) {
@@ -502,6 +524,7 @@ impl Node {
             machines_are_stuck: false,
             disk_fails: false,
             behaviour,
+            machine_version: 0,
             down_since: 0,
             lost_at: None,
             damaged: false,

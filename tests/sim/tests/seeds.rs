@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::process::Command;
 
 use libraft_sim::observation::Violation;
-use libraft_sim::runner::{once_failed, run_many};
+use libraft_sim::runner::{once_failed, run_many, run_one};
 use libraft_sim::{Counters, Report, Settings};
 
 /// The seeds that run without `LIBRAFT_WORLDS`. `make test` and `make test-all` run fewer: see `tests/run`.
@@ -33,6 +33,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("damage refused", 330),
     ("disconnects", 1_300),
     ("elections won", 10_000),
+    ("entries skipped", 300),
     ("failing callbacks", 940),
     ("flipped bits", 770),
     ("full disks", 1_200),
@@ -45,6 +46,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("kills", 1_900),
     ("learners added", 310),
     ("learners promoted", 70),
+    ("majorities recovered", 200),
     ("members removed", 300),
     ("members away while the membership changed", 430),
     ("messages", 10_000_000),
@@ -81,6 +83,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("transfers", 1_200),
     ("truncated conflicts", 120),
     ("turns beside a barrier", 5_200),
+    ("upgrades of the program", 300),
     ("voters added", 300),
     ("voters demoted", 380),
     ("voters exchanged", 56),
@@ -130,6 +133,13 @@ fn worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
     let short: Vec<String> =
         scaled.filter(lacks).map(|row| shortfall(&row, &sum.counters)).collect();
     assert!(short.is_empty(), "too little happened:\n{}", short.join("\n"));
+}
+
+/// `make soak` does this with 100 GiB.
+#[test]
+fn worlds_with_a_large_state_send_it_once_while_clients_write() {
+    let report = run_one(&Settings { state_mib: 256, steps: 1_000, ..Settings::new(1) });
+    assert_eq!(report.violation, None);
 }
 
 fn shortfall((what, least): &(&str, u64), counters: &Counters) -> String {

@@ -1,15 +1,17 @@
 //! Tests of a group that goes on after it has lost its majority.
 
-use super::world::{learner, World};
+use super::world::{learner, Reader, World};
 use crate::error::Code;
 use crate::ids::NodeId;
-use crate::replica::recover_alone;
+use crate::replica::{recover_alone, Event};
 use crate::status::Role;
 
 /// Makes a stopped node the only member, as `raftctl recover` does.
 fn recover(world: &mut World, node_id: NodeId) {
     let node = world.node_mut(node_id);
-    for record in recover_alone(&node.durable.recovered(), node_id).unwrap() {
+    for record in
+        recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), node_id).unwrap()
+    {
         node.durable.apply(&record);
         node.log.lock().unwrap().apply(&record);
     }
@@ -42,6 +44,49 @@ fn one_member_goes_on_alone_with_its_whole_log_and_takes_in_others() {
     }
     assert!(world.outcome(added).is_ok(), "{:?}", world.outcome(added));
     assert_eq!(world.applied(4), ["kept", "goes on"]);
+}
+
+#[test]
+fn a_new_member_joins_although_the_newest_snapshot_names_the_lost_members() {
+    let mut world = World::formed(3);
+    world.propose(1, "kept");
+    world.settle();
+    let completion = world.call(2);
+    world.step(2, Event::TakeSnapshot { completion });
+    world.settle();
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    recover(&mut world, 2);
+    world.restart(2).unwrap();
+    world.settle();
+    world.add(super::world::options(4, &[])).unwrap();
+    world.change(2, vec![learner(4)]);
+    world.propose(2, "goes on");
+    (0..10).for_each(|_| world.settle());
+    assert_eq!(world.status(4).failure.map(|failure| failure.message), None);
+    assert_eq!(world.applied(4), ["kept", "goes on"]);
+}
+
+#[test]
+fn entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit() {
+    let mut world = World::formed(3);
+    let before = world.node(2).durable.clone();
+    for node_id in 1..=3 {
+        world.crash(node_id);
+        world.node_mut(node_id).options.group.machine_version = 5;
+        world.restart(node_id).unwrap();
+    }
+    (0..80).for_each(|_| world.settle());
+    world.propose(2, "x");
+    world.settle();
+    assert_eq!(world.node(2).machine.versions, [5]);
+    // The entries are synced, but not the records that say what is committed.
+    let durable = &mut world.node_mut(2).durable;
+    (durable.membership, durable.hard_state.commit) = (before.membership, before.hard_state.commit);
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    recover(&mut world, 2);
+    world.restart(2).unwrap();
+    world.settle();
+    assert_eq!(world.node(2).machine.versions, [5]);
 }
 
 #[test]
@@ -84,6 +129,8 @@ fn a_group_that_never_formed_cannot_be_recovered() {
     let mut world = World::of(3);
     world.settle_without(3);
     world.crash(1);
-    let refused = recover_alone(&world.node(1).durable.recovered(), 1).unwrap_err();
+    let refused =
+        recover_alone(&world.node(1).durable.recovered(), &Reader(world.node(1).log.clone()), 1)
+            .unwrap_err();
     assert_eq!(refused.code, Code::MembershipInvalid);
 }

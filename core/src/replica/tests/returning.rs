@@ -214,3 +214,16 @@ fn a_new_version_comes_into_force_when_the_last_old_member_is_removed() {
     }
     assert_eq!((world.status(1).machine_version, world.status(2).machine_version), (5, 5));
 }
+
+#[test]
+fn an_old_program_is_refused_when_it_joins_by_a_snapshot() {
+    let mut world = World::formed(1);
+    upgrade(&mut world, 1, 5).unwrap();
+    world.change(1, vec![learner(2)]);
+    (0..5).for_each(|_| world.settle());
+    // No configuration entry follows the snapshot that it gets.
+    world.add(options(2, &[])).unwrap();
+    (0..10).for_each(|_| world.settle());
+    let failure = world.status(2).failure.expect("it is refused");
+    assert!(failure.message.contains("has version 5, and this program understands 0"), "{failure}");
+}

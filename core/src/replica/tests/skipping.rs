@@ -111,6 +111,76 @@ fn a_member_that_has_applied_a_skipped_entry_gets_the_state_of_another() {
     }
 }
 
+/// Only this node applies the entry. It saves that state, and compacts its log.
+fn with_saved_poison(world: &mut World, node_id: NodeId) -> Index {
+    let index = with_poison(world, &[node_id]);
+    let completion = world.call(node_id);
+    world.step(node_id, Event::TakeSnapshot { completion });
+    (0..10).for_each(|_| world.settle());
+    assert!(world.status(node_id).first_index > index);
+    index
+}
+
+fn skip_at_leader(world: &mut World, index: Index) {
+    (0..60).for_each(|_| world.settle());
+    let leader = world.status(2).leader.expect("the replicas go on").node_id;
+    let skipped = skip(world, leader, index);
+    (0..5).for_each(|_| world.settle());
+    assert!(world.outcome(skipped).is_ok(), "{:?}", world.outcome(skipped));
+}
+
+fn assert_all_skip_after_restart_of(world: &mut World, failed: [NodeId; 2]) {
+    for node_id in failed {
+        world.crash(node_id);
+        world.restart(node_id).unwrap();
+    }
+    (0..100).for_each(|_| world.settle());
+    (1..=3).for_each(|node_id| assert_eq!(world.applied(node_id), ["before"], "node {node_id}"));
+}
+
+#[test]
+fn a_machine_that_opens_after_the_decision_does_not_keep_a_skipped_entry() {
+    let mut world = World::formed(3);
+    let index = with_saved_poison(&mut world, 3);
+    world.crash(3);
+    let applied_index = world.restart_without_machine(3).unwrap();
+    skip_at_leader(&mut world, index);
+    world.step(3, Event::MachineOpened { applied_index });
+    assert_all_skip_after_restart_of(&mut world, [1, 2]);
+}
+
+#[test]
+fn a_leader_that_has_applied_and_compacted_an_entry_can_have_it_skipped() {
+    let mut world = World::formed(3);
+    let index = with_saved_poison(&mut world, 1);
+    skip_at_leader(&mut world, index);
+    assert_all_skip_after_restart_of(&mut world, [2, 3]);
+}
+
+#[test]
+fn a_member_that_missed_the_decision_gets_a_snapshot_for_its_next_start() {
+    let mut world = World::formed(3);
+    let index = with_poison(&mut world, &[]);
+    world.crash(3);
+    skip_at_leader(&mut world, index);
+    for node_id in [1, 2] {
+        world.crash(node_id);
+        world.restart(node_id).unwrap();
+        (0..40).for_each(|_| world.settle());
+        let completion = world.call(node_id);
+        world.step(node_id, Event::TakeSnapshot { completion });
+        world.settle();
+    }
+    world.restart(3).unwrap();
+    machine_fails(&mut world, 3);
+    (0..60).for_each(|_| world.settle());
+    world.crash(3);
+    world.restart(3).unwrap();
+    while world.read(3) || world.work(3) {}
+    assert_eq!(world.applied(3), ["before"]);
+    assert!(world.status(3).applied_index > index);
+}
+
 #[test]
 fn an_entry_that_all_have_applied_is_not_skipped() {
     let mut world = World::formed(3);

@@ -497,10 +497,9 @@ fn a_transfer_that_failed_is_tried_again() {
     assert_eq!(world.applied(3), world.applied(1));
 }
 
-#[test]
-fn the_log_that_a_peer_needs_after_its_snapshot_is_kept() {
+/// Node 1 has begun to send a snapshot to node 3.
+fn sending() -> World {
     let mut world = lagging();
-    // The transfer takes a long time, and the leader takes more snapshots meanwhile.
     while world.node(1).sends.is_empty() {
         world.tick(1);
         while let Some(packet) = world.network.pop_front() {
@@ -508,6 +507,33 @@ fn the_log_that_a_peer_needs_after_its_snapshot_is_kept() {
         }
         world.sync(3);
     }
+    world
+}
+
+#[test]
+fn a_long_transfer_keeps_any_amount_of_log_until_space_is_scarce() {
+    let mut world = sending();
+    world.node_mut(1).sends.clear();
+    world.node_mut(1).replica.as_mut().unwrap().options.group.snapshot_log_bytes = 1_000;
+    let write = |world: &mut World| {
+        for _ in 0..30 {
+            world.propose(1, &"x".repeat(1_000));
+            world.settle();
+        }
+    };
+    let first = world.status(1).first_index;
+    write(&mut world);
+    assert_eq!(world.status(1).first_index, first);
+    let admission = crate::log::Admission::Admitted;
+    world.step(1, Event::Space { admission, of_refused: admission, is_scarce: true });
+    write(&mut world);
+    assert!(world.status(1).first_index > first + 30);
+}
+
+#[test]
+fn the_log_that_a_peer_needs_after_its_snapshot_is_kept() {
+    // The transfer takes a long time, and the leader takes more snapshots meanwhile.
+    let mut world = sending();
     let first = world.status(1).first_index;
     let sends = std::mem::take(&mut world.node_mut(1).sends);
     for round in 0..5 {

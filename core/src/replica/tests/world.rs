@@ -222,7 +222,7 @@ pub fn options_with(
 
 /// The event that says that the log admits entries of any size, or none.
 pub fn space(admission: Admission) -> Event<u64> {
-    Event::Space { admission, of_refused: admission }
+    Event::Space { admission, of_refused: admission, is_scarce: admission == Admission::Full }
 }
 
 /// The step that adds a node, with its first incarnation, as a learner.

@@ -81,12 +81,19 @@ pub(super) struct Space {
     /// Whether the log admits a small entry, and one of `refused_bytes`, as the replicas were last told.
     admission: Admission,
     of_refused: Admission,
+    is_scarce: bool,
 }
 
 impl Default for Space {
     fn default() -> Space {
         let admission = Admission::Admitted;
-        Space { queued_bytes: 0, refused_bytes: 0, admission, of_refused: admission }
+        Space {
+            queued_bytes: 0,
+            refused_bytes: 0,
+            admission,
+            of_refused: admission,
+            is_scarce: false,
+        }
     }
 }
 
@@ -148,7 +155,8 @@ impl EventLoop {
         self.space.refused_bytes = self.space.refused_bytes.max(entry_bytes(&envelope));
         let PeerMessage::Propose { .. } = envelope.body else { return };
         let Some(key) = self.keys.get(&envelope.group_id).copied() else { return };
-        self.step(key, Event::Space { admission, of_refused: admission });
+        let is_scarce = self.space.is_scarce;
+        self.step(key, Event::Space { admission, of_refused: admission, is_scarce });
         self.step(key, Event::Message { peer, envelope });
         self.execute_effects();
         self.step(key, self.space_event());
@@ -181,9 +189,11 @@ impl EventLoop {
             self.space.refused_bytes = 0;
         }
         let before = (self.space.admission, self.space.of_refused);
-        if (admission, of_refused) == before {
+        let is_scarce = self.log.is_space_scarce();
+        if (admission, of_refused) == before && is_scarce == self.space.is_scarce {
             return;
         }
+        self.space.is_scarce = is_scarce;
         (self.space.admission, self.space.of_refused) = (admission, of_refused);
         if reported(admission, of_refused) == Admission::Full {
             let snapshots = self.node.snapshots.clone();
@@ -207,7 +217,8 @@ impl EventLoop {
 
     /// What replicas need to know of the room in the log.
     pub(super) fn space_event(&self) -> Event<Call> {
-        Event::Space { admission: self.space.admission, of_refused: self.space.of_refused }
+        let Space { admission, of_refused, is_scarce, .. } = self.space;
+        Event::Space { admission, of_refused, is_scarce }
     }
 }
 

@@ -71,7 +71,10 @@ fn accept(node: &NodeHandle, begin: &Begin) -> Result<Arc<GroupHandle>> {
             format!("group {group_id} does not run on node {}", node.identity.node_id),
         ));
     };
-    group.check_in_service()?;
+    // A machine that fails at an entry does so after every start. If the group has gone on, only a snapshot gets it past that entry.
+    if let Some(error) = group.check_in_service().err().filter(|e| e.code != Code::ApplyFailed) {
+        return Err(error);
+    }
     let status = group.status();
     if !status.formation.is_nil() && status.formation != begin.formation {
         return Err(Error::rejected(

@@ -833,10 +833,10 @@ impl PreparedSnapshot for Endless {
     }
 }
 
-/// `make soak` sends 100 GiB. The blocks are small enough for more than one offer even without it.
+/// The blocks are small enough for more than one offer.
 #[test]
 fn a_state_of_any_length_arrives() {
-    let mib = std::env::var("LIBRAFT_STREAM_MIB").map_or(100, |mib| mib.parse::<u64>().unwrap());
+    let mib = 100;
     let storage = Arc::new(Forgetful::default());
     let (bytes_min, bytes_average, bytes_max) = (256 << 10, 512 << 10, 1 << 20);
     let sizes = BlockSizes { bytes_min, bytes_average, bytes_max, ..BlockSizes::default() };

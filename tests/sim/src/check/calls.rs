@@ -1,6 +1,6 @@
 //! Every call completes exactly once, and its result is true.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use libraft::error::Outcome;
 use libraft::ids::{GroupId, Index, Term};
@@ -149,6 +149,21 @@ impl Calls {
         }
         known.effect = Some((entry.index, entry.term, result));
         Ok(())
+    }
+
+    /// The entries behind `kept` are lost. So are the swaps in them, and the reads that saw those. The end of the recovered log may
+    /// hold any swap that has no effect yet, even one that a later leader had dropped.
+    pub fn recovered(&mut self, group_id: GroupId, kept: Index) {
+        let mut lost = BTreeSet::new();
+        for call in self.calls.values_mut().filter(|call| call.group_id == group_id) {
+            let Operation::Swap { value, .. } = call.operation else { continue };
+            if call.effect.is_none_or(|(index, ..)| index > kept) {
+                (call.fate, call.effect) = (Fate::Unknown, None);
+                lost.insert(value);
+            }
+        }
+        self.calls
+            .retain(|_, call| !matches!(call.fate, Fate::Value(saw, _) if lost.contains(&saw)));
     }
 
     /// No client waits at this place any more.

@@ -12,7 +12,7 @@ use super::entries::{electorate_in, Entries, Meaning};
 use super::logs::Logs;
 use super::state::{LogState, Position};
 use super::{broken, Verdict};
-use crate::observation::Place;
+use crate::observation::{Place, Violation};
 
 /// A group begins as if it had been compacted here.
 const FORMATION: Position = Position { index: 1, term: 1 };
@@ -133,6 +133,35 @@ impl Commits {
             Record::Restoring { index, .. } => self.prove(place, group_id, *index, logs),
             Record::Meta(_) | Record::Restored { .. } => Ok(()),
         }
+    }
+
+    /// The whole log of this place is committed, and only it votes. Returns up to which index the history stays as it was.
+    pub fn recovered(
+        &mut self,
+        place: Place,
+        group_id: GroupId,
+        records: &[Record],
+        logs: &Logs,
+    ) -> Result<Index, Violation> {
+        let electorate = records.iter().find_map(|record| match record {
+            Record::Membership { membership, .. } => electorate_in(membership),
+            _ => None,
+        });
+        let alone = electorate.filter(|electorate| electorate.is_quorum(|voter| voter == place));
+        let (Some(alone), Some(log)) = (alone, logs.current(place, group_id)) else {
+            let what = format!("{place:?} is not the only voter of group {group_id}");
+            return Err(Violation { rule: "recovery", what });
+        };
+        let group = self.groups.entry(group_id).or_default();
+        let is_held = |index: &Index| group.position(*index).is_some_and(|at| log.holds(at));
+        let kept = (0..=log.last).rev().find(is_held).unwrap_or(0);
+        group.terms.truncate(kept as usize + 1);
+        group.terms.extend((kept + 1..=log.last).filter_map(|index| log.term_at(index)));
+        group.by_term = BTreeMap::from([(log.hard_state.term, log.last)]);
+        // The former voters are never in force again, on any member.
+        group.configurations = Configurations::default();
+        group.configurations.push(log.last, Rc::new(alone));
+        Ok(kept)
     }
 
     /// All members record the same beginning. The first record counts.

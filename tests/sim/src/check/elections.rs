@@ -61,6 +61,12 @@ impl Elections {
         self.terms.remove(&(place, group_id));
     }
 
+    /// The group may use the terms again that only its lost members knew.
+    pub fn recovered(&mut self, group_id: GroupId) {
+        self.leaders.retain(|(of, _), _| *of != group_id);
+        self.votes.retain(|(of, ..), _| *of != group_id);
+    }
+
     pub fn all_ended(&mut self, place: Place) {
         self.terms.retain(|(of, _), _| *of != place);
     }

@@ -4,7 +4,7 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use libraft::ids::{GroupId, Term};
+use libraft::ids::{GroupId, Index, Term};
 use libraft::replica::{ConfChange, Membership, ProposalId};
 use raft::eraftpb::{Entry, EntryType};
 
@@ -12,11 +12,12 @@ use super::configuration::Electorate;
 use super::state::Position;
 use super::{broken, Verdict};
 use crate::observation::Place;
+use crate::registers::Payload;
 
 /// What an entry is for.
 #[derive(Clone, Debug)]
 pub enum Meaning {
-    /// The empty entry of a new leader.
+    /// No state has its effect: the empty entry of a new leader, or one that the group must skip.
     Empty,
     /// The state machine gets this payload.
     Payload(Bytes),
@@ -100,6 +101,10 @@ impl Entries {
         }
     }
 
+    pub fn forget_after(&mut self, index: Index) {
+        self.known.truncate(index as usize + 1);
+    }
+
     fn add(
         &mut self,
         group_id: GroupId,
@@ -154,7 +159,8 @@ fn meaning_of(entry: &Entry) -> libraft::Result<Meaning> {
         return Ok(Meaning::Empty);
     }
     let id_bytes = ProposalId::read(&entry.data).map_or(0, |(_, bytes)| bytes);
-    Ok(Meaning::Payload(entry.data.slice(id_bytes..)))
+    let payload = entry.data.slice(id_bytes..);
+    Ok(if Payload::is_poison(&payload) { Meaning::Empty } else { Meaning::Payload(payload) })
 }
 
 /// Who votes according to a membership in a record.

@@ -116,6 +116,18 @@ impl Logs {
         }
     }
 
+    pub fn forget(&mut self, place: Place) {
+        self.journals.remove(&place);
+    }
+
+    /// The group goes on from the log of this place, so other entries may follow it than those that did.
+    pub fn recovered(&mut self, place: Place, group_id: GroupId, records: &[Record]) {
+        let log = self.journals.entry(place).or_default().groups.entry(group_id).or_default();
+        self.entries.entry(group_id).or_default().forget_after(log.current.last);
+        records.iter().for_each(|record| log.current.fold(&Change::of(record)));
+        log.durable = log.current.clone();
+    }
+
     /// A log was opened. Everything that it holds counts as durable from now on.
     pub fn opened(&mut self, place: Place, held: &[Held]) -> Verdict {
         for held in held {

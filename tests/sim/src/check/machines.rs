@@ -30,12 +30,15 @@ struct Reference {
     registers: Registers,
     /// By index; `None` for entries that no machine gets.
     steps: Vec<Option<Step>>,
+    /// What it has applied.
+    entries: Vec<AppliedEntry>,
 }
 
 /// What an entry does to a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Step {
     term: Term,
+    version: u64,
     result: u64,
     hash: u64,
 }
@@ -63,9 +66,15 @@ impl Reference {
 
     fn apply(&mut self, entry: &AppliedEntry) {
         let result = self.registers.apply(entry.index, entry.term, &entry.data);
-        let step = Step { term: entry.term, result, hash: self.registers.hash };
+        let step = Step {
+            term: entry.term,
+            version: entry.machine_version,
+            result,
+            hash: self.registers.hash,
+        };
         self.steps.resize(entry.index as usize, None);
         self.steps.push(Some(step));
+        self.entries.push(entry.clone());
     }
 }
 
@@ -77,6 +86,14 @@ impl Machines {
 
     pub fn all_ended(&mut self, place: Place) {
         self.lives.retain(|(of, _), _| *of != place);
+    }
+
+    /// Takes the entries behind `kept` out of the history.
+    pub fn recovered(&mut self, group_id: GroupId, kept: Index) {
+        let reference = self.groups.entry(group_id).or_default();
+        let entries = std::mem::take(reference).entries;
+        entries.iter().filter(|entry| entry.index <= kept).for_each(|entry| reference.apply(entry));
+        self.saves.retain(|(of, index), _| *of != group_id || *index <= kept);
     }
 
     pub fn opened(&mut self, place: Place, group_id: GroupId, applied: Index) -> Verdict {
@@ -109,10 +126,16 @@ impl Machines {
         let is_first = entry.index > reference.registers.applied;
         if is_first {
             require_next(place, group_id, reference.registers.applied, entry, (logs, commits))?;
+            let before = reference.step(reference.registers.applied);
+            if before.is_some_and(|before| before.version > entry.machine_version) {
+                broken("version", || format!("{place:?} is given {entry:?} after {before:?}"))?;
+            }
             reference.apply(entry);
         }
-        let (step, expected) =
-            (Step { term: entry.term, result, hash }, reference.step(entry.index));
+        let (step, expected) = (
+            Step { term: entry.term, version: entry.machine_version, result, hash },
+            reference.step(entry.index),
+        );
         if expected != Some(step) {
             let index = entry.index;
             broken("state", || {

@@ -3,6 +3,8 @@
 //! There is one file for each family of rules. They share what they know: `logs` knows what every log holds,
 //! `commits` what is committed, and `machines` what every state machine has applied.
 
+use std::collections::BTreeSet;
+
 use libraft::ids::GroupId;
 use libraft::log::{HardState, Lsn, Record};
 
@@ -46,6 +48,8 @@ pub struct Checks {
     machines: Machines,
     transfers: Transfers,
     calls: Calls,
+    /// The groups were recovered without these.
+    left_behind: BTreeSet<Place>,
 }
 
 impl Checks {
@@ -92,6 +96,24 @@ impl Checks {
         self.logs.durable(place, lsn, &mut |group_id, hard_state| {
             elections.promised(place, group_id, hard_state);
         });
+    }
+
+    /// What the log of this place lacks is taken out of the history. All rules hold for the rest, and for what follows.
+    fn recovered(&mut self, place: Place, group_id: GroupId, records: &[Record]) -> Verdict {
+        self.require_linearizable()?;
+        let kept = self.commits.recovered(place, group_id, records, &self.logs)?;
+        self.logs.recovered(place, group_id, records);
+        self.elections.recovered(group_id);
+        self.machines.recovered(group_id, kept);
+        self.calls.recovered(group_id, kept);
+        Ok(())
+    }
+
+    fn require_linearizable(&self) -> Verdict {
+        for ((group_id, key), operations) in self.calls.histories() {
+            linearizability::require(group_id, key, &operations)?;
+        }
+        Ok(())
     }
 
     fn of_machine(&mut self, observation: &Observation<'_>) -> Verdict {
@@ -146,6 +168,9 @@ fn hard_state_in(record: &Record) -> Option<HardState> {
 impl Judge for Checks {
     fn observe(&mut self, _now: WorldTime, observation: &Observation<'_>) -> Verdict {
         self.moment += 1;
+        if observation.replica_at().is_some_and(|place| self.left_behind.contains(&place)) {
+            return Ok(());
+        }
         match observation {
             Observation::Opened { place, held } => self.opened(*place, held),
             Observation::Appended { place, group_id, lsn, record } => {
@@ -166,6 +191,19 @@ impl Judge for Checks {
             }
             Observation::Lost { place } => {
                 self.logs.lost(*place);
+                Ok(())
+            }
+            Observation::Recovered { place, group_id, records } => {
+                self.recovered(*place, *group_id, records)
+            }
+            Observation::LeftBehind { place } => {
+                self.left_behind.insert(*place);
+                self.logs.forget(*place);
+                self.transfers.may_be_lost(*place);
+                Ok(())
+            }
+            Observation::Forgot { place } => {
+                self.left_behind.remove(place);
                 Ok(())
             }
             Observation::Status { place, group_id, status, voters } => {
@@ -199,9 +237,6 @@ impl Judge for Checks {
 
     fn finish(&mut self, _now: WorldTime) -> Verdict {
         self.calls.finish()?;
-        for ((group_id, key), operations) in self.calls.histories() {
-            linearizability::require(group_id, key, &operations)?;
-        }
-        Ok(())
+        self.require_linearizable()
     }
 }

@@ -174,10 +174,7 @@ impl Stream for PipeEnd {
                 return (way.ended && way.on_the_way == 0).then_some(Ok(0));
             }
             let count = buffer.len().min(way.arrived.len());
-            for (place, byte) in buffer.iter_mut().zip(way.arrived.drain(..count)) {
-                *place = byte;
-            }
-            Some(Ok(count))
+            Some(io::Read::read_exact(&mut way.arrived, &mut buffer[..count]).map(|()| count))
         })?;
         self.report(&buffer[..count]);
         Ok(count)

@@ -373,6 +373,10 @@ pub const TABLE: &[Row] = &[
             "a_member_that_has_applied_a_skipped_entry_gets_the_state_of_another",
         )],
     ),
+    row(Bug::TrustAMachineThatOpens, &[core("replica::tests::skipping", "a_machine_that_opens_after_the_decision_does_not_keep_a_skipped_entry")]),
+    row(Bug::SendASnapshotFromBeforeARepair, &[core("replica::tests::recovery", "a_new_member_joins_although_the_newest_snapshot_names_the_lost_members"), worlds(40)]),
+    row(Bug::RecoverWithAnOldMembership, &[core("replica::tests::recovery", "entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit")]),
+    row(Bug::IgnoreTheVersionOfASnapshot, &[core("replica::tests::returning", "an_old_program_is_refused_when_it_joins_by_a_snapshot")]),
     row(
         Bug::KeepASickLeader,
         &[
