@@ -913,8 +913,8 @@ typedef struct {
   /**
    * The secret that all nodes of the cluster share. With it, connections between nodes are
    * encrypted, and only nodes that have it can connect. `raftctl cluster-key` makes one. To
-   * change the key while the cluster runs, list several, separated by spaces: the node proves
-   * itself with the first, and accepts all. NULL by default.
+   * change the key while the cluster runs, see `cluster_keys`. This text may list several keys
+   * too, separated by spaces. NULL by default.
    */
   const char *cluster_key;
   /**
@@ -938,6 +938,15 @@ typedef struct {
    * `libraft://{cluster}/node/{node_id}`. NULL by default.
    */
   const char *certificate_name;
+  /**
+   * In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves
+   * itself with the first, and accepts nodes that have any of them.
+   */
+  const char *const *cluster_keys;
+  /**
+   * How many `cluster_keys` there are.
+   */
+  size_t cluster_keys_count;
 } libraft_node_options;
 
 /**

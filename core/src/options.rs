@@ -11,7 +11,7 @@ use std::sync::Arc;
 use crate::address::{check, check_dialable};
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, NodeId};
-use crate::security::Credentials;
+use crate::security::{join_cluster_keys, Credentials};
 use crate::storage::Storage;
 
 /// The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
@@ -68,7 +68,7 @@ pub struct NodeOptions {
     pub log_directory: Option<PathBuf>,
     /// The secret that all nodes of the cluster share. With it, connections between nodes are encrypted, and only
     /// nodes that have it can connect. `raftctl cluster-key` makes one. To change the key while the cluster runs,
-    /// list several, separated by spaces: the node proves itself with the first, and accepts all.
+    /// see `cluster_keys`. This text may list several keys too, separated by spaces.
     pub cluster_key: String,
     /// In place of `cluster_key`: the certificate of this node, from an authority of your own. This is the path of
     /// a PEM file, or its content. Set `private_key` and `authorities` too.
@@ -80,6 +80,9 @@ pub struct NodeOptions {
     /// How certificates name the nodes of this cluster: a URI with `{node_id}` in the place of the node's id, for
     /// example `spiffe://example.org/database/{node_id}`. By default it is `libraft://{cluster}/node/{node_id}`.
     pub certificate_name: String,
+    /// In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves itself with the
+    /// first, and accepts nodes that have any of them.
+    pub cluster_keys: Vec<String>,
 }
 
 /// Keys must not get into logs, so this shows only what identifies the node.
@@ -120,6 +123,7 @@ impl Default for NodeOptions {
             private_key: String::new(),
             authorities: String::new(),
             certificate_name: String::new(),
+            cluster_keys: Vec::new(),
         }
     }
 }
@@ -325,8 +329,11 @@ impl NodeOptions {
 impl NodeOptions {
     /// What the node proves itself with; `None` if its connections are plain.
     ///
-    /// **Errors**: `InvalidArgument` if the options ask for two things at once.
+    /// **Errors**: `InvalidArgument` if the options ask for two things at once, or one of `cluster_keys` is no key.
     pub fn credentials(&self) -> Result<Option<Credentials>> {
+        if !self.cluster_keys.is_empty() {
+            return self.credentials_of_cluster_keys().map(Some);
+        }
         let parts = [&self.cluster_key, &self.certificate, &self.private_key, &self.authorities];
         if parts.iter().all(|part| part.is_empty()) {
             return Ok(None);
@@ -339,6 +346,22 @@ impl NodeOptions {
         }
         let [cluster_key, certificate, private_key, authorities] = parts.map(String::clone);
         Credentials::new(cluster_key, certificate, private_key, authorities).map(Some)
+    }
+
+    fn credentials_of_cluster_keys(&self) -> Result<Credentials> {
+        let others = [
+            ("cluster_key", !self.cluster_key.is_empty()),
+            ("certificate", !self.certificate.is_empty()),
+            ("private_key", !self.private_key.is_empty()),
+            ("authorities", !self.authorities.is_empty()),
+            ("insecure_transport", self.insecure_transport),
+        ];
+        if let Some((other, _)) = others.iter().find(|(_, is_set)| *is_set) {
+            return Err(invalid(format!(
+                "both `cluster_keys` and `{other}` are set: set only one of them"
+            )));
+        }
+        join_cluster_keys(&self.cluster_keys).map(Credentials::ClusterKey)
     }
 }
 
@@ -422,6 +445,23 @@ mod tests {
         ] {
             let error = options.check().expect_err(name);
             assert!(error.message.starts_with(&format!("`{name}` is 0 ms")), "{error}");
+        }
+    }
+
+    #[test]
+    fn cluster_keys_keep_their_order_and_exclude_all_other_credentials() {
+        let keys = [(); 2].map(|()| crate::generate_cluster_key().unwrap());
+        let good = NodeOptions { cluster_keys: keys.to_vec(), ..NodeOptions::default() };
+        assert_eq!(good.credentials().unwrap(), Some(Credentials::ClusterKey(keys.join(" "))));
+        for (name, options) in [
+            ("cluster_key", NodeOptions { cluster_key: keys[0].clone(), ..good.clone() }),
+            ("certificate", NodeOptions { certificate: "a".into(), ..good.clone() }),
+            ("private_key", NodeOptions { private_key: "a".into(), ..good.clone() }),
+            ("authorities", NodeOptions { authorities: "a".into(), ..good.clone() }),
+            ("insecure_transport", NodeOptions { insecure_transport: true, ..good.clone() }),
+        ] {
+            let error = options.credentials().expect_err(name);
+            assert!(error.message.contains(&format!("`cluster_keys` and `{name}`")), "{error}");
         }
     }
 

@@ -165,6 +165,20 @@ pub unsafe fn optional_text(pointer: *const c_char, name: &str) -> Result<Option
     unsafe { text(pointer, name) }.map(Some)
 }
 
+/// An array of strings of the caller.
+///
+/// # Safety
+/// As [`array`], and as [`text`] for each element.
+pub unsafe fn texts(data: *const *const c_char, count: usize, name: &str) -> Result<Vec<String>> {
+    // SAFETY: the caller guarantees it.
+    let pointers = unsafe { array(data, count, name) }?;
+    let read = |(pointer, number): (&*const c_char, usize)| {
+        // SAFETY: the caller guarantees it.
+        unsafe { text(*pointer, &format!("item {number} of {count} in {name}")) }
+    };
+    pointers.iter().zip(1..).map(read).collect()
+}
+
 /// A path, which may contain any bytes that the file system accepts; None for NULL.
 ///
 /// # Safety

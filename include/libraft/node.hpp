@@ -68,7 +68,8 @@ class Node {
   /// directory Code::directory_in_use, Code::wrong_identity, Code::corrupted and others of 4xx; of
   /// the address Code::address_in_use, Code::address_invalid, Code::insecure_address.
   static Result<Node> open(const NodeOptions &options) {
-    const libraft_node_options given = options.to_c();
+    std::vector<const char *> keys;
+    const libraft_node_options given = options.to_c(keys);
     libraft_node *node = nullptr;
     const Result<void> opened = detail::checked(
         [&](libraft_error **error) { return libraft_node_open(&given, &node, error); });

@@ -93,8 +93,8 @@ struct NodeOptions {
   std::string log_directory;
   /// The secret that all nodes of the cluster share. With it, connections between nodes are
   /// encrypted, and only nodes that have it can connect. `raftctl cluster-key` makes one. To change
-  /// the key while the cluster runs, list several, separated by spaces: the node proves itself with
-  /// the first, and accepts all. Empty by default.
+  /// the key while the cluster runs, see `cluster_keys`. This text may list several keys too,
+  /// separated by spaces. Empty by default.
   std::string cluster_key;
   /// In place of `cluster_key`: the certificate of this node, from an authority of your own. This
   /// is the path of a PEM file, or its content. Set `private_key` and `authorities` too. Empty by
@@ -109,9 +109,12 @@ struct NodeOptions {
   /// node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
   /// `libraft://{cluster}/node/{node_id}`. Empty by default.
   std::string certificate_name;
+  /// In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves
+  /// itself with the first, and accepts nodes that have any of them.
+  std::vector<std::string> cluster_keys;
 
-  /// The same for the C API; it points into this object.
-  libraft_node_options to_c() const noexcept {
+  /// The same for the C API; it points into this object, and into the arguments, which it fills.
+  libraft_node_options to_c(std::vector<const char *> &c_cluster_keys) const {
     libraft_node_options options = detail::default_node_options();
     options.cluster = detail::or_null(cluster);
     options.node_id = node_id;
@@ -136,6 +139,12 @@ struct NodeOptions {
     options.private_key = detail::or_null(private_key);
     options.authorities = detail::or_null(authorities);
     options.certificate_name = detail::or_null(certificate_name);
+    c_cluster_keys.clear();
+    for (const std::string &text : cluster_keys) {
+      c_cluster_keys.push_back(text.c_str());
+    }
+    options.cluster_keys = c_cluster_keys.data();
+    options.cluster_keys_count = c_cluster_keys.size();
     return options;
   }
 };
@@ -249,7 +258,7 @@ struct GroupOptions {
   /// 0 to 4,294,967,295.
   std::uint64_t machine_version = detail::default_group_options().machine_version;
 
-  /// The same for the C API; it points into this object, and into `members`, which it fills.
+  /// The same for the C API; it points into this object, and into the arguments, which it fills.
   libraft_group_options to_c(std::vector<libraft_initial_member> &members) const {
     libraft_group_options options = detail::default_group_options();
     options.group_id = group_id;

@@ -449,10 +449,32 @@ static void the_cluster_key_is_changed_while_the_cluster_works(void) {
   close_cluster(c);
 }
 
+static void a_node_takes_a_list_of_cluster_keys(void) {
+  const char *keys[2] = {cluster_key, cluster_key};
+  libraft_node *node = NULL;
+  libraft_node_options options = node_options(1, fresh_directory());
+  options.cluster_keys_count = 2;
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_open(&options, &node, &failure));
+  options.cluster_keys = keys; /* Beside `cluster_key`. */
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_open(&options, &node, &failure));
+  options.cluster_key = NULL;
+  keys[1] = NULL;
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_open(&options, &node, &failure));
+  keys[1] = "a password";
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_open(&options, &node, &failure));
+  keys[1] = cluster_key;
+  OK(libraft_node_open(&options, &node, &failure));
+  /* A node with plain connections would refuse this. */
+  OK(libraft_node_set_credentials(node, cluster_key, NULL, NULL, NULL, &failure));
+  OK(libraft_node_close(node, &failure));
+  libraft_node_free(node);
+}
+
 int main(void) {
   OK(libraft_generate_cluster_key(cluster_key, sizeof cluster_key, &failure));
   RUN(metrics_tell_the_leader_and_the_calls);
   RUN(the_cluster_key_is_changed_while_the_cluster_works);
+  RUN(a_node_takes_a_list_of_cluster_keys);
   RUN(all_members_apply_the_same_whoever_proposes);
   RUN(only_the_leader_changes_the_membership_and_the_error_names_it);
   RUN(leadership_moves_to_where_it_is_asked_to);

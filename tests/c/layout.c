@@ -23,6 +23,15 @@ static void structs_have_the_sizes_and_offsets_of_the_abi(void) {
   AT(libraft_node_options, insecure_transport, 112);
   AT(libraft_node_options, snapshot_storage, 120);
   AT(libraft_node_options, snapshot_send_bytes_per_second, 128);
+  AT(libraft_node_options, snapshot_receive_bytes_per_second, 136);
+  AT(libraft_node_options, log_directory, 144);
+  AT(libraft_node_options, cluster_key, 152);
+  AT(libraft_node_options, certificate, 160);
+  AT(libraft_node_options, private_key, 168);
+  AT(libraft_node_options, authorities, 176);
+  AT(libraft_node_options, certificate_name, 184);
+  AT(libraft_node_options, cluster_keys, 192);
+  AT(libraft_node_options, cluster_keys_count, 200);
   AT(libraft_node_status, cluster, 8);
   AT(libraft_node_status, node_id, 272);
   AT(libraft_node_status, incarnation, 280);

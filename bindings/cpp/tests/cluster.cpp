@@ -113,3 +113,15 @@ TEST_CASE("the cluster key is changed while the cluster works") {
   const auto missing = libraft::Credentials::certificate("no-such.pem", "key", "authorities");
   CHECK(cluster.nodes[0].set_credentials(missing).error().code() == Code::invalid_argument);
 }
+
+TEST_CASE("a node takes a list of cluster keys, and names a bad one by its position") {
+  const std::string key = ok(libraft::generate_cluster_key());
+  libraft::NodeOptions options = node_options(fresh_directory());
+  options.cluster_keys = {key, "a password"};
+  const std::string message(libraft::Node::open(options).error().message());
+  CHECK(message.find("key 2 of 2 in `cluster_keys`") != message.npos);
+  options.cluster_keys[1] = ok(libraft::generate_cluster_key());
+  libraft::Node node = ok(libraft::Node::open(options));
+  // A node with plain connections would refuse this.
+  ok(node.set_credentials(libraft::Credentials::cluster_key(key)));
+}

@@ -53,7 +53,8 @@ TEST_CASE("options have the defaults of the library") {
   libraft_node_options node;
   libraft_node_options_init(&node);
   node.listen_address = nullptr;  // means the same
-  const libraft_node_options given = libraft::NodeOptions().to_c();
+  std::vector<const char *> keys;
+  const libraft_node_options given = libraft::NodeOptions().to_c(keys);
   CHECK(std::memcmp(&node, &given, sizeof node) == 0);
   libraft_group_options group;
   libraft_group_options_init(&group);

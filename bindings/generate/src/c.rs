@@ -194,11 +194,15 @@ fn option_field(field: &Field) -> Vec<CField> {
             let text = sentences(&[&spelled(&field.text), &optional]);
             vec![c_field(name, "*const c_char", text, null)]
         }
-        Kind::InitialMembers => {
+        Kind::InitialMembers | Kind::Texts => {
+            let pointer = match field.kind {
+                Kind::Texts => "*const *const c_char",
+                _ => "*const libraft_initial_member",
+            };
             let count = format!("{name}_count");
             let counted = format!("How many `{name}` there are.");
             vec![
-                c_field(name, "*const libraft_initial_member", text, null),
+                c_field(name, pointer, text, null),
                 c_field(&count, "usize", counted, "0".to_string()),
             ]
         }
@@ -221,6 +225,7 @@ fn option_value(field: &Field) -> String {
         Kind::Text => {
             format!("boundary::optional_text(self.{name}, \"`{name}`\")?.unwrap_or(default.{name})")
         }
+        Kind::Texts => format!("boundary::texts(self.{name}, self.{name}_count, \"`{name}`\")?"),
         Kind::Path => format!("boundary::path(self.{name}).unwrap_or(default.{name})"),
         Kind::OptionalPath => format!("boundary::path(self.{name})"),
         Kind::InitialMembers => format!("read_initial_members(self.{name}, self.{name}_count)?"),

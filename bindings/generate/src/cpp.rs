@@ -137,18 +137,23 @@ fn option_struct(structure: &Struct) -> String {
         out += &option_member(field, &defaults);
     }
 
-    let has_members = structure.fields.iter().any(|field| field.kind == Kind::InitialMembers);
-    out += "\n  /// The same for the C API; it points into this object";
-    out += &if has_members {
-        format!(", and into `members`, which it fills.\n  {raw} to_c(std::vector<libraft_initial_member> &members) const {{\n")
-    } else {
-        format!(".\n  {raw} to_c() const noexcept {{\n")
-    };
+    let lists: Vec<String> = structure.fields.iter().filter_map(list_parameter).collect();
+    out += "\n  /// The same for the C API; it points into this object, and into the arguments, which it fills.\n";
+    out += &format!("  {raw} to_c({}) const {{\n", lists.join(", "));
     out += &format!("    {raw} options = {defaults};\n");
     for field in &structure.fields {
         out += &option_to_c(field);
     }
     out + "    return options;\n  }\n};\n\n"
+}
+
+/// The parameter of `to_c` that keeps the C form of a list.
+fn list_parameter(field: &Field) -> Option<String> {
+    match field.kind {
+        Kind::InitialMembers => Some("std::vector<libraft_initial_member> &members".to_string()),
+        Kind::Texts => Some(format!("std::vector<const char *> &c_{}", field.name)),
+        _ => None,
+    }
 }
 
 fn option_member(field: &Field, defaults: &str) -> String {
@@ -172,6 +177,7 @@ fn option_member(field: &Field, defaults: &str) -> String {
             };
             (format!("std::string {name}"), text)
         }
+        Kind::Texts => (format!("std::vector<std::string> {name}"), limits),
         Kind::InitialMembers => (format!("std::vector<InitialMember> {name}"), limits),
         Kind::Storage => (format!("SharedStorage {name}"), "None by default.".to_string()),
         other => unreachable!("no option is a {other:?}: {name}"),
@@ -195,6 +201,11 @@ fn option_to_c(field: &Field) -> String {
         }
         Kind::Id | Kind::Number | Kind::SignedNumber => format!("    options.{raw} = {name};\n"),
         Kind::Flag => format!("    options.{raw} = {name} ? 1 : 0;\n"),
+        Kind::Texts => format!(
+            "    c_{name}.clear();\n    for (const std::string &text : {name}) {{\n      \
+             c_{name}.push_back(text.c_str());\n    }}\n    \
+             options.{raw} = c_{name}.data();\n    options.{raw}_count = c_{name}.size();\n"
+        ),
         Kind::InitialMembers => format!(
             "    members.clear();\n    for (const InitialMember &member : {name}) {{\n      \
              members.push_back({{member.node_id, member.address.c_str(), {{0, 0}}}});\n    }}\n    \

@@ -48,6 +48,7 @@ fn file(class: &str, from: &str, body: &str) -> Written {
     let packages = [
         ("java.nio.file", "Path"),
         ("java.time", "Duration"),
+        ("java.util", "List"),
         ("java.util", "Optional"),
         ("java.util", "OptionalLong"),
         ("java.util", "UUID"),
@@ -167,7 +168,9 @@ fn value(kind: Kind) -> (&'static str, &'static str) {
             ("Optional<LibraftException>", "reader.readOptional(LibraftException::read)")
         }
         Kind::Code => ("ErrorCode", "ErrorCode.of(reader.readInt())"),
-        Kind::InitialMembers | Kind::Storage => unreachable!("{kind:?} is only given"),
+        Kind::Texts | Kind::InitialMembers | Kind::Storage => {
+            unreachable!("{kind:?} is only given")
+        }
     }
 }
 

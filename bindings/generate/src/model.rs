@@ -49,6 +49,8 @@ pub enum Kind {
     SignedNumber,
     Flag,
     Text,
+    /// A list of texts.
+    Texts,
     Path,
     OptionalPath,
     Uuid,

@@ -101,6 +101,7 @@ fn type_name(kind: Kind) -> &'static str {
         Kind::Leader => "Leader",
         Kind::Failure => "LibraftError",
         Kind::Code => "Code",
+        Kind::Texts => "readonly string[]",
         Kind::InitialMembers => "readonly InitialMember[]",
         Kind::Storage => "Storage",
     }
@@ -183,6 +184,7 @@ fn shape(structure: &Struct) -> String {
             Kind::Number | Kind::SignedNumber => "number",
             Kind::Flag => "flag",
             Kind::Text | Kind::Path | Kind::OptionalPath => "text",
+            Kind::Texts => "texts",
             Kind::InitialMembers => "members",
             Kind::Storage => "storage",
             other => unreachable!("no option is a {other:?}: {}", field.name),

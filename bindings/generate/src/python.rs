@@ -147,6 +147,7 @@ fn annotation(kind: Kind) -> &'static str {
         Kind::Leader => "Leader | None",
         Kind::Failure => "Error | None",
         Kind::Code => "Code",
+        Kind::Texts => "Sequence[str]",
         Kind::InitialMembers => "Mapping[int, str]",
         Kind::Storage => "Storage | None",
     }
@@ -286,6 +287,7 @@ fn default(field: &Field) -> Option<String> {
         (Some(Value::Flag(flag)), _) => if *flag { "True" } else { "False" }.to_string(),
         (Some(Value::Text(text)), _) => format!("\"{text}\""),
         (_, Kind::Text) => "\"\"".to_string(),
+        (_, Kind::Texts) => "()".to_string(),
         (_, Kind::InitialMembers) => "{}".to_string(),
         _ => "None".to_string(),
     })

@@ -344,6 +344,7 @@ impl Source {
             "i64" => Kind::SignedNumber,
             "bool" => Kind::Flag,
             "String" => Kind::Text,
+            "Vec<String>" => Kind::Texts,
             "PathBuf" => Kind::Path,
             "Option<PathBuf>" => Kind::OptionalPath,
             "Uuid" => Kind::Uuid,

@@ -53,7 +53,7 @@ export interface ChangeOptions {
   force?: boolean;
 }
 
-type Type = 'flag' | 'id' | 'members' | 'number' | 'storage' | 'text';
+type Type = 'flag' | 'id' | 'members' | 'number' | 'storage' | 'text' | 'texts';
 
 /** @internal The properties that an object may have, and those that it must have. */
 export interface Shape<T> {
@@ -81,6 +81,7 @@ const CHECKS: Record<Type, (name: string, value: unknown) => unknown> = {
   number: toInteger,
   storage: checkStorage,
   text: toText,
+  texts: toTexts,
 };
 
 /**
@@ -217,6 +218,11 @@ export function toText(name: string, value: unknown): string {
     throw new LibraftError('INVALID_UTF8', `${name} has half of a character: it is not Unicode`);
   }
   return value;
+}
+
+function toTexts(name: string, value: unknown): string[] {
+  const items = toArray(name, value);
+  return Array.from(items, (item, i) => toText(`item ${i + 1} of ${items.length} in ${name}`, item));
 }
 
 function toBoolean(name: string, value: unknown): boolean {

@@ -39,7 +39,7 @@ macro_rules! as_it_is {
     )*};
 }
 
-as_it_is!(bool, i64, String);
+as_it_is!(bool, i64, String, Vec<String>);
 
 impl Property for PathBuf {
     fn get(given: &Object<'_>, name: &str) -> Result<Option<PathBuf>> {

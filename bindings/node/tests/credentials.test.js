@@ -43,3 +43,24 @@ test('a node with a cluster key may listen on every address', async (t) => {
   await assert.rejects(open({}), { code: 'INSECURE_ADDRESS', message: /set `clusterKey`/ });
   await (await open({ clusterKey: generateClusterKey() })).close();
 });
+
+test('a node takes a list of cluster keys, and no error shows one', async (t) => {
+  const key = generateClusterKey();
+  const open = (more) => Node.open({ cluster: 'c', nodeId: 1n, directory: folder(t), ...more });
+  for (const [options, message] of [
+    [{ clusterKeys: [key], clusterKey: key }, /both `clusterKeys` and `clusterKey` are set/],
+    [{ clusterKeys: [key, key.slice(0, -1)] }, /key 2 of 2 in `clusterKeys` cannot be used/],
+    [{ clusterKeys: [key, undefined] }, /item 2 of 2 in `clusterKeys` must be a string/],
+    [{ clusterKeys: key }, /`clusterKeys` must be an array/],
+    [{ clusterKey: [key] }, /`clusterKey` must be a string/],
+  ]) {
+    await assert.rejects(open(options), (error) => {
+      assert.match(error.message, message);
+      return error.code === 'INVALID_ARGUMENT' && !error.message.includes(key.slice(14, 22));
+    });
+  }
+  const node = await open({ clusterKeys: [key, generateClusterKey()] });
+  // A node with plain connections would refuse this.
+  node.setCredentials({ clusterKey: key });
+  await node.close();
+});

@@ -6,7 +6,7 @@ use libraft::{Code, Error, InitialMember};
 use pyo3::exceptions::PyOverflowError;
 use pyo3::ffi;
 use pyo3::prelude::*;
-use pyo3::types::{PyBool, PyBytes, PyDict, PyMapping, PyMemoryView, PyString, PyType};
+use pyo3::types::{PyBool, PyBytes, PyDict, PyMapping, PyMemoryView, PySequence, PyString, PyType};
 
 use crate::error::{invalid, to_exception, wrong_type};
 
@@ -71,6 +71,18 @@ pub fn text(value: &Bound<'_, PyAny>, what: &str) -> PyResult<String> {
         let message = format!("{what} cannot be written in UTF-8: it has a lone surrogate");
         to_exception(py, &Error::rejected(Code::InvalidUtf8, message))
     })
+}
+
+/// A sequence of str. A set is refused, because the order matters.
+pub fn texts(value: &Bound<'_, PyAny>, what: &str) -> PyResult<Vec<String>> {
+    let is_one_text = value.is_instance_of::<PyString>() || value.is_instance_of::<PyBytes>();
+    if is_one_text || value.cast::<PySequence>().is_err() {
+        let message = format!("{what} must be a list of str, not {}", type_name(value));
+        return Err(wrong_type(value.py(), &message));
+    }
+    let count = value.len()?;
+    let read = |at| text(&value.get_item(at)?, &format!("item {} of {count} in {what}", at + 1));
+    (0..count).map(read).collect()
 }
 
 /// A str, bytes or os.PathLike.

@@ -131,6 +131,34 @@ def test_the_cluster_key_is_changed_while_the_cluster_works(trio: dict[int, Memb
         node.set_credentials(new)  # type: ignore[arg-type]
 
 
+def test_a_node_proves_itself_with_the_first_of_its_cluster_keys_and_accepts_all(
+    open_node: OpenNode,
+) -> None:
+    new, unknown = libraft.generate_cluster_key(), libraft.generate_cluster_key()
+    nodes = {
+        1: open_node(1, tick_ms=100, cluster_keys=[KEY, new, unknown]),
+        2: open_node(2, tick_ms=100, cluster_keys=(new, KEY)),
+    }
+    members = {node_id: node.status().address for node_id, node in nodes.items()}
+    groups = [node.start_group(1, Counter(), initial_members=members) for node in nodes.values()]
+    for group in groups:
+        group.wait_ready(TIMEOUT_S).result()
+
+
+def test_wrong_cluster_keys_are_refused_and_not_shown(open_node: OpenNode) -> None:
+    wrong: list[tuple[dict[str, Any], str]] = [
+        ({"cluster_keys": [KEY], "cluster_key": KEY}, "both `cluster_keys` and `cluster_key`"),
+        ({"cluster_keys": [KEY, KEY[:-1]]}, "key 2 of 2 in `cluster_keys` cannot be used"),
+        ({"cluster_keys": [KEY, None]}, "item 2 of 2 in `cluster_keys` must be a str"),
+        ({"cluster_keys": KEY}, "must be a list of str, not str"),
+        ({"cluster_keys": {KEY}}, "must be a list of str, not set"),
+    ]
+    for options, message in wrong:
+        with pytest.raises(libraft.InvalidArgumentError, match=message) as raised:
+            open_node(1, **options)
+        assert KEY[14:22] not in str(raised.value)
+
+
 def test_without_a_majority_a_proposal_ends_with_a_timeout_of_unknown_outcome(
     open_node: OpenNode,
 ) -> None:

@@ -29,40 +29,63 @@ pub fn generate_cluster_key() -> Result<String> {
     Ok(ClusterKey(key.expose()).text())
 }
 
+/// Checks the option `cluster_keys`, and returns its keys as one text for [`ClusterKey::parse_list`].
+pub fn join_cluster_keys(keys: &[String]) -> Result<String> {
+    // A key that was read from a file ends with a newline.
+    let keys: Vec<&str> = keys.iter().map(|key| key.trim()).collect();
+    ClusterKey::parse_all("cluster_keys", &keys)?;
+    Ok(keys.join(" "))
+}
+
 impl ClusterKey {
     /// Reads one or more keys, separated by spaces, commas or newlines.
     pub fn parse_list(text: &str) -> Result<Vec<ClusterKey>> {
-        let is_separator = |c: char| c.is_whitespace() || c == ',';
-        let words = text.split(is_separator).filter(|word| !word.is_empty());
-        let keys = words.map(ClusterKey::parse).collect::<Result<Vec<_>>>()?;
-        match keys.len() {
-            0 => Err(invalid("it is empty")),
-            1..=KEYS_MAX => Ok(keys),
-            count => Err(invalid(&format!("it lists {count} keys; at most {KEYS_MAX} may be"))),
+        let words: Vec<&str> = text.split(is_separator).filter(|word| !word.is_empty()).collect();
+        ClusterKey::parse_all("cluster_key", &words)
+    }
+
+    fn parse_all(option: &str, texts: &[&str]) -> Result<Vec<ClusterKey>> {
+        let (option, count) = (format!("`{option}`"), texts.len());
+        let parse = |(text, number): (&&str, usize)| {
+            ClusterKey::parse(text).map_err(|why| match count {
+                1 => invalid(&option, &why),
+                _ => invalid(&format!("key {number} of {count} in {option}"), &why),
+            })
+        };
+        match count {
+            0 => Err(invalid(&option, "it is empty")),
+            1..=KEYS_MAX => texts.iter().zip(1..).map(parse).collect(),
+            _ => Err(invalid(&option, &format!("it lists {count} keys, but may list {KEYS_MAX}"))),
         }
     }
 
     /// An error does not repeat the text, which may be a secret with a typing mistake in it.
-    fn parse(text: &str) -> Result<ClusterKey> {
+    fn parse(text: &str) -> std::result::Result<ClusterKey, String> {
+        if text.is_empty() {
+            return Err("the key is empty".into());
+        }
         let digits = text.strip_prefix(PREFIX).ok_or_else(|| {
-            invalid(&format!("a key begins with `{PREFIX}`: chosen passwords could be guessed"))
+            format!("a key begins with `{PREFIX}`: chosen passwords could be guessed")
         })?;
+        if digits.contains(is_separator) {
+            return Err("each item of the list must be one key, without spaces or commas".into());
+        }
         let digits = digits.as_bytes();
         if digits.len() != 2 * (KEY_BYTES + CHECKSUM_BYTES) {
             let due = 2 * (KEY_BYTES + CHECKSUM_BYTES);
-            return Err(invalid(&format!("a key has {due} digits, this one has {}", digits.len())));
+            return Err(format!("a key has {due} digits, this one has {}", digits.len()));
         }
         let mut bytes = [0; KEY_BYTES + CHECKSUM_BYTES];
         for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
             let digit = |at: usize| (pair[at] as char).to_digit(16);
             let value = digit(0).zip(digit(1)).map(|(high, low)| (high << 4 | low) as u8);
-            *byte = value.ok_or_else(|| invalid("a key has only the digits 0 to 9 and a to f"))?;
+            *byte = value.ok_or("a key has only the digits 0 to 9 and a to f")?;
         }
         let mut key = [0; KEY_BYTES];
         key.copy_from_slice(&bytes[..KEY_BYTES]);
         let key = ClusterKey(key);
         if key.checksum() != bytes[KEY_BYTES..] {
-            return Err(invalid("its checksum is wrong: a digit was mistyped or lost"));
+            return Err("its checksum is wrong: a digit was mistyped or lost".into());
         }
         Ok(key)
     }
@@ -94,9 +117,12 @@ impl ClusterKey {
     }
 }
 
-fn invalid(why: &str) -> Error {
-    let message =
-        format!("`cluster_key` cannot be used: {why}. `raftctl cluster-key` makes a new key");
+fn is_separator(letter: char) -> bool {
+    letter.is_whitespace() || letter == ','
+}
+
+fn invalid(what: &str, why: &str) -> Error {
+    let message = format!("{what} cannot be used: {why}. `raftctl cluster-key` makes a new key");
     Error::rejected(Code::InvalidArgument, message)
 }
 
@@ -114,7 +140,7 @@ mod tests {
             let mut wrong = text.clone().into_bytes();
             wrong[at] = if wrong[at] == b'0' { b'1' } else { b'0' };
             let wrong = String::from_utf8(wrong).unwrap();
-            let error = ClusterKey::parse(&wrong).err().expect("a wrong digit");
+            let error = ClusterKey::parse_list(&wrong).err().expect("a wrong digit");
             assert!(error.message.contains("checksum"), "{error}");
             assert!(!error.message.contains(&wrong[20..40]), "the text may be a secret");
         }
@@ -127,6 +153,27 @@ mod tests {
             assert_eq!(error.code, Code::InvalidArgument);
             assert!(error.message.contains("raftctl cluster-key"), "{error}");
         }
+    }
+
+    #[test]
+    fn a_bad_key_in_a_list_is_named_by_its_position_and_not_shown() {
+        let key = generate_cluster_key().unwrap();
+        for (bad, why) in [
+            ("", "is empty"),
+            ("hunter2", "begins with"),
+            (&key[..60], "this one has 46"),
+            (&format!("{key} {key}"), "must be one key"),
+        ] {
+            let message =
+                join_cluster_keys(&[key.clone(), bad.into(), key.clone()]).unwrap_err().message;
+            assert!(message.starts_with("key 2 of 3 in `cluster_keys`"), "{message}");
+            assert!(message.contains(why), "{message}");
+            assert!(!message.contains(&key[20..30]) && !message.contains("hunter2"), "{message}");
+        }
+        let error = ClusterKey::parse_list(&format!("{key} hunter2")).err().expect("refused");
+        assert!(error.message.starts_with("key 2 of 2 in `cluster_key`"), "{error}");
+        join_cluster_keys(&vec![format!("{key}\n"); KEYS_MAX]).expect("lines of a file");
+        join_cluster_keys(&vec![key; KEYS_MAX + 1]).expect_err("too many");
     }
 
     #[test]

@@ -34,6 +34,7 @@ mod verifier;
 mod tests;
 
 pub use cluster_key::generate_cluster_key;
+pub(crate) use cluster_key::join_cluster_keys;
 pub use session::{Session, SessionError};
 pub use stream::TlsStream;
 

@@ -78,8 +78,8 @@ pub struct libraft_node_options {
     pub log_directory: *const c_char,
     /// The secret that all nodes of the cluster share. With it, connections between nodes are
     /// encrypted, and only nodes that have it can connect. `raftctl cluster-key` makes one. To
-    /// change the key while the cluster runs, list several, separated by spaces: the node proves
-    /// itself with the first, and accepts all. NULL by default.
+    /// change the key while the cluster runs, see `cluster_keys`. This text may list several keys
+    /// too, separated by spaces. NULL by default.
     pub cluster_key: *const c_char,
     /// In place of `cluster_key`: the certificate of this node, from an authority of your own. This
     /// is the path of a PEM file, or its content. Set `private_key` and `authorities` too. NULL by
@@ -94,6 +94,11 @@ pub struct libraft_node_options {
     /// node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
     /// `libraft://{cluster}/node/{node_id}`. NULL by default.
     pub certificate_name: *const c_char,
+    /// In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves
+    /// itself with the first, and accepts nodes that have any of them.
+    pub cluster_keys: *const *const c_char,
+    /// How many `cluster_keys` there are.
+    pub cluster_keys_count: usize,
 }
 
 // SAFETY: pointers and integers, for which zero is a value; the size first.
@@ -129,6 +134,8 @@ unsafe impl SizeFirst for libraft_node_options {
             private_key: std::ptr::null(),
             authorities: std::ptr::null(),
             certificate_name: std::ptr::null(),
+            cluster_keys: std::ptr::null(),
+            cluster_keys_count: 0,
         }
     }
 }
@@ -178,6 +185,11 @@ impl libraft_node_options {
                     "`certificate_name`",
                 )?
                 .unwrap_or(default.certificate_name),
+                cluster_keys: boundary::texts(
+                    self.cluster_keys,
+                    self.cluster_keys_count,
+                    "`cluster_keys`",
+                )?,
             })
         }
     }

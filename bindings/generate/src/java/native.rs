@@ -74,6 +74,7 @@ fn read(kind: Kind) -> &'static str {
         Kind::SignedNumber => "reader.long()? as i64",
         Kind::Flag => "reader.byte()? != 0",
         Kind::Text => "reader.text()?",
+        Kind::Texts => "reader.texts()?",
         Kind::Path => "reader.path()?",
         other => unreachable!("no option is a {other:?}"),
     }

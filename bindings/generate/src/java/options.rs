@@ -64,6 +64,7 @@ fn option_type(field: &Field) -> &'static str {
         Kind::Id | Kind::Number | Kind::SignedNumber => "long",
         Kind::Flag => "boolean",
         Kind::Text => "String",
+        Kind::Texts => "List<String>",
         Kind::Path | Kind::OptionalPath => "Path",
         Kind::Storage => "Storage",
         other => unreachable!("no option is a {other:?}: {}", field.name),
@@ -78,6 +79,7 @@ fn set(position: usize, field: &Field) -> String {
         Kind::SignedNumber => "signedNumber",
         Kind::Flag => "flag",
         Kind::Text => "text",
+        Kind::Texts => "texts",
         Kind::Storage => "storage",
         _ => "path",
     };

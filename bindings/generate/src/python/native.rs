@@ -23,7 +23,7 @@ pub fn files(interface: &Interface) -> Vec<Written> {
 fn options(interface: &Interface) -> String {
     let mut out = "use libraft::{GroupOptions, NodeOptions};\nuse pyo3::prelude::*;\n\
         use pyo3::types::{PyDict, PyString};\n\nuse crate::arguments::{\n\
-        boolean, initial_members, number, optional_path, path, require, signed_number, text, unknown,\n};\n\
+        boolean, initial_members, number, optional_path, path, require, signed_number, text, texts, unknown,\n};\n\
         use crate::storage::optional_storage;\n\n"
         .to_string();
     for call in calls(interface) {
@@ -91,6 +91,7 @@ fn reader(field: &Field) -> &'static str {
         Kind::SignedNumber => "signed_number",
         Kind::Flag => "boolean",
         Kind::Text => "text",
+        Kind::Texts => "texts",
         Kind::Path => "path",
         Kind::OptionalPath => "optional_path",
         Kind::InitialMembers => "initial_members",

@@ -116,6 +116,11 @@ impl<'a> Reader<'a> {
             .map_err(|_| Error::rejected(Code::InvalidUtf8, "a text is not UTF-8"))
     }
 
+    /// Reads a count, and then as many texts.
+    pub fn texts(&mut self) -> Result<Vec<String>> {
+        (0..self.count()?).map(|_| self.text()).collect()
+    }
+
     /// Reads a path, which may contain any bytes.
     pub fn path(&mut self) -> Result<PathBuf> {
         Ok(PathBuf::from(OsString::from_vec(self.bytes()?.to_vec())))

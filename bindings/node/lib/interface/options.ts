@@ -97,8 +97,8 @@ export interface NodeOptions {
   /**
    * The secret that all nodes of the cluster share. With it, connections between nodes are
    * encrypted, and only nodes that have it can connect. `raftctl cluster-key` makes one. To change
-   * the key while the cluster runs, list several, separated by spaces: the node proves itself with
-   * the first, and accepts all.
+   * the key while the cluster runs, see `clusterKeys`. This text may list several keys too,
+   * separated by spaces.
    */
   clusterKey?: string | undefined;
   /**
@@ -118,6 +118,11 @@ export interface NodeOptions {
    * `libraft://{cluster}/node/{node_id}`.
    */
   certificateName?: string | undefined;
+  /**
+   * In place of `clusterKey`, while the key is being changed: up to 16 keys. The node proves itself
+   * with the first, and accepts nodes that have any of them.
+   */
+  clusterKeys?: readonly string[] | undefined;
 }
 
 /**
@@ -292,6 +297,7 @@ export const NODE_OPTIONS: Shape<NodeOptions> = {
     privateKey: 'text',
     authorities: 'text',
     certificateName: 'text',
+    clusterKeys: 'texts',
   },
   required: ['cluster', 'nodeId', 'directory'],
 };

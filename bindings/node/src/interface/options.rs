@@ -30,6 +30,7 @@ pub fn node_options(given: &Object<'_>) -> Result<NodeOptions> {
     read(given, "privateKey", &mut options.private_key)?;
     read(given, "authorities", &mut options.authorities)?;
     read(given, "certificateName", &mut options.certificate_name)?;
+    read(given, "clusterKeys", &mut options.cluster_keys)?;
     Ok(options)
 }
 
@@ -84,6 +85,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "cluster_key" => "clusterKey",
         "private_key" => "privateKey",
         "certificate_name" => "certificateName",
+        "cluster_keys" => "clusterKeys",
         "group_id" => "groupId",
         "initial_members" => "initialMembers",
         "proposal_bytes_max" => "proposalBytesMax",

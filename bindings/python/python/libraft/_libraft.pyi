@@ -4,7 +4,7 @@
 
 import os
 from asyncio import AbstractEventLoop
-from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Generic, TypeVar, final
 
@@ -216,6 +216,7 @@ class Node:
         private_key: str = "",
         authorities: str = "",
         certificate_name: str = "",
+        cluster_keys: Sequence[str] = (),
     ) -> Node:
         """Opens a node: its data directory, its log, and its address.
 
@@ -268,8 +269,8 @@ class Node:
                 copy) the folder `log` of the data directory.
             cluster_key: The secret that all nodes of the cluster share. With it, connections
                 between nodes are encrypted, and only nodes that have it can connect. `raftctl
-                cluster-key` makes one. To change the key while the cluster runs, list several,
-                separated by spaces: the node proves itself with the first, and accepts all.
+                cluster-key` makes one. To change the key while the cluster runs, see
+                `cluster_keys`. This text may list several keys too, separated by spaces.
             certificate: In place of `cluster_key`: the certificate of this node, from an
                 authority of your own. This is the path of a PEM file, or its content. Set
                 `private_key` and `authorities` too.
@@ -281,6 +282,9 @@ class Node:
                 `{node_id}` in the place of the node's id, for example
                 `spiffe://example.org/database/{node_id}`. By default it is
                 `libraft://{cluster}/node/{node_id}`.
+            cluster_keys: In place of `cluster_key`, while the key is being changed: up to 16
+                keys. The node proves itself with the first, and accepts nodes that have any of
+                them.
 
         Raises:
             InvalidArgumentError: An option is missing or wrong; the message says which.

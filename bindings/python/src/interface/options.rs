@@ -5,7 +5,8 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use crate::arguments::{
-    boolean, initial_members, number, optional_path, path, require, signed_number, text, unknown,
+    boolean, initial_members, number, optional_path, path, require, signed_number, text, texts,
+    unknown,
 };
 use crate::storage::optional_storage;
 
@@ -17,8 +18,8 @@ macro_rules! open_signature {
         heartbeat_ticks=1, apply_threads=2, segment_bytes=67108864, segments_max=8, \
         free_bytes_min=67108864, insecure_transport=False, snapshot_storage=None, \
         snapshot_send_bytes_per_second=0, snapshot_receive_bytes_per_second=0, log_directory=None, \
-        cluster_key='', certificate='', private_key='', authorities='', \
-        certificate_name='')\n--\n"
+        cluster_key='', certificate='', private_key='', authorities='', certificate_name='', \
+        cluster_keys=())\n--\n"
 };
 }
 pub(crate) use open_signature;
@@ -73,8 +74,8 @@ macro_rules! open_options {
         copy) the folder `log` of the data directory.
     cluster_key: The secret that all nodes of the cluster share. With it, connections
         between nodes are encrypted, and only nodes that have it can connect. `raftctl
-        cluster-key` makes one. To change the key while the cluster runs, list several,
-        separated by spaces: the node proves itself with the first, and accepts all.
+        cluster-key` makes one. To change the key while the cluster runs, see
+        `cluster_keys`. This text may list several keys too, separated by spaces.
     certificate: In place of `cluster_key`: the certificate of this node, from an
         authority of your own. This is the path of a PEM file, or its content. Set
         `private_key` and `authorities` too.
@@ -85,7 +86,10 @@ macro_rules! open_options {
     certificate_name: How certificates name the nodes of this cluster: a URI with
         `{node_id}` in the place of the node's id, for example
         `spiffe://example.org/database/{node_id}`. By default it is
-        `libraft://{cluster}/node/{node_id}`."
+        `libraft://{cluster}/node/{node_id}`.
+    cluster_keys: In place of `cluster_key`, while the key is being changed: up to 16
+        keys. The node proves itself with the first, and accepts nodes that have any of
+        them."
     };
 }
 pub(crate) use open_options;
@@ -125,6 +129,7 @@ pub fn node_options(py: Python<'_>, keywords: Option<&Bound<'_, PyDict>>) -> PyR
             "private_key" => options.private_key = text(&value, &what)?,
             "authorities" => options.authorities = text(&value, &what)?,
             "certificate_name" => options.certificate_name = text(&value, &what)?,
+            "cluster_keys" => options.cluster_keys = texts(&value, &what)?,
             _ => return Err(unknown(py, "Node.open", &name)),
         }
     }

@@ -34,6 +34,7 @@ pub fn node_options(reader: &mut Reader, storages: &[Arc<dyn Storage>]) -> Resul
             21 => options.private_key = reader.text()?,
             22 => options.authorities = reader.text()?,
             23 => options.certificate_name = reader.text()?,
+            24 => options.cluster_keys = reader.texts()?,
             other => return Err(unknown("option of NodeOptions", other)),
         }
     }
@@ -99,6 +100,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "cluster_key" => "clusterKey",
         "private_key" => "privateKey",
         "certificate_name" => "certificateName",
+        "cluster_keys" => "clusterKeys",
         "group_id" => "groupId",
         "initial_members" => "initialMembers",
         "proposal_bytes_max" => "proposalBytesMax",

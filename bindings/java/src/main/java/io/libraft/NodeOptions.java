@@ -4,6 +4,7 @@ package io.libraft;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 
 /**
  * The options of a node. Set {@code cluster}, {@code nodeId} and {@code directory}; all others have
@@ -215,8 +216,8 @@ public final class NodeOptions {
     /**
      * The secret that all nodes of the cluster share. With it, connections between nodes are
      * encrypted, and only nodes that have it can connect. {@code raftctl cluster-key} makes one. To
-     * change the key while the cluster runs, list several, separated by spaces: the node proves
-     * itself with the first, and accepts all.
+     * change the key while the cluster runs, see {@code clusterKeys}. This text may list several
+     * keys too, separated by spaces.
      *
      * @param clusterKey The key.
      * @return this
@@ -271,6 +272,18 @@ public final class NodeOptions {
      */
     public NodeOptions certificateName(String certificateName) {
         options.text(23, "certificateName", certificateName);
+        return this;
+    }
+
+    /**
+     * In place of {@code clusterKey}, while the key is being changed: up to 16 keys. The node
+     * proves itself with the first, and accepts nodes that have any of them.
+     *
+     * @param clusterKeys The keys.
+     * @return this
+     */
+    public NodeOptions clusterKeys(List<String> clusterKeys) {
+        options.texts(24, "clusterKeys", clusterKeys);
         return this;
     }
 

@@ -17,6 +17,17 @@ final class OptionWriter {
         options.writeByte(number).writeText(LibraftException.required(value, name), name);
     }
 
+    void texts(int number, String name, List<String> values) {
+        int count = LibraftException.required(values, name).size();
+        // A list that is refused must leave nothing in the options.
+        FlatWriter list = new FlatWriter(256).writeInt(count);
+        for (int at = 0; at < count; at++) {
+            String item = "item " + (at + 1) + " of " + count + " in " + name;
+            list.writeText(LibraftException.required(values.get(at), item), item);
+        }
+        options.writeByte(number).writeRaw(list.finish());
+    }
+
     void path(int number, String name, Path value) {
         text(number, name, LibraftException.required(value, name).toString());
     }

@@ -226,6 +226,22 @@ class ClusterTest {
                 InvalidArgumentException.class, () -> nodes.get(0).setCredentials(missing));
     }
 
+    @Test
+    void aNodeTakesAListOfClusterKeysAndNamesABadOneByItsPosition() throws Exception {
+        NodeOptions options = new NodeOptions("test", 5, OneNode.folder());
+        options.clusterKeys(List.of(KEY, "a password"));
+        String bad =
+                assertThrows(InvalidArgumentException.class, () -> Node.open(options)).message();
+        assertTrue(bad.startsWith("key 2 of 2 in `clusterKeys`"), bad);
+        options.clusterKeys(List.of(KEY, Libraft.generateClusterKey()));
+        List<String> withNull = java.util.Arrays.asList(KEY, null);
+        assertThrows(InvalidArgumentException.class, () -> options.clusterKeys(withNull));
+        try (Node node = Node.open(options)) {
+            // A node with plain connections would refuse this.
+            node.setCredentials(Credentials.clusterKey(KEY));
+        }
+    }
+
     private int firstFollower() {
         return leader() == 0 ? 1 : 0;
     }
