@@ -17,6 +17,25 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
+namespace detail {
+
+/// The request that a storage answers on this thread, while this object lives.
+class StorageCall {
+ public:
+  explicit StorageCall(libraft_request *request) noexcept
+      : outer_(std::exchange(current, request)) {}
+  StorageCall(const StorageCall &) = delete;
+  StorageCall &operator=(const StorageCall &) = delete;
+  ~StorageCall() { current = outer_; }
+
+  static inline thread_local libraft_request *current = nullptr;
+
+ private:
+  libraft_request *outer_;
+};
+
+}  // namespace detail
+
 /// Keeps the objects of snapshots, which are written once and never changed: in files, in a
 /// database or in a bucket. Derive from it, and set NodeOptions::snapshot_storage.
 ///
@@ -53,6 +72,14 @@ class Storage {
 
   /// Makes durable what was put and removed. Leave it out if that is so when these return.
   virtual Result<void> sync() { return {}; }
+
+  /// Whether nobody waits any more for the call of a storage that runs on this thread: it has taken
+  /// too long, or the node has closed without it. A function that waits or tries again should look
+  /// at this now and then, and fail.
+  static bool call_cancelled() noexcept {
+    const libraft_request *request = detail::StorageCall::current;
+    return request != nullptr && libraft_request_cancelled(request) != 0;
+  }
 };
 
 namespace detail {
@@ -66,6 +93,7 @@ struct StorageTrampoline {
   /// Answers by what `body` returns or throws.
   template <typename Body>
   static std::int32_t answer(libraft_request *request, Body &&body) noexcept {
+    const StorageCall call(request);
 #if LIBRAFT_EXCEPTIONS
     try {
       return settle(request, caught(Code::io, body));

@@ -322,3 +322,25 @@ TEST_CASE("an exception of a storage fails the snapshot with its type and its te
   CHECK(error.message().find("std::runtime_error: no network") != std::string::npos);
 }
 #endif
+
+TEST_CASE("a call of a storage that nobody waits for learns it") {
+  Gate wanted, destroyed;
+  {
+    auto storage = std::make_shared<Objects>(&destroyed);
+    storage->instead_of_put = [&]() -> libraft::Result<void> {
+      while (!libraft::Storage::call_cancelled()) {
+        wanted.pass();
+        std::this_thread::sleep_for(10ms);
+      }
+      return libraft::Error(Code::io, "given up");
+    };
+    World world = world_with(std::move(storage), std::make_shared<Memory>(), fresh_directory());
+    world.wait_ready();
+    ok(get(world.group.propose("a")));
+    const auto taken = world.group.take_snapshot();
+    CHECK(wanted.wait());
+  }
+  // The storage lives until its last call has returned.
+  CHECK(destroyed.wait());
+  CHECK(!libraft::Storage::call_cancelled());
+}

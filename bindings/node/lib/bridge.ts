@@ -163,6 +163,8 @@ function deliver(delivery: Delivery): void {
     case Kind.StorageList:
     case Kind.StorageSync:
       return void storages.get(delivery.storage)!.answer(delivery);
+    case Kind.StorageCallCancelled:
+      return storages.get(delivery.storage)?.cancel(delivery.number);
     case Kind.StorageDropped:
       return void storages.delete(delivery.storage);
     case Kind.SnapshotReleased:

@@ -36,6 +36,7 @@ export const enum Kind {
   StorageList = 33,
   StorageSync = 34,
   StorageDropped = 35,
+  StorageCallCancelled = 36,
 }
 
 export interface NativeError {
@@ -73,6 +74,8 @@ export interface StorageRequest {
     | Kind.StorageList
     | Kind.StorageSync;
   storage: number;
+  /** Counts the calls of this storage. `StorageCallCancelled` names a call by it. */
+  number: number;
   request: number;
   /** A name, for `list` a prefix, and for `sync` nothing. */
   name: string;
@@ -102,6 +105,7 @@ export type Delivery =
   | { kind: Kind.Chunk; call: number; data: ArrayBuffer }
   | { kind: Kind.Names; call: number; names: string[] }
   | { kind: Kind.Backup; call: number; backup: Backup }
+  | { kind: Kind.StorageCallCancelled; storage: number; number: number }
   | { kind: Kind.StorageDropped; storage: number }
   | { kind: Kind.SnapshotReleased; host: number; prepared: number }
   | { kind: Kind.MachineDropped; host: number }

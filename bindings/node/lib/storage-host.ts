@@ -15,8 +15,8 @@ import { checkNames, checkObject, type Storage } from './storage';
 
 export class StorageHost {
   readonly #storage: Storage;
-  /** The requests that the storage has not answered yet. */
-  readonly #pending = new Set<number>();
+  /** The calls that the storage has not answered yet, by their numbers. */
+  readonly #pending = new Map<number, { request: number; controller: AbortController }>();
   #stopped = false;
 
   constructor(storage: Storage) {
@@ -35,37 +35,44 @@ export class StorageHost {
 
   /** Calls the method that a request is for. */
   async answer(call: StorageRequest): Promise<void> {
-    const { request } = call;
+    const { request, number } = call;
     if (this.#stopped) return bridge.abandon(request);
-    this.#pending.add(request);
+    const controller = new AbortController();
+    this.#pending.set(number, { request, controller });
     try {
-      await this.#call(call);
+      await this.#call(call, controller.signal);
     } catch (error) {
       const name = call.name && inspect(call.name);
       const text = `${METHODS[call.kind]}(${name}) of the storage failed: ${textOf(error)}`;
       if (isFull(error)) bridge.full(request, text);
       else bridge.fail(request, text);
     }
-    this.#pending.delete(request);
+    this.#pending.delete(number);
   }
 
-  async #call({ kind, request, name, data }: StorageRequest): Promise<void> {
+  /** Called when the library does not wait for a call any more. */
+  cancel(number: number): void {
+    const reason = new LibraftError('TIMEOUT', 'the storage did not answer in time');
+    this.#pending.get(number)?.controller.abort(reason);
+  }
+
+  async #call({ kind, request, name, data }: StorageRequest, signal: AbortSignal): Promise<void> {
     switch (kind) {
       case Kind.StoragePut:
-        await this.#storage.put(name, Buffer.from(data!));
+        await this.#storage.put(name, Buffer.from(data!), signal);
         return bridge.done(request);
       case Kind.StorageGet: {
-        const found = (await this.#storage.get(name)) ?? undefined;
+        const found = (await this.#storage.get(name, signal)) ?? undefined;
         if (found === undefined) return bridge.done(request);
         return bridge.found(request, checkObject('what get returns', found));
       }
       case Kind.StorageRemove:
-        await this.#storage.remove(name);
+        await this.#storage.remove(name, signal);
         return bridge.done(request);
       case Kind.StorageList:
-        return bridge.listed(request, checkNames(await this.#storage.list(name), name));
+        return bridge.listed(request, checkNames(await this.#storage.list(name, signal), name));
       case Kind.StorageSync:
-        await this.#storage.sync?.();
+        await this.#storage.sync?.(signal);
         return bridge.done(request);
     }
   }
@@ -76,7 +83,12 @@ export class StorageHost {
    */
   stop(): void {
     this.#stopped = true;
-    for (const request of this.#pending) bridge.abandon(request);
+    for (const { request, controller } of this.#pending.values()) {
+      bridge.abandon(request);
+      // Listeners are code of the program, which must not run in the middle of `close`.
+      const reason = new LibraftError('STOPPED', 'the node or the group is stopping');
+      queueMicrotask(() => controller.abort(reason));
+    }
     this.#pending.clear();
   }
 }

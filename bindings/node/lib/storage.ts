@@ -15,27 +15,30 @@ import { kindOf } from './results';
  * the next calls without waiting for the last one. If a method throws or rejects, loses an object,
  * or never ends, this costs snapshots and nothing else: the library checks every object that it
  * reads, and tries again later or asks another member.
+ *
+ * The library passes a `signal` to each call, and aborts it when nobody waits for the call any more:
+ * it has taken too long, or the node closes. Pass it on to `fetch`, or to your database.
  */
 export interface Storage {
   /**
    * Stores an object. It must be there as a whole or not at all, even after a crash. The same
    * object may be put again.
    */
-  put(name: string, data: Uint8Array): Awaitable<void>;
+  put(name: string, data: Uint8Array, signal?: AbortSignal): Awaitable<void>;
 
   /** Returns an object, or `undefined` if there is none with this name. */
-  get(name: string): Awaitable<Uint8Array | undefined>;
+  get(name: string, signal?: AbortSignal): Awaitable<Uint8Array | undefined>;
 
   /** Removes an object. It is no error if there is none. */
-  remove(name: string): Awaitable<void>;
+  remove(name: string, signal?: AbortSignal): Awaitable<void>;
 
   /** Returns the names that begin with `prefix`, which ends with a `/`. Others are ignored. */
-  list(prefix: string): Awaitable<Iterable<string>>;
+  list(prefix: string, signal?: AbortSignal): Awaitable<Iterable<string>>;
 
   /**
    * Makes durable what was put and removed. Leave it out if that is so when `put` and `remove` end.
    */
-  sync?(): Awaitable<void>;
+  sync?(signal?: AbortSignal): Awaitable<void>;
 }
 
 /** @internal Checks that a storage has its methods. */

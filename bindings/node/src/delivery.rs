@@ -38,6 +38,7 @@ const STORAGE_REMOVE: u32 = 32;
 const STORAGE_LIST: u32 = 33;
 const STORAGE_SYNC: u32 = 34;
 const STORAGE_DROPPED: u32 = 35;
+const STORAGE_CALL_CANCELLED: u32 = 36;
 
 pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Object<'env>> {
     match item {
@@ -62,8 +63,11 @@ pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Obje
             with(numbered(env, SNAPSHOT_RELEASED, "host", host)?, "prepared", number)
         }
         Item::MachineDropped(host) => numbered(env, MACHINE_DROPPED, "host", host),
-        Item::StorageCalled(storage, call, reply) => {
-            storage_called(env, shared, storage, call, reply)
+        Item::StorageCalled(storage, number, call, reply) => {
+            with(storage_called(env, shared, storage, call, reply)?, "number", number)
+        }
+        Item::StorageCallCancelled(storage, number) => {
+            with(numbered(env, STORAGE_CALL_CANCELLED, "storage", storage)?, "number", number)
         }
         Item::StorageDropped(storage) => numbered(env, STORAGE_DROPPED, "storage", storage),
         Item::GroupEvent(host, event) => {

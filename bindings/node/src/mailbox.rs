@@ -9,7 +9,7 @@ use napi::Env;
 
 use crate::machine::HostId;
 use crate::request::MachineRequest;
-use crate::storage::{StorageCall, StorageId, StorageReply};
+use crate::storage::{CallNumber, StorageCall, StorageId, StorageReply};
 use crate::wake::Wake;
 
 /// Identifies a call of JavaScript that waits for its result, which is a promise.
@@ -32,7 +32,8 @@ pub enum Item {
     Requested(HostId, MachineRequest),
     SnapshotReleased(HostId, u32),
     MachineDropped(HostId),
-    StorageCalled(StorageId, StorageCall, StorageReply),
+    StorageCalled(StorageId, CallNumber, StorageCall, StorageReply),
+    StorageCallCancelled(StorageId, CallNumber),
     StorageDropped(StorageId),
     GroupEvent(HostId, GroupEvent),
     /// The listener with this number gets no more events.

@@ -1,13 +1,15 @@
 //! Storages for snapshots: those that programs write in JavaScript, and the ready-made one.
 
 use std::collections::VecDeque;
-use std::sync::mpsc::{self, SyncSender};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::sync::Arc;
 use std::thread::{self, ThreadId};
+use std::time::Duration;
 
 use libraft::lock::Mutex;
 use libraft::storage::OBJECT_BYTES_MAX;
-use libraft::{backup, Code, Error, Result, Storage};
+use libraft::{backup, Cancellation, Code, Error, Result, Storage};
 use napi::bindgen_prelude::BigInt;
 use napi_derive::napi;
 
@@ -17,6 +19,12 @@ use crate::options::id;
 
 /// Identifies a storage in JavaScript.
 pub type StorageId = u32;
+
+/// Identifies one of the calls of a storage.
+pub type CallNumber = u32;
+
+/// How often a call that waits for JavaScript looks whether it was cancelled.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// A call of a method of a storage.
 pub enum StorageCall {
@@ -44,12 +52,13 @@ pub struct JsStorage {
     id: StorageId,
     /// The thread that runs JavaScript, which would wait for itself here.
     thread: ThreadId,
+    next_call: AtomicU32,
 }
 
 impl JsStorage {
     /// Call this on the environment's own thread.
     pub fn new(mailbox: Arc<Mailbox>, id: StorageId) -> JsStorage {
-        JsStorage { mailbox, id, thread: thread::current().id() }
+        JsStorage { mailbox, id, thread: thread::current().id(), next_call: AtomicU32::new(0) }
     }
 
     fn call(&self, call: StorageCall) -> Result<Answer> {
@@ -58,7 +67,18 @@ impl JsStorage {
             return Err(Error::rejected(Code::WouldDeadlock, message));
         }
         let (reply, answer) = mpsc::sync_channel(1);
-        self.mailbox.post(Item::StorageCalled(self.id, call, reply));
+        let number = self.next_call.fetch_add(1, Ordering::Relaxed);
+        self.mailbox.post(Item::StorageCalled(self.id, number, call, reply));
+        let cancellation = Cancellation::of_storage_call();
+        while !cancellation.is_cancelled() {
+            match answer.recv_timeout(LOOK_EVERY) {
+                Ok(result) => return result,
+                Err(RecvTimeoutError::Timeout) => (),
+                Err(RecvTimeoutError::Disconnected) => break,
+            }
+        }
+        self.mailbox.post(Item::StorageCallCancelled(self.id, number));
+        // The core must know when the method has ended: until then it may still change its object.
         answer.recv().unwrap_or_else(|_| {
             let message = "the node was closed, or its JavaScript environment ended, meanwhile";
             Err(Error::rejected(Code::Closed, message))

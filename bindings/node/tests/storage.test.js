@@ -159,6 +159,30 @@ test('a put that never ends holds up neither the group nor the end of the node',
   await eventually('no thread waits for it', () => libraryThreads() === 0);
 });
 
+test('a call is aborted when it has taken too long, and when the node closes', async (t) => {
+  const storage = new MemoryStorage();
+  const { node, group } = await openWith(folder(t), storage);
+  await group.propose('a');
+  const signals = [];
+  storage.put = async (name, data, signal) => {
+    signals.push(signal);
+    await once(signal, 'abort');
+    throw signal.reason;
+  };
+  // The library waits 30 s.
+  assert.match((await errorOf(group.takeSnapshot())).message, /did not answer/);
+  await eventually('the first call is aborted', () => signals[0].aborted);
+  assert.equal(signals[0].reason.code, 'TIMEOUT');
+
+  // Another state, so that the next call is not for the object of the first.
+  await group.propose('b');
+  const taken = errorOf(group.takeSnapshot());
+  await eventually('another call is made', () => signals.length > 1);
+  await node.close();
+  assert.ok(signals.every((signal) => signal.aborted));
+  await taken;
+});
+
 test('a get that never ends does not hold up the end of the node', async (t) => {
   const storage = new MemoryStorage();
   const path = await saved(t, storage);

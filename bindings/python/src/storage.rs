@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use libraft::snapshot::DirectoryStorage;
 use libraft::storage::OBJECT_BYTES_MAX;
-use libraft::{Code, Error, Storage};
+use libraft::{Cancellation, Code, Error, Storage};
 use pyo3::exceptions::{PyKeyboardInterrupt, PyOSError};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -216,6 +216,12 @@ impl NativeStorage {
         let directory = path(directory, "`path`")?;
         let opened = py.detach(|| DirectoryStorage::at(&directory));
         Ok(NativeStorage(Arc::new(opened.or_raise(py)?)))
+    }
+
+    /// Whether nobody waits any more for the call of a storage that runs on this thread.
+    #[staticmethod]
+    fn is_call_cancelled() -> bool {
+        Cancellation::of_storage_call().is_cancelled()
     }
 
     /// Stores an object.

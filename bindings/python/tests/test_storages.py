@@ -2,6 +2,7 @@
 
 import random
 import threading
+import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
@@ -78,6 +79,28 @@ def test_a_node_starts_again_from_its_storage(open_node: OpenNode) -> None:
     with open_node(snapshot_storage=storage) as node:
         start(node, machine)
         assert machine.count == 3
+
+
+def test_a_call_that_nobody_waits_for_learns_it(open_node: OpenNode) -> None:
+    storage, wanted, cancelled = Memory(), threading.Event(), threading.Event()
+
+    def wait_until_cancelled(method: str) -> None:
+        deadline = time.monotonic() + TIMEOUT_S
+        while method == "put" and time.monotonic() < deadline:
+            if storage.call_cancelled():
+                cancelled.set()
+                raise TimeoutError
+            wanted.set()
+            time.sleep(0.01)
+
+    storage.before = wait_until_cancelled
+    with open_node(snapshot_storage=storage) as node:
+        group = start(node, Counter(), initial_members=ALONE)
+        group.propose(b"x").result()
+        group.take_snapshot()
+        assert wanted.wait(TIMEOUT_S)
+    assert cancelled.wait(TIMEOUT_S)
+    assert not storage.call_cancelled(), "no call runs on this thread"
 
 
 def test_an_exception_fails_the_snapshot_with_its_text_and_the_group_goes_on(

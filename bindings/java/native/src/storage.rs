@@ -12,7 +12,7 @@ use jni::sys::jvalue;
 use jni::{jni_sig, jni_str, Env, EnvUnowned};
 use libraft::lock::Mutex;
 use libraft::snapshot::DirectoryStorage;
-use libraft::{Code, Error, Result, Storage};
+use libraft::{Cancellation, Code, Error, Result, Storage};
 
 use crate::attach;
 use crate::boundary::{self, answer, FAILED};
@@ -172,6 +172,15 @@ impl Storage for OptionStorage {
     fn display(&self, name: &str) -> String {
         self.get().map_or_else(|_| name.to_string(), |storage| storage.display(name))
     }
+}
+
+/// Returns 1 if nobody waits any more for the call of a storage that runs on this thread.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeNode_isStorageCallCancelled<'local>(
+    env: EnvUnowned<'local>,
+    _class: JClass<'local>,
+) -> i32 {
+    boundary::run(env, |_| Ok(Cancellation::of_storage_call().is_cancelled().into()))
 }
 
 /// Answers with the pointer of the ready-made storage in a directory.

@@ -693,6 +693,10 @@ class NativeStorage:
     def open_directory(directory: str | os.PathLike[str]) -> NativeStorage:
         """Opens a storage in a directory."""
 
+    @staticmethod
+    def is_call_cancelled() -> bool:
+        """Whether nobody waits any more for the call of a storage that runs on this thread."""
+
     def put(self, name: str, data: ReadableBuffer) -> None:
         """Stores an object."""
 

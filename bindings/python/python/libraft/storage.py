@@ -51,6 +51,15 @@ class Storage(abc.ABC):
         Override this if it is not durable when `put` and `remove` return.
         """
 
+    @staticmethod
+    def call_cancelled() -> bool:
+        """Whether nobody waits any more for the call of a storage that runs on this thread.
+
+        That is so when the call has taken too long, or the node has closed without it. A method
+        that waits or tries again should look at this now and then, and raise.
+        """
+        return NativeStorage.is_call_cancelled()
+
 
 class DirectoryStorage(Storage):
     """Keeps each object as a file in a directory, which is created if it does not exist.

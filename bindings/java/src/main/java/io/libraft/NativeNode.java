@@ -69,6 +69,8 @@ final class NativeNode {
 
     static native byte[] generateClusterKey();
 
+    static native int isStorageCallCancelled();
+
     private static native void dropOrphans();
 
     private native void own(long pointer);

@@ -72,6 +72,17 @@ public interface Storage {
     default void sync() throws Exception {}
 
     /**
+     * Whether nobody waits any more for the call of a storage that runs on this thread: it has
+     * taken too long, or the node has closed without it. A method that waits or tries again should
+     * look at this now and then, and throw.
+     *
+     * @return true if the result will be ignored; false on a thread without such a call
+     */
+    static boolean isCallCancelled() {
+        return NativeNode.isStorageCallCancelled() != 0;
+    }
+
+    /**
      * The ready-made storage: each object is a file. It leaves 32 MiB of the disk free.
      *
      * @param directory where the files are; created if it does not exist

@@ -105,6 +105,33 @@ class StorageTest {
     }
 
     @Test
+    void aCallThatNobodyWaitsForLearnsIt() throws Exception {
+        CompletableFuture<Boolean> atFirst = new CompletableFuture<>();
+        CompletableFuture<Boolean> atLast = new CompletableFuture<>();
+        MemoryStorage storage =
+                new MemoryStorage() {
+                    @Override
+                    public void put(String name, byte[] data) throws Exception {
+                        atFirst.complete(Storage.isCallCancelled());
+                        long deadline = System.nanoTime() + OneNode.TIMEOUT.toNanos();
+                        while (!Storage.isCallCancelled() && System.nanoTime() < deadline) {
+                            Thread.sleep(10);
+                        }
+                        atLast.complete(Storage.isCallCancelled());
+                        throw new IOException("given up");
+                    }
+                };
+        try (Node node = open(OneNode.folder(), storage)) {
+            Group group = start(node, new Ledger());
+            propose(group, "a");
+            group.takeSnapshot();
+            assertFalse(OneNode.await(atFirst));
+        }
+        assertTrue(OneNode.await(atLast));
+        assertFalse(Storage.isCallCancelled(), "no call runs on this thread");
+    }
+
+    @Test
     void aStorageThatBlocksHoldsUpNothingButItsSnapshot() throws Exception {
         CountDownLatch inside = new CountDownLatch(1);
         CountDownLatch goOn = new CountDownLatch(1);
