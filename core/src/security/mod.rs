@@ -16,7 +16,7 @@ use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use rustls::client::Resumption;
 use rustls::crypto::{ring as provider, CryptoProvider};
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{Error as PemError, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, TrustAnchor, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::CertifiedKey;
@@ -47,6 +47,10 @@ use verifier::{Refusal, Verifier};
 
 /// The longest PEM file that is read.
 const PEM_BYTES_MAX: u64 = 1 << 20;
+/// In place of the parser's error, which repeats its input: that may be a private key.
+const NOT_PEM: &str = "it is not in the PEM format. Has it lost its line breaks, or its end?";
+/// No private key has fewer characters in Base64.
+const KEY_CHARACTERS_MIN: usize = 43;
 const DAY_SECONDS: u64 = 86_400;
 const WARNING_SECONDS: u64 = 14 * DAY_SECONDS;
 /// The end of the year 9999, when certificates without an end expire.
@@ -329,8 +333,11 @@ fn from_files(
         anchors.push(anchor.to_owned());
     }
     let pem = pem("private_key", private_key)?;
-    let private_key = PrivateKeyDer::from_pem_slice(&pem).map_err(|error| {
-        invalid("private_key", &format!("no private key without a password is in it ({error})"))
+    let private_key = PrivateKeyDer::from_pem_slice(&pem).map_err(|error| match error {
+        PemError::NoItemsFound => {
+            invalid("private_key", "no private key without a password is in it")
+        }
+        _ => invalid("private_key", &format!("{NOT_PEM} Or does it have a password?")),
     })?;
     Ok((anchors, certified(chain, private_key, provider)?))
 }
@@ -379,7 +386,7 @@ fn certificates(option: &str, given: &str) -> Result<Vec<CertificateDer<'static>
     match read {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         Ok(_) => Err(invalid(option, "no certificate in the PEM format is in it")),
-        Err(error) => Err(invalid(option, &format!("it is not in the PEM format ({error})"))),
+        Err(_) => Err(invalid(option, NOT_PEM)),
     }
 }
 
@@ -400,7 +407,12 @@ fn pem(option: &str, given: &str) -> Result<Vec<u8>> {
         std::io::Read::read_to_end(&mut std::io::Read::take(file, PEM_BYTES_MAX), &mut content)?;
         Ok(content)
     };
-    read().map_err(|error: std::io::Error| invalid(option, &format!("{given}: {error}")))
+    // A key in Base64 must not get into the message. It has no dot, as most paths do.
+    let shown = match given.len() < KEY_CHARACTERS_MIN || given.contains('.') {
+        true => given,
+        false => "it has no line `-----BEGIN`, and is no file that can be read",
+    };
+    read().map_err(|error: std::io::Error| invalid(option, &format!("{shown}: {error}")))
 }
 
 fn invalid(option: &str, why: &str) -> Error {

@@ -142,6 +142,37 @@ fn strangers_are_refused_with_the_reason_and_cost_nothing_that_stays() {
     still_serves(&mut one, &mut two);
 }
 
+#[test]
+fn nodes_connect_with_names_of_spiffe_and_replace_their_certificates() {
+    let authority = Authority::new("spiffe");
+    let name = |node_id: &str| format!("spiffe://example.org/db/{node_id}");
+    let secure = |node_id: NodeId| {
+        let id = node_id.to_string();
+        authority.issue(&id, &format!("URI:{}", name(&id)), LATER);
+        let made =
+            Security::new(&authority.credentials(&id), &name("{node_id}"), "orchard", node_id);
+        Arc::new(made.unwrap())
+    };
+    let first = secure(1);
+    let mut one = Node::with(1, |options| options.security = Some(first.clone()));
+    let mut two = Node::with(2, |options| options.security = Some(secure(2)));
+    one.knows(&[&two]);
+    two.knows(&[&one]);
+    drive(&mut [&mut one, &mut two], "connect", |nodes| {
+        nodes.iter().all(|node| node.connected_peers() == 1)
+    });
+
+    authority.issue("new", &format!("URI:{}", name("1")), LATER);
+    first.replace(&authority.credentials("new")).unwrap();
+    let new = first.own_chain().remove(0);
+    drive(&mut [&mut one, &mut two], "both connections have the new certificate", |nodes| {
+        let connections = nodes[1].transport.slots.iter().flatten();
+        let seen = connections.filter_map(|one| one.session.as_ref()?.peer_certificates().first());
+        seen.filter(|certificate| certificate[..] == new[..]).count() == 2
+    });
+    still_serves(&mut one, &mut two);
+}
+
 /// Both ends of the connections belong to this process, and many systems allow only 1,024 open files unless asked.
 fn allow_open_files(count: u64) {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
@@ -234,4 +265,27 @@ fn a_certificate_that_the_others_would_refuse_is_refused_at_the_start() {
     fs::copy(authority.path("expired.key"), authority.path("one.key")).unwrap();
     let why = refusal("one", 1);
     assert!(why.contains("`private_key`") && why.contains("does not belong to"), "{why}");
+}
+
+#[test]
+fn a_private_key_that_cannot_be_read_is_not_shown_in_the_error() {
+    let authority = Authority::new("secret");
+    authority.issue("one", NODE_1, LATER);
+    let refusal = |private_key: String| {
+        let (certificate, authorities) = (authority.path("one.pem"), authority.path("ca.pem"));
+        let credentials = Credentials::Certificate { certificate, private_key, authorities };
+        Security::new(&credentials, "", "orchard", 1).unwrap_err().message
+    };
+    let pem = fs::read_to_string(authority.path("one.key")).unwrap();
+    let bare: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
+    let secret = &bare[48..60];
+    let as_numbers = format!("{:?}", secret.as_bytes()).replace(['[', ']'], "");
+    // This is what becomes of keys in environment variables.
+    for mangled in [pem.replace('\n', "\\n"), pem.replace('\n', " "), bare.clone()] {
+        let why = refusal(mangled);
+        assert!(why.contains("`private_key`"), "{why}");
+        assert!(!why.contains(secret) && !why.contains(&as_numbers), "{why}");
+    }
+    let missing = authority.path("missing.key");
+    assert!(refusal(missing.clone()).contains(&missing), "a path is no secret");
 }
