@@ -163,7 +163,9 @@ impl Node {
                 &format!("`credentials` must be a ClusterKey or a Certificate, not {given}"),
             )
         })?;
-        let part = |at: usize| text(&parts.get_item(at)?, "a part of `credentials`");
+        let names =
+            ["the keys, separated by spaces,", "`certificate`", "`private_key`", "`authorities`"];
+        let part = |at: usize| text(&parts.get_item(at)?, names[at]);
         let made = Credentials::new(part(0)?, part(1)?, part(2)?, part(3)?);
         interpreter::check_process().or_raise(py)?;
         let node = &self.open.node;

@@ -129,6 +129,8 @@ def test_the_cluster_key_is_changed_while_the_cluster_works(trio: dict[int, Memb
         node.set_credentials(libraft.Certificate("no-such.pem", "no-such.pem", "no-such.pem"))
     with pytest.raises(libraft.ArgumentTypeError, match="a ClusterKey or a Certificate, not str"):
         node.set_credentials(new)  # type: ignore[arg-type]
+    with pytest.raises(libraft.ArgumentTypeError, match="separated by spaces, must be a str"):
+        node.set_credentials(libraft.ClusterKey([new]))  # type: ignore[arg-type]
 
 
 def test_a_node_proves_itself_with_the_first_of_its_cluster_keys_and_accepts_all(

@@ -110,6 +110,13 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     assert_eq!(error.code, Code::Corrupted);
     assert!(error.message.contains(block.to_str().unwrap()), "{error}");
 
+    // Whoever restores may have no group left to back up again.
+    let node = Node::open(node_options(&folder, 2)).unwrap();
+    let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
+    let restored = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    let error = restored.wait_ready(TIMEOUT).unwrap_err();
+    assert!(error.message.contains("choose another backup with `restore_index`"), "{error}");
+
     std::fs::remove_file(&block).unwrap();
     let error = backup::find(&*archive, 1, 0, true).unwrap_err();
     assert!(error.message.contains("is missing: back up the group again"), "{error}");

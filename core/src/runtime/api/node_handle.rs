@@ -384,7 +384,8 @@ impl NodeHandle {
 
     pub(crate) fn set_credentials(&self, credentials: &Credentials) -> Result<()> {
         let Some(security) = &self.security else {
-            let message = "this node has plain connections, and there is none that is both plain and protected: open \
+            let message =
+                "this node has plain connections, and cannot change that while it runs: open \
                            it with `cluster_key` or `certificate`";
             return Err(Error::rejected(Code::InvalidArgument, message));
         };

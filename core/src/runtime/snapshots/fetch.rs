@@ -39,8 +39,14 @@ pub(in crate::runtime) fn fetch_backup(
         copy(node, group, archive, manifest)
     })
     .map_err(|error| {
+        let advice = match error.code {
+            Code::Corrupted => {
+                ". If the old group is gone, choose another backup with `restore_index`"
+            }
+            _ => "",
+        };
         let message = format!(
-            "group {group_id} cannot begin with the backup that `restore_from` names: {}",
+            "group {group_id} cannot begin with the backup that `restore_from` names: {}{advice}",
             error.message
         );
         Error { message, ..error }
