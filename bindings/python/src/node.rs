@@ -5,7 +5,7 @@ use std::sync::Arc;
 use libraft::runtime::is_library_thread;
 use libraft::{Credentials, GroupOptions};
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyType};
+use pyo3::types::{PyDict, PyTuple, PyType};
 
 use crate::arguments::{number, text, type_name};
 use crate::call::{runs, would_deadlock, Call, Value};
@@ -32,6 +32,19 @@ pub struct Node {
 
 #[pymethods]
 impl Node {
+    /// Python's own error would not say how to get a node.
+    #[new]
+    #[pyo3(signature = (*_arguments, **_options))]
+    fn new(
+        py: Python<'_>,
+        _arguments: &Bound<'_, PyTuple>,
+        _options: Option<&Bound<'_, PyDict>>,
+    ) -> PyResult<Node> {
+        let message = "a node is not made by `Node(...)`, but by \
+                       `Node.open(cluster=..., node_id=..., directory=...)`";
+        Err(wrong_type(py, message))
+    }
+
     #[doc = open_signature!()]
     /// Opens a node: its data directory, its log, and its address.
     ///

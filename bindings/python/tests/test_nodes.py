@@ -361,3 +361,9 @@ def test_a_group_runs_once_and_can_be_started_again(open_node: OpenNode) -> None
     again = Counter()
     node.start_group(1, again).wait_ready(TIMEOUT_S).result()
     assert again.count == 1
+
+
+def test_calling_the_class_says_how_a_node_is_opened() -> None:
+    node_class: Any = libraft.Node
+    with pytest.raises(TypeError, match=r"Node\.open\("):
+        node_class("cluster", node_id=1)

@@ -6,7 +6,7 @@ import os
 from asyncio import AbstractEventLoop
 from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
 from types import TracebackType
-from typing import Any, Generic, TypeVar, final
+from typing import Any, Generic, NoReturn, TypeVar, final
 
 from _typeshed import ReadableBuffer
 from typing_extensions import disjoint_base
@@ -189,6 +189,7 @@ class Node:
     of the program.
     """
 
+    def __new__(cls, *_arguments: NoReturn, **_options: NoReturn) -> Node: ...
     @classmethod
     def open(
         cls,
