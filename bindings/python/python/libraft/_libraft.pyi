@@ -4,9 +4,9 @@
 
 import os
 from asyncio import AbstractEventLoop
-from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
 from types import TracebackType
-from typing import Any, Generic, TypeVar, final
+from typing import Any, Generic, NoReturn, TypeVar, final
 
 from _typeshed import ReadableBuffer
 from typing_extensions import disjoint_base
@@ -189,6 +189,7 @@ class Node:
     of the program.
     """
 
+    def __new__(cls, *_arguments: NoReturn, **_options: NoReturn) -> Node: ...
     @classmethod
     def open(
         cls,
@@ -216,6 +217,7 @@ class Node:
         private_key: str = "",
         authorities: str = "",
         certificate_name: str = "",
+        cluster_keys: Sequence[str] = (),
     ) -> Node:
         """Opens a node: its data directory, its log, and its address.
 
@@ -268,8 +270,8 @@ class Node:
                 copy) the folder `log` of the data directory.
             cluster_key: The secret that all nodes of the cluster share. With it, connections
                 between nodes are encrypted, and only nodes that have it can connect. `raftctl
-                cluster-key` makes one. To change the key while the cluster runs, list several,
-                separated by spaces: the node proves itself with the first, and accepts all.
+                cluster-key` makes one. To change the key while the cluster runs, see
+                `cluster_keys`. This text may list several keys too, separated by spaces.
             certificate: In place of `cluster_key`: the certificate of this node, from an
                 authority of your own. This is the path of a PEM file, or its content. Set
                 `private_key` and `authorities` too.
@@ -281,6 +283,9 @@ class Node:
                 `{node_id}` in the place of the node's id, for example
                 `spiffe://example.org/database/{node_id}`. By default it is
                 `libraft://{cluster}/node/{node_id}`.
+            cluster_keys: In place of `cluster_key`, while the key is being changed: up to 16
+                keys. The node proves itself with the first, and accepts nodes that have any of
+                them.
 
         Raises:
             InvalidArgumentError: An option is missing or wrong; the message says which.
@@ -688,6 +693,10 @@ class NativeStorage:
     @staticmethod
     def open_directory(directory: str | os.PathLike[str]) -> NativeStorage:
         """Opens a storage in a directory."""
+
+    @staticmethod
+    def is_call_cancelled() -> bool:
+        """Whether nobody waits any more for the call of a storage that runs on this thread."""
 
     def put(self, name: str, data: ReadableBuffer) -> None:
         """Stores an object."""
