@@ -98,3 +98,19 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "One write in a hundred takes more than 100 ms on the disk of a."
+  - interval: 15s
+    input_series:
+      # The disk of a hangs from the second minute on. That of b stalls once.
+      - {series: 'libraft_disk_wait_seconds{instance="a"}', values: '0x4 15+15x56'}
+      - {series: 'libraft_disk_wait_seconds{instance="b"}', values: '0x7 3 0x52'}
+      - {series: 'libraft_disk_sync_seconds_bucket{le="0.1",instance="a"}', values: '0+100x4 400x56'}
+      - {series: 'libraft_disk_sync_seconds_bucket{le="+Inf",instance="a"}', values: '0+100x4 400x56'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: LibraftDiskHangs
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "The disk of a does not answer."
+      # A sync that never ends is never counted as slow.
+      - {eval_time: 12m, alertname: LibraftDiskSlow, exp_alerts: []}

@@ -53,6 +53,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "One write in a hundred takes more than 100 ms on the disk of {{ $labels.instance }}."
+      - alert: LibraftDiskHangs
+        expr: libraft_disk_wait_seconds > 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} does not answer."
       - alert: LibraftCertificateExpires
         expr: libraft_certificate_expiry_timestamp_seconds > 0 and libraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
