@@ -132,6 +132,18 @@ pub enum Command {
         /// The address at which the others reach the new node
         address: String,
     },
+    /// Record the new address of a member that has moved
+    ///
+    /// Start the node at its new address first. Afterwards the others find it there, also after their own restarts.
+    #[command(after_help = "Example:\n  raftctl set-address 3 10.0.1.3:4001")]
+    SetAddress {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// The node that has moved
+        node: u64,
+        /// The address at which the others reach it now
+        address: String,
+    },
     /// Make another node the leader of a group
     Transfer {
         #[command(flatten)]

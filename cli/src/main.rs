@@ -44,6 +44,9 @@ fn run(command: Command) -> Outcome<ExitCode> {
         Command::Replace { group, old, new, address } => {
             members::replace(&group, old, new, &address)
         }
+        Command::SetAddress { group, node, address } => {
+            members::set_address(&group, node, &address)
+        }
         Command::Transfer { group, node } => members::transfer(&group, node),
         Command::Skip { group, index, yes } => members::skip(&group, index, yes),
         Command::Backup { group, archive } => snapshot::back_up(&group, &archive),

@@ -149,6 +149,11 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     change(group, &steps, &format!("node {new} has taken the place of node {old}"))
 }
 
+pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {
+    let steps = [step("set_address", node, address, "", false)];
+    change(group, &steps, &format!("node {node} has the address {address}"))
+}
+
 pub fn transfer(group: &GroupTarget, node: u64) -> Outcome<()> {
     let group_id = group_id(group)?;
     ask(&group.target.directory, &["transfer", &group_id, &node.to_string()])?;
