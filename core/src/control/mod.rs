@@ -205,6 +205,8 @@ impl Request<'_> {
     /// Has the leader answer, over a connection of its own.
     fn pass_on(&self, leader: &Leader, client: &mut Client) -> Result<()> {
         let Leader { node_id, address } = leader;
+        let reached_at = self.node.peer_addresses.lock().get(node_id).cloned();
+        let address = reached_at.as_ref().unwrap_or(address);
         let dial =
             Dial { address, intent: Intent::Control, node_id: *node_id, timeout: IO_TIMEOUT };
         let (mut stream, _, _guard) = self.node.dial(&dial)?;

@@ -181,6 +181,11 @@ impl Transport {
             .map(|advertised| &*advertised.address)
     }
 
+    /// The address at which a node was last dialed.
+    pub fn dialed_address(&self, node_id: NodeId) -> Option<&str> {
+        self.peers.get(&node_id).map(|peer| &*peer.resolved_from)
+    }
+
     /// The incarnation that a node last had, and the address where it was, if it has proved to be that node.
     pub fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         let proven = self.peers.get(&node_id)?.proven.as_ref()?;

@@ -57,6 +57,8 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) sync_times: Histogram,
     /// How long messages to each peer and back take.
     pub(in crate::runtime) round_trips: Mutex<BTreeMap<NodeId, Histogram>>,
+    /// Where each connected peer was reached. If it has moved, the membership may have another address.
+    pub(crate) peer_addresses: Mutex<BTreeMap<NodeId, String>>,
     /// The connections of background threads.
     pub(crate) connections: BlockingConnections,
     groups: Mutex<BTreeMap<GroupId, Arc<GroupHandle>>>,
@@ -130,6 +132,7 @@ impl NodeHandle {
             security,
             sync_times: Histogram::default(),
             round_trips: Mutex::default(),
+            peer_addresses: Mutex::default(),
             completions: Completions::default(),
             machine_threads: Arc::default(),
             background,

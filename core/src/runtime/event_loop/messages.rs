@@ -85,6 +85,9 @@ impl EventLoop {
             },
             Inbound::Connected { peer } => {
                 let (node, peer) = (self.node.identity.node_id, peer.node_id);
+                if let Some(address) = self.network.dialed_address(peer) {
+                    self.node.peer_addresses.lock().insert(peer, address.to_string());
+                }
                 match self.peers.lost.remove(&peer) {
                     true => tracing::info!(node, peer, "connected again"),
                     false => tracing::info!(node, peer, "connected"),
@@ -92,6 +95,7 @@ impl EventLoop {
             }
             Inbound::Disconnected { node_id: peer } => {
                 let node = self.node.identity.node_id;
+                self.node.peer_addresses.lock().remove(&peer);
                 if self.peers.lost.insert(peer) && !self.shutdown.has_begun() {
                     tracing::warn!(node, peer, "the connection is lost, and is tried again");
                 }

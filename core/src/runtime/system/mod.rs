@@ -95,6 +95,10 @@ pub trait Network: Send {
     /// Returns what must be saved about peers, if it has changed.
     fn take_memory(&mut self) -> Option<Vec<u8>>;
     fn status(&self) -> TransportStatus;
+    /// The address at which a node was last dialed, if that is known.
+    fn dialed_address(&self, _node_id: NodeId) -> Option<&str> {
+        None
+    }
     /// How long a message to each connected peer and its acknowledgement take at present, as far as that is known.
     fn round_trips(&self) -> Vec<(NodeId, Duration)> {
         Vec::new()

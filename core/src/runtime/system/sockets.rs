@@ -130,6 +130,10 @@ impl Network for Sockets {
         self.transport.advertised_address(peer)
     }
 
+    fn dialed_address(&self, node_id: NodeId) -> Option<&str> {
+        self.transport.dialed_address(node_id)
+    }
+
     fn round_trips(&self) -> Vec<(NodeId, Duration)> {
         self.transport.round_trips()
     }
