@@ -254,6 +254,7 @@ impl Request<'_> {
     }
 
     fn status(&self) -> Result<String> {
+        self.node.refresh_free_space();
         let mut groups = Vec::new();
         for handle in self.node.groups() {
             groups.push(Json(described(&Group::new(self.node.clone(), handle))?));

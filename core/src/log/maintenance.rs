@@ -45,6 +45,8 @@ pub(super) struct Maintenance {
     /// The last job only measured the free space. The next call of `due` does not measure again, or a full
     /// disk would be measured without a pause.
     was_measured: bool,
+    /// The free space is to be measured, even if no other job is due.
+    is_measure_due: bool,
     /// Up to this size the checkpoint is not renewed: twice what it took after the last renewal.
     disk_bytes_max: u64,
     /// The bytes that the checkpoint may take in addition to a multiple of its live bytes.
@@ -74,6 +76,7 @@ impl Maintenance {
             is_checkpoint_next: false,
             starved_at: None,
             was_measured: false,
+            is_measure_due: false,
             disk_bytes_max: 0,
             disk_bytes_min: CHECKPOINT_BYTES_MIN.min(capacity_bytes / 2),
             failures: 0,
@@ -126,6 +129,8 @@ impl Log {
             return None;
         };
         self.maintenance.is_under_way = true;
+        // Every job measures the free space.
+        self.maintenance.is_measure_due = false;
         Some(MaintenanceJob {
             work,
             files: Arc::clone(&self.files),
@@ -133,6 +138,12 @@ impl Log {
             folder: Arc::clone(&self.folder),
             garbage: std::mem::take(&mut self.maintenance.garbage),
         })
+    }
+
+    /// Makes a job due that measures the free space. A log that writes little has no other jobs for a long
+    /// time, and would not notice that something else fills its disk.
+    pub fn measure_free_space(&mut self) {
+        self.maintenance.is_measure_due = true;
     }
 
     fn due(&mut self) -> Option<Work> {
@@ -170,7 +181,7 @@ impl Log {
             return Some(surplus);
         }
         let is_short = ready < READY_SEGMENTS || !self.admits(0);
-        if is_short || !self.maintenance.garbage.is_empty() {
+        if is_short || self.maintenance.is_measure_due || !self.maintenance.garbage.is_empty() {
             measure()
         } else {
             None

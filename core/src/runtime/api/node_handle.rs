@@ -1,7 +1,7 @@
 //! What a node's handles, its event loop and its other threads share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
@@ -65,6 +65,8 @@ pub(crate) struct NodeHandle {
     /// The groups that the log held when the node was opened.
     pub(crate) recovered_groups: BTreeSet<GroupId>,
     next_key: AtomicU64,
+    /// Somebody watches the free space, so the next tick has it measured.
+    pub(in crate::runtime) wants_free_space: AtomicBool,
     status: Mutex<NodeStatus>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Control,
@@ -133,6 +135,7 @@ impl NodeHandle {
             sync_times: Histogram::default(),
             round_trips: Mutex::default(),
             peer_addresses: Mutex::default(),
+            wants_free_space: AtomicBool::new(false),
             completions: Completions::default(),
             machine_threads: Arc::default(),
             background,
@@ -256,8 +259,14 @@ impl NodeHandle {
         }
     }
 
+    /// Has the free space measured for the next status. Measuring may block, so this call does not wait for it.
+    pub(crate) fn refresh_free_space(&self) {
+        self.wants_free_space.store(true, Ordering::Relaxed);
+    }
+
     /// See [`crate::Node::metrics`].
     pub(crate) fn metrics(&self) -> String {
+        self.refresh_free_space();
         let groups = self.groups();
         let views: Vec<GroupView<'_>> = groups
             .iter()

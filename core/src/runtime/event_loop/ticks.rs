@@ -1,5 +1,6 @@
 //! The clock of the event loop.
 
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::groups::Stage;
@@ -51,6 +52,9 @@ impl EventLoop {
         self.update_space();
         for jobs in self.node.background.all() {
             jobs.start_missing_thread();
+        }
+        if self.node.wants_free_space.swap(false, Ordering::Relaxed) {
+            self.log.measure_free_space();
         }
         self.disk.maintenance_due();
         self.node.machine_threads.relieve();
