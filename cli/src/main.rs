@@ -19,7 +19,14 @@ mod text;
 mod top;
 
 fn main() -> ExitCode {
-    match run(Arguments::parse().command) {
+    let command = Arguments::parse().command;
+    // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its own, and
+    // must be able to report their errors.
+    if !matches!(command, Command::Bench(_)) {
+        // SAFETY: no handler is installed, and no other thread runs yet.
+        unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };
+    }
+    match run(command) {
         Ok(code) => code,
         Err(error) => {
             eprintln!("raftctl: {error}");

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::arguments::GroupTarget;
 use crate::ask::{ask, group_id};
 use crate::bench::Outcome;
-use crate::text::{confirm, number, print_table, size, text};
+use crate::text::{confirm, explain, number, print_table, size, text};
 
 pub fn show(group: &GroupTarget) -> Outcome<()> {
     let found = of_group(group)?;
@@ -167,8 +167,9 @@ pub fn transfer(group: &GroupTarget, node: u64) -> Outcome<()> {
 pub fn skip(group: &GroupTarget, index: u64, yes: bool) -> Outcome<()> {
     let group_id = group_id(group)?;
     if !yes {
-        println!("No member of group {group_id} will ever apply entry {index}: what a user did with it is lost.");
-        println!("If a new version of the program can apply it, install that instead.");
+        let say = |line: &str| explain(group.target.json, line);
+        say(&format!("No member of group {group_id} will ever apply entry {index}: what a user did with it is lost."));
+        say("If a new version of the program can apply it, install that instead.");
         if !confirm(&index.to_string())? || !confirm("skip")? {
             return Err("nothing was changed".into());
         }

@@ -58,7 +58,7 @@ pub fn print(status: &Value) {
     }
     for group in groups(status) {
         for line in members::held_back(group) {
-            println!("group {}: {line}", group["group_id"]);
+            println!("group {}: {line}", group["status"]["group_id"]);
         }
     }
     for problem in problems(status) {

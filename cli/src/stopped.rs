@@ -7,7 +7,7 @@ use serde_json::{json, Value};
 
 use crate::arguments::StoppedTarget;
 use crate::bench::Outcome;
-use crate::text::{confirm, print_table, size};
+use crate::text::{confirm, explain, print_table, size};
 
 fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
     let (log, snapshots) = (&target.log_directory, &target.snapshot_directory);
@@ -141,22 +141,27 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
             .ok_or_else(|| format!("the node holds nothing of group {id}"))?,
     };
     let (group_id, position) = (group.group_id, position(group));
-    println!(
+    let say = |line: &str| explain(target.json, line);
+    say(&format!(
         "group {group_id} had the voters {}. The log of node {node_id} ends at {position}.",
         voters(group)
-    );
-    println!();
-    println!("Recover a group only if a majority of its voters is lost for good. Do it on one node only: the one whose log");
-    println!("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
-    println!("Node {node_id} becomes the only member. Entries that only the others have are lost: those that came behind {position}.");
-    println!("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
+    ));
+    say("");
+    say("Recover a group only if a majority of its voters is lost for good. Do it on one node only: the one whose log");
+    say("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
+    say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those that came behind {position}."));
+    say("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
     if !yes && !confirm(&position)? {
         node.close()?;
         return Err("nothing was changed".into());
     }
     node.recover(group_id)?;
     node.close()?;
-    println!("node {node_id} is the only member of group {group_id}: start it, and add others with `raftctl add`");
+    say(&format!("node {node_id} is the only member of group {group_id}: start it, and add others with `raftctl add`"));
+    if target.json {
+        let (term, index) = (group.last_term, group.last_index);
+        println!("{}", json!({ "group_id": group_id, "last_term": term, "last_index": index }));
+    }
     Ok(())
 }
 
@@ -164,6 +169,9 @@ pub fn forget(target: &StoppedTarget, group_id: u64, force: bool) -> Outcome<()>
     let mut node = open(target)?;
     node.forget_group(group_id, force)?;
     node.close()?;
-    println!("the node holds nothing of group {group_id} any more");
+    match target.json {
+        true => println!("{}", json!({ "group_id": group_id })),
+        false => println!("the node holds nothing of group {group_id} any more"),
+    }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Tables, sizes and times, as people read them.
 
-use std::io::{BufRead, Write};
+use std::io::BufRead;
 
 use serde_json::Value;
 
@@ -36,11 +36,17 @@ fn table(rows: &[Vec<String>]) -> String {
     text
 }
 
+/// Prints a line for a person. With `--json` it goes to standard error, because a program reads the output.
+pub fn explain(is_json: bool, line: &str) {
+    match is_json {
+        true => eprintln!("{line}"),
+        false => println!("{line}"),
+    }
+}
+
 /// Asks a person to type a word. Without a person, the answer is no.
 pub fn confirm(word: &str) -> Outcome<bool> {
-    println!();
-    print!("To go on, type {word}: ");
-    std::io::stdout().flush()?;
+    eprint!("\nTo go on, type {word}: ");
     let mut answer = String::new();
     std::io::stdin().lock().read_line(&mut answer)?;
     Ok(answer.trim() == word)

@@ -1,8 +1,10 @@
 //! `raftctl` on a running cluster, as an operator uses it.
 
+use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::{Command, Output};
-use std::time::Duration;
+use std::process::{Command, Output, Stdio};
+use std::time::{Duration, Instant};
 
 use libraft::machine::{Apply, Reply, SnapshotReader, SnapshotWriter};
 use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions, StateMachine};
@@ -216,6 +218,71 @@ fn a_group_that_lost_its_majority_goes_on_with_one_node() {
     cluster.join(node, &[]);
     cluster.raftctl(2, &["add", "3", &address]);
     assert_eq!(cluster.voters(2), [2, 3]);
+}
+
+#[test]
+fn the_status_says_which_members_hold_back_a_new_version() {
+    let mut cluster = Cluster::start("version");
+    let (node, group) = &mut cluster.members[0];
+    group.stop().expect("it stops");
+    let options = GroupOptions { group_id: 7, machine_version: 3, ..GroupOptions::default() };
+    *group = node.start_group(options, Box::new(Machine)).expect("the group starts");
+    let deadline = Instant::now() + TIMEOUT;
+    while !cluster.raftctl(1, &["status"]).contains("version 3") && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    let status = cluster.raftctl(1, &["status"]);
+    let line = "group 7: version 3 of the state machine waits for node 2 (has 0), node 3 (has 0)\n";
+    assert!(status.contains(line), "{status}");
+}
+
+#[test]
+fn with_json_the_output_of_a_command_is_json_and_nothing_else() {
+    let mut cluster = Cluster::start("json");
+    let json = |cluster: &Cluster, command: &str| {
+        let output = cluster.run(1, &Vec::from_iter(command.split(' ').chain(["--json"])));
+        assert!(output.status.success(), "{command}: {output:?}");
+        let value = serde_json::from_slice::<Value>(&output.stdout);
+        value.unwrap_or_else(|_| panic!("{command}: {output:?}"))
+    };
+    let node = cluster.open(4);
+    let address = node.status().expect("it is open").address;
+    cluster.join(node, &[]);
+    json(&cluster, &format!("add 4 {address} --learner"));
+    assert_eq!(cluster.voters(1), [1, 2, 3]);
+    json(&cluster, "promote 4");
+    assert_eq!(cluster.voters(1), [1, 2, 3, 4]);
+    for command in ["status", "health", "top --times 1", "metrics", "snapshot", "remove 4"] {
+        json(&cluster, command);
+    }
+    let declined = cluster.run(1, &["skip", "--index", "1", "--json"]);
+    assert!(declined.stdout.is_empty(), "{declined:?}");
+    for (node, _) in cluster.members.drain(..) {
+        node.close().expect("it closes");
+    }
+    json(&cluster, "verify");
+    let last_index = json(&cluster, "inspect")["groups"][0]["last_index"].take();
+    assert_eq!(json(&cluster, "recover --yes")["last_index"], last_index);
+    assert_eq!(json(&cluster, "forget-group 7 --force")["group_id"], 7);
+}
+
+#[test]
+fn raftctl_ends_quietly_when_its_reader_has_gone() {
+    let cluster = Cluster::start("pipe");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+    command.args(["top", "--seconds", "0.01", "--directory"]).arg(cluster.directory(1));
+    let mut top = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it runs");
+    // This is what `| head -1` does.
+    let first = BufReader::new(top.stdout.take().expect("it is a pipe")).lines().next();
+    assert!(first.is_some());
+    assert_eq!(String::from_utf8_lossy(&top.wait_with_output().expect("it ends").stderr), "");
+}
+
+#[test]
+fn only_the_user_of_the_node_may_open_its_socket() {
+    let cluster = Cluster::start("mode");
+    let socket = std::fs::metadata(cluster.directory(1).join("control")).expect("it is there");
+    assert_eq!(socket.permissions().mode() & 0o777, 0o600);
 }
 
 #[test]
