@@ -346,7 +346,7 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     for (name, help, value) in values {
         text.family(&format!("libraft_member_{name}"), "gauge", help);
         for group in led() {
-            for member in &group.members {
+            for member in newest_members(group) {
                 text.sample("", &of_member(group, member), value(group, member));
             }
         }
@@ -357,10 +357,19 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         "How long ago the leader last heard from a member.",
     );
     for group in led() {
-        for member in &group.members {
+        for member in newest_members(group) {
             text.sample("", &of_member(group, member), seconds(member.last_contact_ms));
         }
     }
+}
+
+/// One member of each node. A node that returns with an empty directory is two members for a while, and
+/// Prometheus takes only one sample with the same labels.
+fn newest_members<'a>(group: &'a GroupView<'_>) -> impl Iterator<Item = &'a Member> {
+    group.members.iter().filter(|member| {
+        let mut of_node = group.members.iter().filter(|other| other.node_id == member.node_id);
+        of_node.all(|other| other.raft_id <= member.raft_id)
+    })
 }
 
 fn voters<'a>(group: &'a GroupView<'_>) -> impl Iterator<Item = &'a Member> + Clone {
@@ -475,6 +484,20 @@ mod tests {
             );
             assert!(text.contains("libraft_member_lag_entries{group=\"7\",peer=\"9\"} 10\n"));
         }
+    }
+
+    #[test]
+    fn a_node_that_returns_with_an_empty_directory_has_each_metric_once() {
+        let returning =
+            Member { raft_id: 4, match_index: 30, ..member(3, MemberRole::Learner, 10) };
+        let members = vec![member(3, MemberRole::Voter, 5000), returning];
+        let status =
+            GroupStatus { group_id: 7, last_index: 100, role: Role::Leader, ..Default::default() };
+        let group = GroupView { status, members, metrics: &Default::default(), election_ms: 1000 };
+        let times = NodeTimes { sync: &Histogram::default(), round_trips: &BTreeMap::new() };
+        let text = text(&NodeStatus::default(), 0, &times, &[group]);
+        assert_eq!(text.matches("peer=\"3\"").count(), 4, "{text}");
+        assert!(text.contains("libraft_member_lag_entries{group=\"7\",peer=\"3\"} 70\n"), "{text}");
     }
 
     #[test]
