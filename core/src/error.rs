@@ -180,8 +180,8 @@ impl Error {
     /// What to do about a node that has lost data that it had acknowledged. The advice must not make anybody
     /// delete the last copy of something.
     pub(crate) const REPLACE_NODE: &'static str =
-        "If its groups have a leader without this node, remove the node from \
-        them, empty its directories, and add it again; else delete nothing";
+        "If its groups have a leader without this node, empty its directories and start it (with \
+        protected connections it is taken back; with plain ones use `raftctl replace`); else delete nothing";
 
     /// What becomes of a node whose data directory was emptied or replaced.
     pub(crate) const TAKEN_BACK: &'static str =

@@ -130,6 +130,8 @@ fn a_node_whose_data_directory_was_set_back_is_refused() {
     own.openings = opened(&[5, 7]);
     let why = sentence(&mut two, own, 2);
     assert!(why.contains("older copy") && why.contains("else delete nothing"), "{why}");
+    // Removing it first would leave the group with fewer voters.
+    assert!(why.contains("taken back") && !why.contains("remove the node"), "{why}");
 }
 
 #[test]
