@@ -118,6 +118,10 @@ impl<C> Replica<C> {
         if self.snapshots.restore_delay.is_some() {
             return self.snapshots.restore_delay.clone();
         }
+        // Entries also wait for a disk that is full. That needs another repair than one that hangs.
+        if self.trouble.admission == Admission::Full && self.full_since().is_some() {
+            return self.trouble.admission.refusal();
+        }
         let (code, message) = if let Some(since) = self.disk_hangs_since() {
             let message = format!(
                 "the disk of this node has not answered for {:.1} s",

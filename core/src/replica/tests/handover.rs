@@ -93,6 +93,19 @@ fn a_leader_whose_disk_is_full_hands_over() {
 }
 
 #[test]
+fn a_member_that_waits_for_space_does_not_say_that_its_disk_hangs() {
+    let mut world = World::formed(3);
+    world.propose(1, "admitted, but the disk has no room for it");
+    live(&mut world, 3, &[3], &[]);
+    for (admission, code) in [(Admission::Behind, Code::Timeout), (Admission::Full, Code::NoSpace)]
+    {
+        world.step(3, space(admission));
+        live(&mut world, 30, &[3], &[]);
+        assert_eq!(world.status(3).warning.map(|warning| warning.code), Some(code));
+    }
+}
+
+#[test]
 fn a_leader_whose_machine_does_not_apply_hands_over() {
     let mut world = World::formed(3);
     world.propose(1, "a");
