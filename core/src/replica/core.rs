@@ -308,6 +308,9 @@ impl<C> Replica<C> {
                 }
             }
             Event::StateLost { error, is_begun } => self.state_lost(error, is_begun),
+            Event::SnapshotDoesNotFit { index, error } => {
+                self.trouble.snapshot_does_not_fit(index, &error)
+            }
             Event::RestoreDelayed { error } => self.restore_delayed(&error),
             Event::Applied { results } => self.applied(results),
             Event::MachineFailed { error } => self.machine_failed(error),

@@ -90,6 +90,11 @@ pub enum Event<C> {
     RestoreDelayed {
         error: Error,
     },
+    /// The snapshot at `index` was not received, because there is no space for it. The sender tries again.
+    SnapshotDoesNotFit {
+        index: Index,
+        error: Error,
+    },
     /// The oldest outstanding `MachineWork::Apply` is done: one result for each of its entries, in
     /// order.
     Applied {

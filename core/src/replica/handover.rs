@@ -27,6 +27,8 @@ pub struct Trouble {
     full_since: Option<u64>,
     /// Why the log refuses entries, if it does.
     admission: Admission,
+    /// The index of the last snapshot that had no space here, and the warning about it.
+    refused_snapshot: Option<(Index, Error)>,
     /// The tick at which the state machine got stuck: it has had entries to apply
     /// since, and has applied none.
     machine_since: Option<u64>,
@@ -50,6 +52,20 @@ impl Trouble {
             Admission::Admitted => None,
             _ => self.full_since.or(Some(now)),
         };
+    }
+
+    pub fn snapshot_does_not_fit(&mut self, index: Index, error: &Error) {
+        let message = format!(
+            "the replica cannot catch up while the storage of its snapshots is full: {}",
+            error.message
+        );
+        self.refused_snapshot = Some((index, Error::rejected(error.code, message)));
+    }
+
+    /// The warning about a snapshot that had no space. It lasts until the replica has caught up with it.
+    fn snapshot_warning(&self, applied: Index) -> Option<Error> {
+        let (index, warning) = self.refused_snapshot.as_ref()?;
+        (applied < *index).then(|| warning.clone())
     }
 
     fn look_at_machine(&mut self, applied: Index, has_work: bool, now: u64) {
@@ -140,7 +156,9 @@ impl<C> Replica<C> {
                 ),
             )
         } else {
-            return self.state_warning();
+            return self
+                .state_warning()
+                .or_else(|| self.trouble.snapshot_warning(self.apply.applied()));
         };
         Some(Error::rejected(code, message))
     }

@@ -106,6 +106,19 @@ fn a_member_that_waits_for_space_does_not_say_that_its_disk_hangs() {
 }
 
 #[test]
+fn a_member_without_space_for_a_snapshot_has_a_warning_until_it_has_caught_up() {
+    let mut world = World::formed(3);
+    let index = world.status(3).last_index + 1;
+    let error = Error::rejected(Code::NoSpace, "0 bytes are free");
+    world.step(3, Event::SnapshotDoesNotFit { index, error });
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(world.status(3).warning.map(|warning| warning.code), Some(Code::NoSpace));
+    world.propose(1, "a");
+    live(&mut world, 3, &[], &[]);
+    assert!(world.status(3).warning.is_none());
+}
+
+#[test]
 fn a_leader_whose_machine_does_not_apply_hands_over() {
     let mut world = World::formed(3);
     world.propose(1, "a");

@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::api::group_handle::{GroupHandle, Moved};
+use super::super::api::inbox::Command;
 use super::super::api::node_handle::NodeHandle;
 use crate::error::{Code, Error};
 use crate::event::GroupEvent;
 use crate::ids::{Index, NodeId};
 use crate::lock::Mutex;
+use crate::replica::Event;
 
 /// An event comes whenever so much has moved.
 const EVENT_EVERY_BYTES: u64 = 16 << 20;
@@ -108,6 +110,11 @@ impl Progress {
                 &transfer,
                 GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code },
             );
+            if let (Direction::In, Code::NoSpace) = (&self.direction, code) {
+                let event = Event::SnapshotDoesNotFit { index, error: error.clone() };
+                // A node that closes needs no warning.
+                let _ = self.node.command(Command::Event { key: transfer.group.key, event });
+            }
         }
         transfer.moved
     }
