@@ -6,6 +6,7 @@
 
 use std::cell::Cell;
 use std::fmt::Write;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicI32, AtomicPtr, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -80,7 +81,7 @@ pub(crate) fn log_origin() -> u64 {
 
 /// Called for each record, on any thread, possibly on several at once, and possibly inside a call to the
 /// library. It must not block for long. What the library logs on a thread while that thread runs the listener
-/// is lost.
+/// is lost. If it panics, only that record is lost.
 pub type LogListener = Arc<dyn Fn(&LogRecord) + Send + Sync>;
 
 /// Sets the log listener of the whole process, and replaces the previous one. It receives records of `level`
@@ -188,29 +189,25 @@ impl Subscriber for HookSubscriber {
     }
 
     fn event(&self, event: &Event<'_>) {
-        struct Leave;
-        impl Drop for Leave {
-            fn drop(&mut self) {
-                INSIDE.set(false);
-            }
-        }
         let level = level_of(event.metadata());
         let hook = cell().hook.read().clone();
         let Some(hook) = hook.filter(|hook| level <= hook.level) else { return };
         if INSIDE.replace(true) {
             return;
         }
-        // Also if the listener panics.
-        let _leave = Leave;
-        let mut text = Text::default();
-        event.record(&mut text);
-        (hook.listener)(&LogRecord {
-            level,
-            target: event.metadata().target(),
-            line: event.metadata().line().unwrap_or(0),
-            message: text.message + &text.fields,
-            origin: log_origin(),
-        });
+        // `eprintln!` panics if it writes to a full disk. That must not stop the node.
+        let _ = catch_unwind(AssertUnwindSafe(|| {
+            let mut text = Text::default();
+            event.record(&mut text);
+            (hook.listener)(&LogRecord {
+                level,
+                target: event.metadata().target(),
+                line: event.metadata().line().unwrap_or(0),
+                message: text.message + &text.fields,
+                origin: log_origin(),
+            });
+        }));
+        INSIDE.set(false);
     }
 
     // Spans are ignored.
@@ -257,26 +254,28 @@ impl Visit for Text {
 
 #[cfg(test)]
 mod tests {
-    use std::panic::{catch_unwind, AssertUnwindSafe};
     use std::sync::Mutex;
 
     use super::*;
 
     #[test]
-    fn a_thread_on_which_a_listener_panicked_still_reports_its_records() {
+    fn a_thread_on_which_a_listener_panicked_goes_on_and_still_reports_its_records() {
         let heard = Arc::new(Mutex::new(Vec::new()));
         let heard_by_listener = heard.clone();
         // Other tests log at the same time.
         let listener = move |record: &LogRecord| match record.message.as_str() {
-            "panic now" => panic!("on purpose"),
+            "panic now" => {
+                heard_by_listener.lock().unwrap().push(record.clone());
+                panic!("on purpose")
+            }
             "and then" => heard_by_listener.lock().unwrap().push(record.clone()),
             _ => {}
         };
         set_log_listener(LogLevel::Error, Some(Arc::new(listener))).unwrap();
-        let logged = catch_unwind(AssertUnwindSafe(|| tracing::error!("panic now")));
-        assert!(logged.is_err(), "the listener was not called");
+        tracing::error!("panic now");
+        assert_eq!(heard.lock().unwrap().len(), 1, "the listener was not called");
         tracing::error!("and then");
         set_log_listener(LogLevel::Off, None).unwrap();
-        assert_eq!(heard.lock().unwrap().len(), 1);
+        assert_eq!(heard.lock().unwrap().len(), 2);
     }
 }
