@@ -27,7 +27,7 @@ WARNINGS    := -std=c11 -Wall -Wextra -pedantic -Werror
 SYSTEM_LIBS := -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults test test-all test-loaded lint \
+.PHONY: help setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded lint \
         conformance-accept exit-matrix fuzz bench bench-snapshots bench-languages sim sim-long soak soak-bindings power-cuts package-python \
         package-node package-java generate header abi-accept third-party install clean
 
@@ -74,6 +74,12 @@ FAULTS ?= --nodes 3,5
 faults: kv ## how long nobody can write when a node, its disk or its network fails; FAULTS="--only disk"
 	@$(CARGO) build --locked --quiet --profile $(PROFILE) -p libraft-faults
 	@$(BUILD)/faults --kv $(BUILD)/kv --work target/faults $(FAULTS)
+
+# Only the repairs whose name contains this text.
+REPAIRS ?=
+repairs: build ## each repair of docs/operations.md on a real cluster, and what it costs; REPAIRS=disk
+	@$(CARGO) build --locked --quiet --profile $(PROFILE) -p libraft-tests -p raftctl --bin repairs --bin list_member --bin raftctl
+	@$(BUILD)/repairs $(BUILD) target/repairs "$(REPAIRS)"
 
 lint: runner ## formatting, clippy, the C boundary, names, licences
 	$(RUN) lint

@@ -6,6 +6,16 @@ use std::collections::{HashMap, HashSet};
 pub struct History {
     entries: HashMap<String, Outcome>,
     codes: HashMap<String, usize>,
+    acknowledgements: Vec<Acknowledgement>,
+}
+
+/// A proposal that succeeded.
+pub struct Acknowledgement {
+    pub text: String,
+    pub term: u64,
+    pub index: u64,
+    /// When the member gave the answer: see [`crate::monotonic_ms`].
+    pub at_ms: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -22,11 +32,13 @@ impl History {
         assert_eq!(before, None, "the test proposed '{text}' twice");
     }
 
-    /// Records an answer: `done`, `rejected` or `unknown`, the entry, and more.
+    /// Records an answer: `done`, `rejected` or `unknown`, the entry, and more. Or records
+    /// `proposed` and the entry, from a member that has its own client.
     pub fn record(&mut self, line: &str) {
         let mut words = line.split(' ');
         let (Some(word), Some(text)) = (words.next(), words.next()) else { return };
         let outcome = match word {
+            "proposed" => return self.proposed(text),
             "done" => Outcome::Done,
             "rejected" => Outcome::Rejected,
             "unknown" => Outcome::Unknown,
@@ -36,9 +48,29 @@ impl History {
         let known = known.unwrap_or_else(|| panic!("'{text}' was answered but never proposed"));
         assert_eq!(*known, Outcome::Unanswered, "'{text}' was answered twice: {line}");
         *known = outcome;
-        if let (Outcome::Rejected | Outcome::Unknown, Some(code)) = (outcome, words.next()) {
+        if outcome == Outcome::Done {
+            let numbers: Vec<u64> = words.filter_map(|word| word.parse().ok()).collect();
+            // A member of an older build prints only the index.
+            if let [index, term, at_ms] = numbers[..] {
+                let text = text.to_string();
+                self.acknowledgements.push(Acknowledgement { text, term, index, at_ms });
+            }
+        } else if let Some(code) = words.next() {
             *self.codes.entry(code.to_string()).or_default() += 1;
         }
+    }
+
+    pub fn acknowledgements(&self) -> &[Acknowledgement] {
+        &self.acknowledgements
+    }
+
+    /// The group is recovered from a log that ends at this entry. From now on no member may hold what was
+    /// acknowledged after it. Returns how many proposals that is.
+    pub fn discard_after(&mut self, term: u64, index: u64) -> usize {
+        let all = self.acknowledgements.iter();
+        let later = all.filter(|done| (done.term, done.index) > (term, index));
+        self.entries.extend(later.clone().map(|done| (done.text.clone(), Outcome::Rejected)));
+        later.count()
     }
 
     /// How many proposals were answered with this code.

@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::check::History;
+use crate::machine::POISON;
 use crate::port::Port;
 use crate::process::Process;
 
@@ -12,6 +13,8 @@ pub struct Cluster {
     launch: Launch,
     directory: PathBuf,
     ports: Vec<Port>,
+    /// They stay reserved, so that no other test answers at an address that the members still dial.
+    former_ports: Vec<Port>,
     members: Vec<Option<Process>>,
     settings: Settings,
     pub history: History,
@@ -77,6 +80,7 @@ impl Cluster {
             launch,
             directory: directory.to_path_buf(),
             ports,
+            former_ports: Vec::new(),
             members: (0..settings.members).map(|_| None).collect(),
             settings,
             history: History::default(),
@@ -105,6 +109,38 @@ impl Cluster {
         let first = process.read_line(TIMEOUT);
         assert_eq!(first.as_deref(), Some("ready"), "member {} does not start", member + 1);
         self.members[member] = Some(process);
+    }
+
+    /// Reserves an address for one more member, and returns its position. It does not run yet.
+    pub fn grow(&mut self) -> usize {
+        self.ports.push(Port::reserve().expect("a free port"));
+        self.members.push(None);
+        self.members.len() - 1
+    }
+
+    /// Gives a member another address, from its next start on.
+    pub fn change_address(&mut self, member: usize) {
+        let port = Port::reserve().expect("a free port");
+        self.former_ports.push(std::mem::replace(&mut self.ports[member], port));
+    }
+
+    /// Starts or stops the client inside a member, which proposes all the time.
+    pub fn set_client(&mut self, member: usize, is_on: bool) {
+        self.ask(member, if is_on { "client on" } else { "client off" });
+    }
+
+    /// Makes a member call `set_credentials` with these cluster keys.
+    pub fn set_keys(&mut self, member: usize, keys: &str) {
+        self.ask(member, &format!("keys {keys}"));
+    }
+
+    /// Proposes an entry that a defective state machine cannot apply.
+    pub fn put_poison(&mut self, member: usize) {
+        let text = format!("{POISON}{}-{}", self.next_entry, member + 1);
+        self.next_entry += 1;
+        self.history.proposed(&text);
+        let process = self.members[member].as_mut().expect("the member is running");
+        assert!(process.send_line(&format!("put {text} 0")), "member {} is gone", member + 1);
     }
 
     /// Proposes `count` entries at a member, each with a text of its own.
@@ -153,7 +189,12 @@ impl Cluster {
 
     /// Asks all members to end, and waits until they have.
     pub fn finish(&mut self) {
-        for process in self.members.iter_mut().filter_map(Option::take) {
+        (0..self.members.len()).for_each(|member| self.stop(member));
+    }
+
+    /// Asks one member to end, and waits until it has.
+    pub fn stop(&mut self, member: usize) {
+        if let Some(process) = self.members[member].take() {
             for line in process.finish() {
                 self.history.record(&line);
             }
@@ -253,7 +294,7 @@ impl Cluster {
         }
     }
 
-    /// Sends a question, and returns the words that follow it in the answer.
+    /// Sends a question, and returns the words that follow its first word in the answer.
     fn ask(&mut self, member: usize, question: &str) -> Vec<String> {
         let deadline = Instant::now() + TIMEOUT;
         let process = self.members[member].as_mut().expect("the member is running");
@@ -265,7 +306,7 @@ impl Cluster {
             });
             let mut words = line.split(' ').map(str::to_string);
             match words.next() {
-                Some(word) if word == question => return words.collect(),
+                Some(word) if question.split(' ').next() == Some(&word) => return words.collect(),
                 _ => self.history.record(&line),
             }
         }
@@ -331,11 +372,16 @@ impl Cluster {
     /// Checks that all members hold the same entries, and that the history allows them. Returns how many
     /// there are.
     pub fn check(&mut self) -> usize {
-        let dumps: Vec<Vec<String>> = (0..self.members.len()).map(|m| self.dump(m)).collect();
-        for (member, dump) in dumps.iter().enumerate() {
+        self.check_at(&Vec::from_iter(0..self.members.len()))
+    }
+
+    /// Does the same for these members.
+    pub fn check_at(&mut self, members: &[usize]) -> usize {
+        let dumps: Vec<Vec<String>> = members.iter().map(|member| self.dump(*member)).collect();
+        for (member, dump) in members.iter().zip(&dumps) {
             self.history.check(dump, &format!("member {}", member + 1));
             // All reads came after all writes were answered, so all members hold the same.
-            assert_eq!(dump, &dumps[0], "members 1 and {} differ", member + 1);
+            assert_eq!(dump, &dumps[0], "members {} and {} differ", members[0] + 1, member + 1);
         }
         dumps[0].len()
     }

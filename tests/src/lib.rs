@@ -28,6 +28,14 @@ pub fn fresh_directory(parent: &str, name: &str) -> PathBuf {
     directory
 }
 
+/// The time of a clock that all processes of this machine share.
+pub fn monotonic_ms() -> u64 {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the call writes only to `time`.
+    unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &mut time) };
+    time.tv_sec as u64 * 1000 + time.tv_nsec as u64 / 1_000_000
+}
+
 /// A number from `/proc/<id>/status`: bytes in KiB, or a mask in hexadecimal.
 pub fn process_status(id: u32, name: &str) -> u64 {
     let text = std::fs::read_to_string(format!("/proc/{id}/status")).expect("the process runs");

@@ -5,20 +5,26 @@ use std::io::{Read, Write};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use libraft::machine::{Apply, MachineResult, Reply, SnapshotReader, SnapshotWriter, StateMachine};
+use libraft::machine::{
+    Apply, MachineError, MachineResult, Reply, SnapshotReader, SnapshotWriter, StateMachine,
+};
 
 /// What was applied, shared with the program.
 pub type Applied = Arc<Mutex<Vec<Bytes>>>;
 
+/// A defective list cannot apply entries that begin with this.
+pub const POISON: &str = "poison";
+
 pub struct List {
     applied: Applied,
     quick: bool,
+    pub is_defective: bool,
 }
 
 impl List {
     pub fn new(quick: bool) -> (List, Applied) {
         let applied = Applied::default();
-        (List { applied: applied.clone(), quick }, applied)
+        (List { applied: applied.clone(), quick, is_defective: false }, applied)
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<Bytes>> {
@@ -58,6 +64,10 @@ impl StateMachine for List {
         let mut results = Vec::new();
         let mut applied = self.lock();
         for entry in request.entries {
+            if self.is_defective && entry.data.starts_with(POISON.as_bytes()) {
+                drop(applied);
+                return request.reply.send(Err(MachineError::new("a defect of the program")));
+            }
             results.push(Bytes::copy_from_slice(&(applied.len() as u64).to_le_bytes()));
             // A copy, because the entry is a slice of a larger buffer, which would otherwise stay in memory.
             applied.push(Bytes::copy_from_slice(&entry.data));

@@ -1,7 +1,7 @@
 //! A member whose state is the list of everything it has applied. It reads commands from its standard
 //! input:
 //!
-//! `put <text> <n>`: proposes the text, a space and n bytes more; prints `done <text> <index>`,
+//! `put <text> <n>`: proposes the text, a space and n bytes more; prints `done <text> <index> <term> <ms>`,
 //! `rejected <text> <code>` or `unknown <text> <code>`.
 //! `dump`: after a linearizable read prints `entry <text>` for all, then `end <count>`; or `failed
 //! <why>`.
@@ -10,17 +10,35 @@
 //! `node`: prints `node <connected peers> <refused frames> <refused connections> <full> <failure>
 //! <memory>`; the failure is `-` or a code, the memory the most that was allocated at once since the
 //! last `node`, in KiB.
+//! `client on`, `client off`: starts or stops a client that proposes all the time; prints `client`. The client
+//! prints `proposed <text>` before each proposal.
+//! `keys <keys>`: sets the cluster keys; prints `keys`.
 //!
-//! With `LIST_MEMBER_SIGPIPE=default` in its environment SIGPIPE kills it, as it does a C program.
+//! It reads these variables of its environment:
+//!
+//! `LIST_MEMBER_SIGPIPE=default`: SIGPIPE kills it, as it does a C program.
+//! `LIST_MEMBER_KEY`: the cluster key.
+//! `LIST_MEMBER_JOINS`: it starts the group without initial members.
+//! `LIST_MEMBER_DEFECT`: its state machine fails at a poisoned entry.
+//! `LIST_MEMBER_LOG`: it writes the log of level info to standard error.
 
 use std::io::BufRead;
 use std::path::PathBuf;
-use std::sync::mpsc;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
-use libraft::{Completer, Error, Group, GroupOptions, InitialMember, Node, NodeOptions, Outcome};
+use libraft::logging::{set_log_listener, LogLevel, LogRecord};
+use libraft::{
+    Completer, Credentials, Error, Group, GroupOptions, InitialMember, Node, NodeOptions, Outcome,
+};
 use libraft_tests::allocated::{take_peak_bytes, Counting};
 use libraft_tests::machine::{Applied, List};
+use libraft_tests::monotonic_ms;
+
+/// The time between two proposals of the client.
+const CLIENT_INTERVAL: Duration = Duration::from_millis(10);
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
@@ -51,16 +69,27 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     }
     let own = initial_members.iter().find(|member| member.node_id == node_id);
     let listen_address = own.ok_or("this node is no initial member")?.address.clone();
+    let is_set = |name: &str| std::env::var_os(name).is_some();
+    if is_set("LIST_MEMBER_JOINS") {
+        initial_members.clear();
+    }
+    if is_set("LIST_MEMBER_LOG") {
+        // This panics on a full disk, as it does in many programs. The node must go on.
+        let print = |record: &LogRecord| eprintln!("{:?} {}", record.level, record.message);
+        set_log_listener(LogLevel::Info, Some(Arc::new(print)))?;
+    }
     let node = Node::open(NodeOptions {
         cluster: "tests".to_string(),
         node_id,
         directory: PathBuf::from(directory),
         listen_address,
+        cluster_key: std::env::var("LIST_MEMBER_KEY").unwrap_or_default(),
         tick_ms: tick_ms.parse()?,
         segment_bytes: 2 << 20,
         ..NodeOptions::default()
     })?;
-    let (list, applied) = List::new(quick == "1");
+    let (mut list, applied) = List::new(quick == "1");
+    list.is_defective = is_set("LIST_MEMBER_DEFECT");
     let group = node.start_group(
         GroupOptions {
             group_id: 7,
@@ -73,21 +102,65 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
         Box::new(list),
     )?;
     println!("ready");
+    serve(&node, &group, &applied)?;
+    Ok(node.close()?)
+}
+
+/// Runs commands until the standard input ends.
+fn serve(node: &Node, group: &Group, applied: &Applied) -> Result<(), Box<dyn std::error::Error>> {
+    let mut client: Option<Client> = None;
     for line in std::io::stdin().lock().lines() {
         let line = line?;
         match line.split_once(' ') {
             Some(("put", what)) => {
                 let (text, bytes) = what.split_once(' ').ok_or("a put is <text> <n>")?;
-                put(&group, text, bytes.parse()?);
+                put(group, text, bytes.parse()?);
             }
-            _ if line == "dump" => dump(&group, &applied),
-            _ if line == "status" => status(&group),
-            _ if line == "node" => node_status(&node),
+            Some(("client", state)) => {
+                if let Some(client) = client.take() {
+                    client.stop();
+                }
+                if state == "on" {
+                    client = Some(Client::start(group.clone(), node.status()?.node_id));
+                }
+                println!("client");
+            }
+            Some(("keys", keys)) => {
+                node.set_credentials(&Credentials::ClusterKey(keys.to_string()))?;
+                println!("keys");
+            }
+            _ if line == "dump" => dump(group, applied),
+            _ if line == "status" => status(group),
+            _ if line == "node" => node_status(node),
             _ => return Err(format!("'{line}' is not understood").into()),
         }
     }
-    node.close()?;
     Ok(())
+}
+
+/// Proposes without waiting for answers, so that one slow proposal does not hide that the group works again.
+struct Client {
+    running: mpsc::Sender<()>,
+    thread: JoinHandle<()>,
+}
+
+impl Client {
+    fn start(group: Group, node_id: u64) -> Client {
+        let (running, stopped) = mpsc::channel();
+        let thread = std::thread::spawn(move || {
+            while stopped.recv_timeout(CLIENT_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let text = format!("at{}-{node_id}", monotonic_ms());
+                println!("proposed {text}");
+                put(&group, &text, 0);
+            }
+        });
+        Client { running, thread }
+    }
+
+    fn stop(self) {
+        drop(self.running);
+        self.thread.join().expect("the client does not panic");
+    }
 }
 
 fn put(group: &Group, text: &str, padding_bytes: usize) {
@@ -95,7 +168,7 @@ fn put(group: &Group, text: &str, padding_bytes: usize) {
     let accepted = group.propose(
         format!("{text} {}", " ".repeat(padding_bytes)).as_bytes(),
         Completer::new(move |result| match result {
-            Ok(completion) => println!("done {name} {}", completion.index),
+            Ok(done) => println!("done {name} {} {} {}", done.index, done.term, monotonic_ms()),
             Err(error) => print_failure(&name, &error),
         }),
     );

@@ -1,0 +1,157 @@
+//! The operator has `raftctl`, the alerts and the logs, and notes what was seen and done.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use libraft_tests::process::dies_with_parent;
+
+use crate::alerts;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+pub struct Operator {
+    raftctl: PathBuf,
+    folder: PathBuf,
+    /// The alerts that were seen. They must end after the repair.
+    alerts: Vec<&'static str>,
+    pub seen: Vec<String>,
+    pub done: Vec<String>,
+}
+
+impl Operator {
+    pub fn new(raftctl: &Path, folder: &Path) -> Operator {
+        let (raftctl, folder) = (raftctl.to_path_buf(), folder.to_path_buf());
+        Operator { raftctl, folder, alerts: Vec::new(), seen: Vec::new(), done: Vec::new() }
+    }
+
+    /// Waits until the condition of an alert holds on one of these nodes.
+    pub fn sees_alert(&mut self, nodes: &[usize], alert: &'static str) {
+        wait_for(alert, || {
+            let holds = nodes.iter().any(|node| self.has_alert(*node, alert));
+            holds.then_some(()).ok_or_else(|| format!("it holds on none of {nodes:?}"))
+        });
+        self.alerts.push(alert);
+        self.sees(&format!("`{alert}`"));
+    }
+
+    /// Waits until `raftctl health` fails with this text. Returns all that it printed.
+    pub fn sees_problem(&mut self, node: usize, text: &str) -> String {
+        self.sees(&format!("`health`: \"{text}\""));
+        wait_for(text, || match self.run(node, "health", "") {
+            Err(said) if said.contains(text) => Ok(said),
+            Ok(said) | Err(said) => Err(said),
+        })
+    }
+
+    /// Waits until the log of one of these nodes has this text.
+    pub fn sees_in_log(&mut self, nodes: &[usize], text: &str) {
+        let log = |node| std::fs::read_to_string(self.folder.join(format!("node-{node}.log")));
+        wait_for(text, || {
+            let is_there = nodes.iter().flat_map(log).any(|log| log.contains(text));
+            is_there.then_some(()).ok_or_else(|| format!("it is in no log of {nodes:?}"))
+        });
+        self.sees(&format!("log: \"{text}\""));
+    }
+
+    /// Waits until exactly these nodes are members, all vote and are healthy, and the alerts have ended.
+    pub fn sees_all_well(&self, nodes: &[usize]) {
+        for node in nodes.iter().copied() {
+            wait_for(&format!("node {node} to be well"), || {
+                self.run(node, "health", "")?;
+                self.check_voters(node, nodes)?;
+                let alert = self.alerts.iter().find(|alert| self.has_alert(node, alert));
+                alert.map_or(Ok(()), |alert| Err(format!("{alert} still holds")))
+            });
+        }
+    }
+
+    /// Succeeds if `raftctl members` reaches the leader, and shows these voters and nobody else.
+    pub fn check_voters(&self, node: usize, voters: &[usize]) -> Result<(), String> {
+        let said = self.run(node, "members", "")?;
+        let id_and_role = |row: &str| Vec::from_iter(row.split_whitespace().take(2)).join(" ");
+        let mut members: Vec<String> = said.lines().skip(2).map(id_and_role).collect();
+        members.sort();
+        let expected: Vec<String> = voters.iter().map(|node| format!("{node} voter")).collect();
+        (said.contains("led by node") && members == expected).then_some(()).ok_or(said)
+    }
+
+    /// Types a command, and the answers to its questions. It must succeed. Returns what it printed.
+    pub fn types(&mut self, node: usize, command: &str, answers: &str) -> String {
+        self.note_command(command);
+        let said = self.run(node, command, answers);
+        said.unwrap_or_else(|said| panic!("raftctl {command}, on node {node}: {said}"))
+    }
+
+    /// Types a command that needs a leader. On a busy machine an election can interrupt it. So it is
+    /// repeated until it succeeds, or until `is_done` finds that it took effect.
+    pub fn types_until(
+        &mut self,
+        node: usize,
+        command: &str,
+        answers: &str,
+        is_done: impl Fn(&Operator) -> bool,
+    ) {
+        self.note_command(command);
+        wait_for(&format!("raftctl {command}"), || match self.run(node, command, answers) {
+            Err(said) if !is_done(self) => Err(said),
+            _ => Ok(()),
+        });
+    }
+
+    pub fn sees(&mut self, what: &str) {
+        note(&mut self.seen, what);
+    }
+
+    pub fn does(&mut self, what: &str) {
+        note(&mut self.done, what);
+    }
+
+    /// Runs `raftctl` on a node. Returns what it printed, as an error unless the exit code is 0.
+    pub fn run(&self, node: usize, command: &str, answers: &str) -> Result<String, String> {
+        let mut raftctl = Command::new(&self.raftctl);
+        raftctl.args(command.split(' '));
+        raftctl.env("LIBRAFT_DIRECTORY", self.folder.join(format!("node-{node}")));
+        raftctl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        dies_with_parent(&mut raftctl);
+        let mut child = raftctl.spawn().expect("raftctl starts");
+        // It may end before it asks. Then its output says why.
+        let _ = child.stdin.take().expect("its input is a pipe").write_all(answers.as_bytes());
+        let output = child.wait_with_output().expect("raftctl ends");
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        match output.status.success() {
+            true => Ok(said),
+            false => Err(said),
+        }
+    }
+
+    fn has_alert(&self, node: usize, alert: &str) -> bool {
+        alerts::holds(alert, &self.run(node, "metrics", "").expect("a running node has metrics"))
+    }
+
+    fn note_command(&mut self, command: &str) {
+        let words =
+            command.split(' ').map(|word| if word.contains(':') { "ADDRESS" } else { word });
+        self.does(&format!("`raftctl {}`", Vec::from_iter(words).join(" ")));
+    }
+}
+
+fn note(notes: &mut Vec<String>, what: &str) {
+    if !notes.iter().any(|note| note == what) {
+        notes.push(what.to_string());
+    }
+}
+
+/// Repeats an attempt until it succeeds. If it never does, fails with its last error.
+pub fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        match attempt() {
+            Ok(result) => return result,
+            Err(last) => assert!(Instant::now() < deadline, "waited a minute for {what}: {last}"),
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}

@@ -1,0 +1,274 @@
+//! The faults and their repairs. A fault of one node hits the leader, where it costs most.
+
+use libraft_tests::disks::DiskFault;
+use libraft_tests::machine::POISON;
+
+use crate::deployment::Deployment;
+use crate::operator::{wait_for, Operator};
+
+pub struct Scenario {
+    /// The first cell of its row in `docs/operations.md`.
+    pub row: &'static str,
+    pub case: &'static str,
+    pub nodes: usize,
+    pub run: Run,
+}
+
+type Run = fn(&mut Deployment, &mut Operator);
+
+pub const SCENARIOS: [Scenario; 11] = [
+    scenario("a process died", "the leader", 3, process_died),
+    scenario("a data directory was emptied", "the leader's", 3, directory_emptied),
+    scenario("a machine is gone for good", "the leader's", 3, machine_gone),
+    scenario("a majority is gone for good", "three of five", 5, majority_gone),
+    scenario("a disk is full", "the leader's", 3, disk_full),
+    scenario("a disk hangs", "the leader's", 3, disk_hangs),
+    scenario("a node has another address", "the leader", 3, one_address_changed),
+    scenario("all nodes have other addresses", "all at once", 3, all_addresses_changed),
+    scenario("no member can apply a command", "a new program can", 3, poison_applied),
+    scenario("no member can apply a command", "it is skipped", 3, poison_skipped),
+    scenario("a cluster key became known", "it is replaced", 3, key_replaced),
+];
+
+const fn scenario(row: &'static str, case: &'static str, nodes: usize, run: Run) -> Scenario {
+    Scenario { row, case, nodes, run }
+}
+
+fn process_died(nodes: &mut Deployment, operator: &mut Operator) {
+    let (leader, others) = nodes.roles();
+    nodes.kill(leader);
+    nodes.wait_for_writes(&others);
+    operator.sees_alert(&others, "LibraftNoFailureTolerated");
+    operator.does("start it");
+    nodes.start(leader);
+}
+
+fn directory_emptied(nodes: &mut Deployment, operator: &mut Operator) {
+    let (leader, others) = nodes.roles();
+    nodes.destroy(leader);
+    nodes.wait_for_writes(&others);
+    operator.sees_alert(&others, "LibraftNoFailureTolerated");
+    operator.does("start it");
+    nodes.start(leader);
+    operator.sees_in_log(&others, "a node with an emptied directory is taken back");
+}
+
+fn machine_gone(nodes: &mut Deployment, operator: &mut Operator) {
+    let (old, others) = nodes.roles();
+    nodes.destroy(old);
+    nodes.wait_for_writes(&others);
+    operator.sees_alert(&others, "LibraftNoFailureTolerated");
+    let follower = nodes.roles().1[0];
+    let new = nodes.cluster.grow() + 1;
+    operator.does("start a new node");
+    nodes.start_joining(new);
+    let command = format!("replace {old} {new} {}", nodes.address(new));
+    change_voters(nodes, operator, follower, &command);
+}
+
+fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
+    let (leader, others) = nodes.roles();
+    // Both survivors miss the last writes, and one misses more. So the choice matters, and something is lost.
+    let survivors @ [behind, ahead] = [others[0], others[1]];
+    for node in survivors {
+        nodes.kill(node);
+        nodes.wait_for_writes(&nodes.running());
+    }
+    [leader, others[2], others[3]].into_iter().for_each(|node| nodes.destroy(node));
+    for node in survivors {
+        nodes.start(node);
+        operator.sees_alert(&[node], "LibraftNoLeader");
+        operator.sees_problem(node, "has no leader");
+    }
+    operator.does("stop both");
+    survivors.into_iter().for_each(|node| nodes.stop(node));
+    let [shorter, (term, index)] = survivors.map(|node| last_entry(operator, node));
+    assert!(shorter < (term, index), "`inspect` must show which log is longer");
+
+    let warning = format!("are lost: those that came behind {term}.{index}");
+    let declined = operator.run(ahead, "recover", "no\n").expect_err("the answer is no");
+    assert!(declined.contains(&warning), "it must say before what is lost: {declined}");
+    operator.sees(&format!("`recover`: \"{warning}\""));
+    operator.types(ahead, "recover", &format!("{term}.{index}\n"));
+    nodes.lost_writes = nodes.cluster.history.discard_after(term, index);
+    assert!(nodes.lost_writes > 0, "the survivors were to miss some writes");
+    operator.does("start that node");
+    nodes.start(ahead);
+    nodes.wait_for_writes(&[ahead]);
+
+    nodes.start(behind);
+    operator.sees_problem(behind, "recovered without this member");
+    nodes.stop(behind);
+    operator.types(behind, "forget-group 7 --force", "");
+    nodes.start(behind);
+    change_voters(nodes, operator, ahead, &format!("add {behind} {}", nodes.address(behind)));
+}
+
+/// The term and the index that `raftctl inspect` shows as LAST ENTRY.
+fn last_entry(operator: &mut Operator, node: usize) -> (u64, u64) {
+    let said = operator.types(node, "inspect", "");
+    let position = said.split_whitespace().find_map(|word| {
+        let (term, index) = word.split_once('.')?;
+        term.parse().ok().zip(index.parse().ok())
+    });
+    position.unwrap_or_else(|| panic!("no last entry in: {said}"))
+}
+
+/// Types a command after which the running nodes are the voters.
+fn change_voters(nodes: &Deployment, operator: &mut Operator, node: usize, command: &str) {
+    let is_done = |operator: &Operator| operator.check_voters(node, &nodes.running()).is_ok();
+    operator.types_until(node, command, "", is_done);
+}
+
+fn disk_full(nodes: &mut Deployment, operator: &mut Operator) {
+    let (leader, others) = nodes.roles();
+    nodes.set_disk(leader, DiskFault::Full);
+    operator.sees_alert(&[leader], "LibraftDiskAlmostFull");
+    wait_for("NO_SPACE", || {
+        // The clients alone would take minutes to fill the segments that the log has prepared.
+        nodes.cluster.put_padded(leader - 1, 16, 16 << 10);
+        nodes.cluster.listen();
+        let refused = nodes.cluster.history.failed_with("NoSpace");
+        match operator.run(leader, "health", "") {
+            Err(said) if said.contains("is full") && refused > 0 => Ok(()),
+            Ok(said) | Err(said) => Err(format!("{refused} writes were refused; {said}")),
+        }
+    });
+    operator.sees("`NO_SPACE`");
+    operator.sees("`health`: \"is full\"");
+    nodes.wait_for_writes(&others);
+    operator.does("free space");
+    nodes.set_disk(leader, DiskFault::None);
+}
+
+fn disk_hangs(nodes: &mut Deployment, operator: &mut Operator) {
+    let (leader, others) = nodes.roles();
+    nodes.set_disk(leader, DiskFault::Hung);
+    operator.sees_problem(leader, "the disk has not answered");
+    operator.sees_alert(&[leader], "LibraftDiskHangs");
+    // The operator comes later than the handover. Killing a leader would cost an election.
+    nodes.cluster.leader_of(&[others[0] - 1, others[1] - 1]);
+    nodes.wait_for_writes(&others);
+    operator.does("kill it, and start it on an empty disk");
+    nodes.destroy(leader);
+    nodes.set_disk(leader, DiskFault::None);
+    nodes.start(leader);
+}
+
+fn one_address_changed(nodes: &mut Deployment, operator: &mut Operator) {
+    let (moved, others) = nodes.roles();
+    operator.does("restart it there");
+    nodes.cluster.change_address(moved - 1);
+    nodes.restart(moved);
+    nodes.wait_for_writes(&nodes.running());
+    set_address(nodes, operator, others[0], moved);
+}
+
+fn all_addresses_changed(nodes: &mut Deployment, operator: &mut Operator) {
+    let all = nodes.running();
+    for node in all.iter().copied() {
+        nodes.kill(node);
+        nodes.cluster.change_address(node - 1);
+    }
+    // At first each node knows only its own new address.
+    all.iter().for_each(|node| nodes.start_joining(*node));
+    operator.sees_in_log(&all, "start each with them in `initial_members`");
+    all.iter().for_each(|node| operator.sees_alert(&[*node], "LibraftNoLeader"));
+    operator.does("restart each with the new list");
+    nodes.options.borrow_mut().joining.clear();
+    all.iter().for_each(|node| nodes.restart(*node));
+    nodes.wait_for_writes(&all);
+    // The follower must find the leader, although the membership has its old address.
+    let follower = nodes.roles().1[0];
+    all.iter().for_each(|node| set_address(nodes, operator, follower, *node));
+}
+
+fn set_address(nodes: &Deployment, operator: &mut Operator, node: usize, moved: usize) {
+    let address = nodes.address(moved);
+    let members = |operator: &Operator| operator.run(node, "members", "").expect("the node runs");
+    let is_shown = |said: &str| said.lines().any(|row| row.ends_with(&address));
+    assert!(!is_shown(&members(operator)), "the membership has {address} already");
+    operator.sees("`members` shows the old address");
+    let command = format!("set-address {moved} {address}");
+    operator.types_until(node, &command, "", |operator| is_shown(&members(operator)));
+    wait_for("the new address", || {
+        let said = members(operator);
+        is_shown(&said).then_some(()).ok_or(said)
+    });
+}
+
+fn poison_applied(nodes: &mut Deployment, operator: &mut Operator) {
+    poison(nodes, operator);
+    operator.does("restart each with the new program");
+    nodes.options.borrow_mut().is_defective = false;
+    nodes.running().into_iter().for_each(|node| nodes.restart(node));
+    assert!(holds_poison(nodes), "the new program must apply the command");
+}
+
+fn poison_skipped(nodes: &mut Deployment, operator: &mut Operator) {
+    poison(nodes, operator);
+    let node = nodes.roles().1[0];
+    let mut said = operator.sees_problem(node, "could not be applied");
+    if said.contains("one of the entries") {
+        operator.does("restart one, to learn the index");
+        nodes.restart(node);
+        said = operator.sees_problem(node, "could not be applied");
+    }
+    let index = said.split(" entry ").nth(1).and_then(|rest| rest.split(' ').next());
+    let index = index.unwrap_or_else(|| panic!("it names no entry: {said}"));
+    let command = format!("skip --index {index}");
+    let declined = operator.run(node, &command, &format!("{index}\n")).expect_err("it asks twice");
+    assert!(declined.ends_with("nothing was changed\n"), "{declined}");
+    operator.types_until(node, &command, &format!("{index}\nskip\n"), |_| false);
+    operator.does("restart each");
+    nodes.running().into_iter().for_each(|node| nodes.restart(node));
+    let index: u64 = index.parse().expect("an index is a number");
+    for node in nodes.running() {
+        wait_for("a node to pass the entry", || {
+            // On a busy machine a node may start before it has heard of the skip.
+            if operator.run(node, "health", "").is_err_and(|said| said.contains("not be applied")) {
+                operator.does("restart one again");
+                nodes.restart(node);
+            }
+            let status = nodes.cluster.status(node - 1);
+            (status.applied_index > index).then_some(()).ok_or_else(|| format!("{status:?}"))
+        });
+    }
+    assert!(!holds_poison(nodes), "nobody may apply the command");
+}
+
+/// Has the group commit a command that stops all state machines, in the middle of others.
+fn poison(nodes: &mut Deployment, operator: &mut Operator) {
+    let member = nodes.roles().0 - 1;
+    nodes.cluster.put(member, 10);
+    nodes.cluster.put_poison(member);
+    nodes.cluster.put(member, 10);
+    for node in nodes.running() {
+        operator.sees_alert(&[node], "LibraftGroupFailed");
+        operator.sees_problem(node, "could not be applied");
+    }
+}
+
+fn holds_poison(nodes: &mut Deployment) -> bool {
+    nodes.wait_for_writes(&nodes.running());
+    nodes.cluster.dump(0).iter().any(|text| text.starts_with(POISON))
+}
+
+fn key_replaced(nodes: &mut Deployment, operator: &mut Operator) {
+    let all = nodes.running();
+    let old = nodes.options.borrow().cluster_key.clone();
+    let new = operator.types(1, "cluster-key", "").trim().to_string();
+    operator.does("`set_credentials` three times on each");
+    for keys in [format!("{old} {new}"), format!("{new} {old}"), new.clone()] {
+        for node in &all {
+            nodes.cluster.set_keys(node - 1, &keys);
+            nodes.wait_for_writes(&all);
+        }
+    }
+    // A node that starts with the old key must be refused now.
+    let (leader, others) = nodes.roles();
+    nodes.restart(others[0]);
+    operator.sees_in_log(&[leader, others[1]], "comes from another authority");
+    nodes.options.borrow_mut().cluster_key = new;
+    nodes.restart(others[0]);
+}
