@@ -19,7 +19,14 @@ mod text;
 mod top;
 
 fn main() -> ExitCode {
-    match run(Arguments::parse().command) {
+    let command = Arguments::parse().command;
+    // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its own, and
+    // must be able to report their errors.
+    if !matches!(command, Command::Bench(_)) {
+        // SAFETY: no handler is installed, and no other thread runs yet.
+        unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };
+    }
+    match run(command) {
         Ok(code) => code,
         Err(error) => {
             eprintln!("raftctl: {error}");
@@ -43,6 +50,9 @@ fn run(command: Command) -> Outcome<ExitCode> {
         }
         Command::Replace { group, old, new, address } => {
             members::replace(&group, old, new, &address)
+        }
+        Command::SetAddress { group, node, address } => {
+            members::set_address(&group, node, &address)
         }
         Command::Transfer { group, node } => members::transfer(&group, node),
         Command::Skip { group, index, yes } => members::skip(&group, index, yes),
