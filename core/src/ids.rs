@@ -27,7 +27,9 @@ pub const NUMBER_LIMIT: u64 = 1 << 62;
 pub const TERM_STEP_MAX: u64 = 1 << 32;
 /// The newest feature of this build. Each addition to the log's records or to the messages between members
 /// has a number. A group uses an addition only once all its members understand it: see `docs/format.md`.
-pub const FEATURE_LEVEL: u32 = 1;
+pub const FEATURE_LEVEL: u32 = 2;
+/// The feature level of skipped entries, versions of the state machine, and texts of members.
+pub const FEATURE_LEVEL_SKIPS_AND_VERSIONS: u32 = 2;
 /// The feature level of the first version, with which every new group starts.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
 /// The longest address of a node in bytes. A host name (253) and a port need fewer; C has 264 bytes,

@@ -96,8 +96,8 @@ pub struct GroupStatus {
     pub compared_index: Index,
     /// The version of the state machine that is in force: see `machine_version`.
     pub machine_version: u64,
-    /// Which additions to the log and to the messages between members the group uses. It rises when the libraft of
-    /// every member understands more.
+    /// Which additions to the log and to the messages between members the group uses. It rises when the group first
+    /// needs a newer one, and the libraft of every member understands it.
     pub feature_level: u64,
 }
 

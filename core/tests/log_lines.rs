@@ -41,6 +41,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     let folder = Folder::new();
     let mut members = cluster(&folder, 3, |_| Behaviour::default());
     propose(&members[0].group, "x").unwrap();
+    wait_for(&["INFO the node is open"], 3);
     wait_for(&["INFO this node leads the group", "group=1"], 1);
     wait_for(&["INFO the group has a new leader", "group=1"], 2);
 
@@ -56,6 +57,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     close(&mut members);
     wait_for(&["WARN the connection is lost", "peer=3"], 2);
     members.push(reopen(&folder, 3, waiting(), Behaviour::default()));
+    wait_for(&["INFO the group is recovered from its log", "group=1"], 1);
     wait_for(&["INFO connected again", "peer=3"], 2);
 
     // A node whose directory was emptied is refused again and again, until a person replaces it.

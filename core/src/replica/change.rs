@@ -143,7 +143,7 @@ impl<C> Replica<C> {
     }
 
     /// Proposes the next configuration entry, if one is due. The entry may leave a joint configuration,
-    /// even one that an earlier leader has entered, raise the feature level, or make a change that waits.
+    /// even one that an earlier leader has entered, or make a change that waits.
     /// Returns whether it proposed one.
     pub(super) fn drive_change(&mut self) -> bool {
         let Some(raft) = self.raft.as_ref() else { return false };
@@ -157,20 +157,12 @@ impl<C> Replica<C> {
             let leave = ConfChange::leave(&self.membership);
             return self.propose_configuration(&leave).is_some();
         }
-        if self.membership.feature_level < self.options.feature_level {
-            let common = self.common_feature_level();
-            if common > self.membership.feature_level {
-                let raise = ConfChange::raise_level(&self.membership, common);
-                return self.propose_configuration(&raise).is_some();
-            }
-        }
         (0..self.changes.len()).any(|position| self.propose_change(position))
     }
 
-    /// The highest feature level that all members are known to support.
-    fn common_feature_level(&self) -> u32 {
-        let members = self.membership.members.iter();
-        members.map(|member| self.feature_level_of(member.raft_id)).min().unwrap_or(0)
+    /// Whether a member is known to support a feature level. All do once the group uses it.
+    pub(super) fn understands(&self, member: RaftId, feature_level: u32) -> bool {
+        self.membership.feature_level.max(self.feature_level_of(member)) >= feature_level
     }
 
     /// The highest feature level that a member is known to support. 0 if it has not reported any.

@@ -11,7 +11,7 @@ use super::membership::{ConfiguredRole, MachineVersion, Member, Membership, MEMB
 use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
-use crate::ids::{Index, NodeId, RaftId, ADDRESS_BYTES_MAX};
+use crate::ids::{Index, NodeId, RaftId, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 
 /// The transition that is ended by an entry of its own.
 const EXPLICIT: i32 = 2;
@@ -77,11 +77,6 @@ impl ConfChange {
         ConfChange { transition: 0, changes: Vec::new(), membership }
     }
 
-    /// The entry that raises the feature level of the group.
-    pub fn raise_level(current: &Membership, feature_level: u32) -> ConfChange {
-        ConfChange::with_same_members(current, |next| next.feature_level = feature_level)
-    }
-
     /// The entry at `index` with which a member introduces itself. If all members understand a newer version of the state machine
     /// then, that comes into force.
     pub fn introduce(
@@ -108,12 +103,14 @@ impl ConfChange {
         ConfChange::with_same_members(current, |next| next.skipped.push(index))
     }
 
-    /// Such an entry too goes through a joint configuration, with the same members in both halves.
+    /// Such an entry too goes through a joint configuration, with the same members in both halves. It raises the feature
+    /// level, so that an older build stops at it instead of ignoring it.
     fn with_same_members(current: &Membership, edit: impl FnOnce(&mut Membership)) -> ConfChange {
         let mut next = current.clone();
         next.members
             .iter_mut()
             .for_each(|member| member.outgoing = member.role() == ConfiguredRole::Voter);
+        next.feature_level = next.feature_level.max(FEATURE_LEVEL_SKIPS_AND_VERSIONS);
         edit(&mut next);
         ConfChange::enter(current, &next)
     }

@@ -33,6 +33,8 @@ pub struct Trouble {
     /// since, and has applied none.
     machine_since: Option<u64>,
     applied: Index,
+    /// The warning that the group runs twice, and until which tick it lasts: see `recovery.rs`.
+    pub second_group: Option<(u64, Error)>,
     /// The tick at which a leader was last known.
     led_at: u64,
     /// No transfer starts before this tick.
@@ -130,6 +132,11 @@ impl<C> Replica<C> {
     pub(super) fn present_warning(&self) -> Option<Error> {
         if self.warning.is_some() || self.raft.is_none() {
             return self.warning.clone();
+        }
+        if let Some((_, warning)) =
+            self.trouble.second_group.as_ref().filter(|(until, _)| self.now < *until)
+        {
+            return Some(warning.clone());
         }
         if self.snapshots.restore_delay.is_some() {
             return self.snapshots.restore_delay.clone();

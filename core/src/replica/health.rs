@@ -23,6 +23,8 @@ pub struct Health {
     pub priority: i64,
     /// The feature level that it supports: see [`crate::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
+    /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
+    pub failed_index: Index,
 }
 
 impl Health {
@@ -32,6 +34,7 @@ impl Health {
         answer.reject = self.refuses_entries;
         answer.priority = self.priority;
         answer.log_term = u64::from(self.feature_level);
+        answer.reject_hint = self.failed_index;
     }
 
     fn read(answer: &Message) -> Health {
@@ -40,6 +43,7 @@ impl Health {
             refuses_entries: answer.reject,
             priority: answer.priority,
             feature_level: u32::try_from(answer.log_term).unwrap_or(0),
+            failed_index: answer.reject_hint,
         }
     }
 }
@@ -86,6 +90,10 @@ impl PeerHealths {
                 peer.answered_at = Some(now);
                 peer.reported = Health::read(message);
             }
+            // A leader reports only this.
+            MessageType::MsgHeartbeat => {
+                peer.reported.feature_level = Health::read(message).feature_level
+            }
             _ => {}
         }
     }
@@ -104,6 +112,7 @@ impl<C> Replica<C> {
             refuses_entries: self.trouble.refuses_entries(),
             priority: self.options.group.priority,
             feature_level: self.options.feature_level,
+            failed_index: self.failed_entry().unwrap_or(0),
         }
     }
 

@@ -132,7 +132,7 @@ impl Meta {
             state_since: record.state_since,
             failed_through: record.failed_through,
             skipped_index: record.skipped_index,
-            repaired_index: record.repaired_index,
+            repaired_index: record.repaired_index.max(record.state_since),
         })
     }
 }

@@ -88,11 +88,11 @@ impl<C> Replica<C> {
         let read_states = ready.take_read_states();
         let entries = ready.take_entries();
         let hard_state = ready.hs().cloned();
+        let snapshot_index = self.reset_to(&mut ready)?;
         if ready.must_sync() {
             self.persist.requires_sync();
             self.out.must_sync = true;
         }
-        let snapshot_index = self.reset_to(&mut ready)?;
         let bytes = entries.iter().map(entry_bytes).sum();
         let last_index = entries.last().map_or(0, |entry| entry.index);
         let Some(raft) = self.raft.as_mut() else { return Ok(()) };
@@ -183,6 +183,7 @@ impl<C> Replica<C> {
                     self.send_snapshot(message);
                     continue;
                 }
+                MessageType::MsgHeartbeat => message.log_term = self.options.feature_level.into(),
                 MessageType::MsgHeartbeatResponse => self.health().write(&mut message),
                 _ => {}
             }

@@ -1,9 +1,9 @@
 //! A group that has lost the majority of its members for good goes on with one of those that are left.
 //!
 //! Its log gets a record that makes this replica the only member, and a new formation. The other members keep the old formation.
-//! So they can neither disturb the group, nor go on without it: they stop when they meet it.
+//! So they cannot disturb the group, and stop when they meet it. If they have gone on by themselves for a while, both sides warn.
 
-use raft::eraftpb::EntryType;
+use raft::eraftpb::{EntryType, MessageType};
 
 use super::conf_change::ConfChange;
 use super::core::Replica;
@@ -122,11 +122,18 @@ impl<C> Replica<C> {
         if !lives || is_on(Bug::StopForAMistakenRecovery) {
             return self.fail(Error::rejected(Code::WrongIdentity, message));
         }
-        let node = peer.node_id;
-        self.drop_message(&format!(
-            "node {node} was recovered alone, although the group goes on without it: stop that node, and empty its \
-             data directory"
-        ));
+        self.runs_twice(peer.node_id);
+    }
+
+    /// The recovered group and the former one both have a leader. Only a person can say which one counts.
+    fn runs_twice(&mut self, node: NodeId) {
+        let message = format!(
+            "the group runs twice since `raftctl recover`, and node {node} is on the other side. Both may have acknowledged writes: \
+             stop the clients, back up both sides, and decide which one to keep"
+        );
+        self.drop_message(&message);
+        let until = self.now + LIVING_ELECTIONS * self.options.node.election_ticks;
+        self.trouble.second_group = Some((until, Error::rejected(Code::WrongIdentity, message)));
     }
 
     /// Tells a member of a former formation that the group goes on without it.
@@ -141,6 +148,11 @@ impl<C> Replica<C> {
             body: PeerMessage::Refused { code: Code::WrongIdentity, message },
         };
         self.out.messages.push((peer.node_id, answer));
-        self.drop_message("the group was recovered without its sender");
+        match &envelope.body {
+            PeerMessage::Raft(message) if message.get_msg_type() == MessageType::MsgHeartbeat => {
+                self.runs_twice(peer.node_id)
+            }
+            _ => self.drop_message("the group was recovered without its sender"),
+        }
     }
 }

@@ -9,7 +9,7 @@ use super::core::Replica;
 use super::membership::{ConfiguredRole, Member};
 use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
-use crate::ids::{NodeId, RaftId};
+use crate::ids::{NodeId, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 use crate::message::{PeerIdentity, PeerMessage};
 use crate::options::GroupOptions;
 
@@ -24,17 +24,23 @@ impl<C> Replica<C> {
     pub(super) fn node_returned(&mut self, peer: PeerIdentity, address: String) {
         let PeerIdentity { node_id, incarnation } = peer;
         let members: Vec<&Member> = self.membership.of_node(node_id).collect();
-        let is_member = members.iter().any(|member| member.incarnation() == incarnation);
+        let known_at = members.iter().position(|member| member.incarnation() == incarnation);
         // If the old one answers, two processes use this node id, and a person must stop one.
         let is_back = members.iter().any(|member| self.answers(member.raft_id));
-        if self.options.group.refuse_emptied_nodes || !self.leads() || is_member || is_back {
+        if self.options.group.refuse_emptied_nodes || !self.leads() || is_back {
             return;
         }
-        let step = match members[..] {
-            [] => return,
-            [_] => Change::add_learner(node_id, address).of(incarnation),
+        let step = match (&members[..], known_at) {
+            // The newer member is a directory that is gone: the node was last met with it, before the older one was added.
+            ([_, newest], Some(0))
+                if newest.role() == ConfiguredRole::Learner && self.changes.is_empty() =>
+            {
+                Change::remove(node_id).of(newest.incarnation())
+            }
+            ([], _) | (_, Some(_)) => return,
+            ([_], None) => Change::add_learner(node_id, address).of(incarnation),
             // It was emptied again before it had taken the old one's place.
-            [.., newest] => Change::remove(node_id).of(newest.incarnation()),
+            ([.., newest], None) => Change::remove(node_id).of(newest.incarnation()),
         };
         if step.kind == ChangeKind::AddLearner {
             let group = self.options.group.group_id;
@@ -76,6 +82,9 @@ impl<C> Replica<C> {
         if is_told && !is_held_back || self.is_removed() {
             return;
         }
+        if !self.understands(self.leader_id(), FEATURE_LEVEL_SKIPS_AND_VERSIONS) {
+            return;
+        }
         let (text, machine_version) = (member_text.clone(), *machine_version);
         match self.leads() {
             true => self.introduce(own, &text, machine_version),
@@ -97,7 +106,10 @@ impl<C> Replica<C> {
         let next_index = raft.raft.raft_log.last_index() + 1;
         let rises = self.membership.common_machine_version() > self.membership.machine_version();
         let is_due = self.membership.get(of).is_some_and(is_news) || rises;
-        if is_due && self.leads() && self.check_no_change().is_ok() {
+        let mut members = self.membership.members.iter();
+        let is_understood = members
+            .all(|member| self.understands(member.raft_id, FEATURE_LEVEL_SKIPS_AND_VERSIONS));
+        if is_due && is_understood && self.leads() && self.check_no_change().is_ok() {
             let change =
                 ConfChange::introduce(&self.membership, next_index, of, text, machine_version);
             let proposed = self.propose_configuration(&change);

@@ -9,10 +9,10 @@
 
 use super::conf_change::ConfChange;
 use super::core::Replica;
-use super::membership::Membership;
+use super::membership::{Member, Membership};
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
-use crate::ids::{Index, RaftId};
+use crate::ids::{Index, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 use crate::log::Record;
 use crate::machine::MachineKind;
 use crate::message::Completion;
@@ -36,6 +36,13 @@ impl<C> Replica<C> {
         self.meta.failed_through = last;
         self.out.records.push(Record::Meta(self.meta.to_bytes()));
         Error { message: format!("{what}: {}", error.message), ..error }
+    }
+
+    /// The one entry at which `apply` has failed. `None` also if a snapshot waits to replace the state from before that entry.
+    pub(super) fn failed_entry(&self) -> Option<Index> {
+        self.failure.as_ref().filter(|failure| failure.code == Code::ApplyFailed)?;
+        let (first, last) = self.apply.current()?;
+        (first == last && self.snapshots.installing.is_none()).then_some(first)
     }
 
     /// Has the group commit that nobody applies the entry at `index`.
@@ -70,7 +77,7 @@ impl<C> Replica<C> {
         };
         self.check_no_change()?;
         let committed = raft.raft.raft_log.committed;
-        if index > committed {
+        if !(1..=committed).contains(&index) {
             return refuse(format!(
                 "entry {index} cannot be skipped: the last committed entry is {committed}"
             ));
@@ -78,17 +85,27 @@ impl<C> Replica<C> {
         if self.membership.skipped.len() >= SKIPPED_MAX {
             return refuse(format!("the group skips {SKIPPED_MAX} entries already"));
         }
-        // Some member must build the state without the entry. A machine that is still opening reports 0, and may have applied it.
-        let is_before = |applied: Index| (1..index).contains(&applied);
-        let can_skip = |raft_id: RaftId| {
-            let (peer, progress) = (self.peer_health.get(raft_id), raft.raft.prs().get(raft_id));
-            peer.is_some_and(|peer| is_before(peer.reported.applied_index))
+        // This is an emergency, so it does not wait for members that are down. One that is too old stops at the entry.
+        let answering = || self.membership.members.iter().filter(|m| self.answers(m.raft_id));
+        let level_of = |member: &Member| self.feature_level_of(member.raft_id);
+        let too_old = 1..FEATURE_LEVEL_SKIPS_AND_VERSIONS;
+        if let Some(old) = answering().find(|member| too_old.contains(&level_of(member))) {
+            return refuse(format!(
+                "the libraft of node {} is too old to skip an entry: upgrade it",
+                old.node_id
+            ));
+        }
+        // Such a member can build the state without the entry. Without one, all would wait for the state of another.
+        let has_failed_at_it = |member: &Member| {
+            let (peer, progress) =
+                (self.peer_health.get(member.raft_id), raft.raft.prs().get(member.raft_id));
+            peer.is_some_and(|peer| peer.reported.failed_index == index)
                 && progress.is_some_and(|p| p.matched >= raft.store().compacted_index())
         };
-        let mut members = self.membership.members.iter().map(|member| member.raft_id);
-        if !is_before(self.apply.applied()) && !members.any(can_skip) {
+        if self.failed_entry() != Some(index) && !answering().any(has_failed_at_it) {
             return refuse(format!(
-                "all members that answer have applied entry {index}, so it is not the one that stops them; look at their status"
+                "no running member has failed at entry {index}: `raftctl status` names the entry. If it names several, start the \
+                 program again on one node"
             ));
         }
         Ok(())
@@ -106,9 +123,7 @@ impl<C> Replica<C> {
         let may_have_applied = match self.apply.is_open {
             true => index <= self.apply.submitted(),
             // Unless it has failed at this very entry, that is known when it is open.
-            false => {
-                self.apply.current() != Some((index, index)) && !is_on(Bug::TrustAMachineThatOpens)
-            }
+            false => self.failed_entry() != Some(index) && !is_on(Bug::TrustAMachineThatOpens),
         };
         let may_have_applied = may_have_applied && !is_on(Bug::KeepAStateWithASkippedEntry);
         let meta = &mut self.meta;

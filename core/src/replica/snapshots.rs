@@ -382,6 +382,8 @@ impl<C> Replica<C> {
                 tracing::warn!(group, "a snapshot could not be taken: {error}");
                 let wait = RETRY_ELECTIONS * self.options.node.election_ticks;
                 self.snapshots.not_before = self.now + wait;
+                // The log that is kept for peers may take the space that it needs.
+                self.compact();
                 Err(error)
             }
         };
@@ -444,7 +446,7 @@ impl<C> Replica<C> {
 
     /// Lets go of the log that peers have by now, or must do without. Without pins, the log would be compacted up to `index`.
     ///
-    /// While the disk has room, a peer that makes progress keeps its pin. Otherwise a long transfer would be followed by the next.
+    /// While the disk has room and snapshots succeed, a peer that makes progress keeps its pin. Otherwise a long transfer would be followed by the next.
     fn release_pins(&mut self, index: Index) {
         let Some(raft) = self.raft.as_ref().filter(|_| self.leads()) else {
             return self.snapshots.pins.clear();
@@ -454,14 +456,15 @@ impl<C> Replica<C> {
             bytes => bytes.saturating_mul(4),
         };
         let (now, stall_ticks) = (self.now, RETRY_ELECTIONS * self.options.node.election_ticks);
-        let Snapshots { pins, sending, bytes_total, space_is_scarce, .. } = &mut self.snapshots;
+        let has_room = !self.snapshots.space_is_scarce && now >= self.snapshots.not_before;
+        let Snapshots { pins, sending, bytes_total, .. } = &mut self.snapshots;
         pins.retain_mut(|pin| {
             let Some(progress) = raft.raft.prs().get(pin.peer) else { return false };
             // A transfer that stalls ends by itself.
             if sending.contains(&pin.peer) || progress.matched > pin.index {
                 (pin.index, pin.moved_at) = (pin.index.max(progress.matched), now);
             }
-            let may_grow = !*space_is_scarce && now - pin.moved_at < stall_ticks;
+            let may_grow = has_room && now - pin.moved_at < stall_ticks;
             match progress.matched >= pin.index {
                 true => may_grow && progress.matched < index,
                 false => may_grow || *bytes_total - pin.bytes_total <= bytes_max,

@@ -152,6 +152,13 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     }
     replica.phase = Phase::Active;
     make_raft(replica, storage, HardState { commit, ..hard_state }, commit)?;
+    tracing::info!(
+        group = replica.options.group.group_id,
+        term = hard_state.term,
+        commit_index = commit,
+        last_index = group.last_index,
+        "the group is recovered from its log"
+    );
     replica.out.peers = Some(replica.peers());
     if replica.membership.is_dead(replica.meta.raft_id) {
         replica.removed(Removal::Unconfirmed);
@@ -174,9 +181,9 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
             format!(
                 "the state machine has applied up to index {machine_applied} and the log of \
                  group {} ends at {last_index}: they do not belong together, or the log has \
-                 lost entries. If the group has a leader without this node, remove the node, empty \
-                 its directories, and add it again; else delete nothing",
-                replica.options.group.group_id
+                 lost entries. {}",
+                replica.options.group.group_id,
+                Error::REPLACE_NODE
             ),
         ));
     }

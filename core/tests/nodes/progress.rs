@@ -116,8 +116,8 @@ fn the_leader_says_how_far_each_member_is_and_since_when_one_is_silent() {
         let all = members.iter().all(|m| (m.match_index, m.applied_index) == (last, last));
         all.then_some(())
     });
-    let level = status(&group).feature_level;
-    assert!(level > 0);
+    assert_eq!(status(&group).feature_level, 1, "the group needs nothing newer");
+    let level = u64::from(libraft::ids::FEATURE_LEVEL);
     assert!(group.members().unwrap().iter().all(|member| member.feature_level == level));
     away.node.close().unwrap();
     propose_many(&group, "seen by two", 3);

@@ -629,15 +629,13 @@ fn a_group_uses_what_is_new_once_all_members_understand_it_and_refuses_older_one
         restarted
     };
     let mut world = World::formed(3);
-    for node_id in [2, 3] {
-        with_level(&mut world, node_id, 2).unwrap();
-    }
-    assert_eq!(level_of(&world, 1), 1, "node 1 does not understand more");
-    with_level(&mut world, 1, 2).unwrap();
-    world.await_leader();
-    for _ in 0..10 {
-        world.settle();
-    }
+    with_level(&mut world, 2, 1).unwrap();
+    world.node_mut(3).options.group.member_text = "needs level 2".to_string();
+    with_level(&mut world, 3, 2).unwrap();
+    (0..40).for_each(|_| world.settle());
+    assert_eq!(level_of(&world, 1), 1, "node 2 does not understand more");
+    with_level(&mut world, 2, 2).unwrap();
+    (0..40).for_each(|_| world.settle());
     for node_id in 1..=3 {
         assert_eq!(level_of(&world, node_id), 2, "as node {node_id} has it");
     }

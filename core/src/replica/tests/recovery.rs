@@ -122,6 +122,13 @@ fn a_node_that_was_recovered_by_mistake_stops_nobody() {
     world.settle();
     assert!(world.outcome(call).is_ok());
     assert_eq!(world.applied(1), ["goes on"]);
+    for node_id in [1, 3] {
+        let warning = world.status(node_id).warning.expect("both leaders warn");
+        assert!(warning.message.contains("back up both sides"), "{warning}");
+    }
+    world.crash(3);
+    (0..110).for_each(|_| world.settle());
+    assert!(world.status(1).warning.is_none());
 }
 
 #[test]

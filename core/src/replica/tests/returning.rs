@@ -227,3 +227,19 @@ fn an_old_program_is_refused_when_it_joins_by_a_snapshot() {
     let failure = world.status(2).failure.expect("it is refused");
     assert!(failure.message.contains("has version 5, and this program understands 0"), "{failure}");
 }
+
+#[test]
+fn a_new_member_is_reached_although_its_node_was_last_met_with_another_directory() {
+    let mut world = World::formed(1);
+    world.propose(1, "kept");
+    world.change(1, vec![learner(2)]);
+    world.settle();
+    for incarnation in [Uuid([9; 16]), options(2, &[]).incarnation] {
+        let peer = PeerIdentity { node_id: 2, incarnation };
+        world.step(1, Event::NodeReturned { peer, address: "host2:1".to_string() });
+        world.settle();
+    }
+    world.add(options(2, &[])).unwrap();
+    (0..10).for_each(|_| world.settle());
+    assert_eq!(world.applied(2), ["kept"]);
+}

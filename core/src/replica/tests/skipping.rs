@@ -158,6 +158,21 @@ fn a_leader_that_has_applied_and_compacted_an_entry_can_have_it_skipped() {
 }
 
 #[test]
+fn a_failed_machine_does_not_go_on_from_a_snapshot_that_has_the_skipped_entry() {
+    let mut world = World::formed(3);
+    let index = with_poison(&mut world, &[1]);
+    // Node 3 misses an entry, and then gets the snapshot of node 1.
+    world.change(1, vec![crate::Change::set_address(1, "host1:2")]);
+    world.settle_without(3);
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    world.settle_without(3);
+    skip_at_leader(&mut world, index);
+    assert!(world.status(3).first_index > index);
+    assert_all_skip_after_restart_of(&mut world, [2, 3]);
+}
+
+#[test]
 fn a_member_that_missed_the_decision_gets_a_snapshot_for_its_next_start() {
     let mut world = World::formed(3);
     let index = with_poison(&mut world, &[]);
@@ -182,8 +197,10 @@ fn a_member_that_missed_the_decision_gets_a_snapshot_for_its_next_start() {
 }
 
 #[test]
-fn an_entry_that_all_have_applied_is_not_skipped() {
+fn an_entry_that_nobody_has_failed_at_is_not_skipped_although_a_member_lacks_it() {
     let mut world = World::formed(3);
+    world.settle();
+    world.crash(3);
     world.propose(1, "fine");
     for _ in 0..20 {
         world.settle();

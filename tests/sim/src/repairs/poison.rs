@@ -32,6 +32,7 @@ impl World {
         for node in members.iter().copied().filter(|node| *node != proposer) {
             self.disturb(node, group_id, judge);
         }
+        self.mistype(group_id, index);
         self.skip(group_id, index, judge);
         self.run_up_to(2 * SECOND, judge);
         if self.random.once_in(3) {
@@ -105,6 +106,22 @@ impl World {
             self.nodes[node].behaviour.slow_once_in = self.random.below(2);
             let after = self.random.below(4 * SECOND);
             self.restart(node, after);
+        }
+    }
+
+    /// Asks for an earlier entry to be skipped, which no machine has failed at.
+    fn mistype(&mut self, group_id: GroupId, index: Index) {
+        let wrong = index.saturating_sub(self.random.skewed(1, index));
+        for group in (0..self.nodes.len()).filter_map(|node| self.group_on(node, group_id)) {
+            let hub = self.hub.clone();
+            let check = move |result: libraft::Result<_>| {
+                if result.is_ok() {
+                    let what = format!("entry {wrong} is skipped, and machines fail at {index}");
+                    hub.break_rule(Violation { rule: "skip", what });
+                }
+            };
+            // A refusal at once is as good as a later one.
+            let _ = group.skip_entry(wrong, Completer::quick(check));
         }
     }
 
