@@ -95,3 +95,27 @@ fn a_key_is_changed_without_a_moment_in_which_nodes_refuse_each_other() {
     one.replace(&Credentials::ClusterKey(new)).unwrap();
     assert!(one.still_accepts(&session).unwrap_err().contains("another authority"));
 }
+
+#[test]
+fn no_session_is_resumed_even_if_the_other_end_is_willing() {
+    let own = security(&generate_cluster_key().unwrap(), "orchard", 1).current();
+    let willing_client = || {
+        let mut client = ClientConfig::clone(&own.client);
+        client.resumption = Resumption::default();
+        Arc::new(client)
+    };
+    let mut willing_server = ServerConfig::clone(&own.server);
+    willing_server.session_storage = rustls::server::ServerSessionMemoryCache::new(16);
+    willing_server.send_tls13_tickets = 1;
+    let willing_server = Arc::new(willing_server);
+    // A client that resumes adds a ticket to its first message.
+    let resumes = |client: Arc<ClientConfig>, server: &Arc<ServerConfig>| {
+        let mut first = Session::client(client.clone()).unwrap();
+        let bytes = first.to_send().len();
+        exchange(&mut first, &mut Session::server(server.clone()).unwrap()).unwrap();
+        Session::client(client).unwrap().to_send().len() > bytes
+    };
+    assert!(resumes(willing_client(), &willing_server), "this test cannot see a ticket");
+    assert!(!resumes(willing_client(), &own.server), "a node gives out tickets");
+    assert!(!resumes(own.client.clone(), &willing_server), "a node uses tickets");
+}

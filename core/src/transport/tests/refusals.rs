@@ -45,6 +45,20 @@ fn a_node_of_another_cluster_is_refused_and_told_why() {
 }
 
 #[test]
+fn a_node_of_another_cluster_cannot_send_a_snapshot() {
+    let mut two = Node::new(2);
+    let own = Node::with(1, |o| o.cluster = "other".into()).transport.peer_info();
+    let address = two.address();
+    let sender = std::thread::spawn(move || {
+        dial_blocking(&own, None, &address, Intent::Snapshot, 2, TIMEOUT, |_| Ok(())).unwrap_err()
+    });
+    drive(&mut [&mut two], "the refusal", |_| sender.is_finished());
+    assert!(two.inbound.is_empty(), "the connection was handed over");
+    let why = sender.join().unwrap().message;
+    assert!(why.contains("different clusters"), "{why}");
+}
+
+#[test]
 fn a_dial_meant_for_another_node_is_refused_and_told_why() {
     let (one, mut two) = refused_dial(|_| {}, |_| {}, identity(3));
     let why = sentence(&mut two, one.transport.peer_info(), 3);
@@ -114,7 +128,7 @@ fn a_known_node_of_any_incarnation_is_accepted_when_the_incarnation_is_not_known
     });
 }
 
-fn opened(numbers: &[u64]) -> Vec<Opening> {
+pub(super) fn opened(numbers: &[u64]) -> Vec<Opening> {
     numbers.iter().map(|number| Opening { number: *number, position: 0 }).collect()
 }
 

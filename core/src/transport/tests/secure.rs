@@ -1,5 +1,6 @@
 //! Transports with TLS.
 
+use super::refusals::opened;
 use super::*;
 use crate::security::{generate_cluster_key, Credentials, Security};
 
@@ -81,7 +82,16 @@ fn a_snapshot_connection_goes_on_with_its_session() {
 
 /// Dials `two` as node `says`, and returns why that failed. Waits until `two` has refused `refusals` connections.
 fn dial_as(two: &mut Node, says: NodeId, security: Option<Arc<Security>>, refusals: u64) -> String {
-    let (own, address) = (Node::new(says).transport.peer_info(), two.address());
+    dial_with(two, Node::new(says).transport.peer_info(), security, refusals)
+}
+
+fn dial_with(
+    two: &mut Node,
+    own: PeerInfo,
+    security: Option<Arc<Security>>,
+    refusals: u64,
+) -> String {
+    let address = two.address();
     let dial = std::thread::spawn(move || {
         let security = security.as_deref();
         dial_blocking(&own, security, &address, Intent::Messages, 2, TIMEOUT, |_| Ok(()))
@@ -103,6 +113,80 @@ fn who_is_not_the_node_that_it_says_it_is_is_refused() {
     assert!(why.contains("another authority"), "{why}");
     assert_ne!(dial_as(&mut two, 1, None, 3), "", "without TLS");
     assert!(two.transport.peers.len() <= 1, "it dials nobody whom strangers name");
+}
+
+#[test]
+fn a_forged_hello_neither_locks_the_real_node_out_nor_makes_a_node_dial() {
+    let (key, other) = (generate_cluster_key().unwrap(), generate_cluster_key().unwrap());
+    let (mut one, mut two) = (node(&key, 1), node(&key, 2));
+    one.transport.options.openings = opened(&[5, 6]);
+    let trap = TcpListener::bind("127.0.0.1:0").unwrap();
+    trap.set_nonblocking(true).unwrap();
+    // If node 2 believed this, it would take the real node 1 for an older copy.
+    let mut forged = one.transport.peer_info();
+    forged.openings = opened(&[5, 7, 8]);
+    forged.advertised_address = trap.local_addr().unwrap().to_string();
+    // The second forger accepts the certificate of node 2, so it gets as far as sending its hello.
+    let forgers = [None, Some(security(&format!("{other} {key}"), 1)), Some(security(&key, 3))];
+    for (forger, refusals) in forgers.into_iter().zip(1..) {
+        assert_ne!(dial_with(&mut two, forged.clone(), forger, refusals), "");
+        assert!(two.transport.peers.is_empty(), "node 2 has learnt an address to dial");
+    }
+
+    one.knows(&[&two]);
+    two.knows(&[&one]);
+    drive(&mut [&mut one, &mut two], "the real node connects", |nodes| {
+        let refusals = &nodes[1].transport.refusals;
+        assert!(!refusals.iter().any(|why| why.contains("older copy")), "{refusals:?}");
+        nodes.iter().all(|node| node.connected_peers() == 1)
+    });
+    assert!(trap.accept().is_err(), "node 2 has dialed the forged address");
+}
+
+/// Returns all that `one` sends on a connection to `two`: the handshake of TLS, its hello and a message.
+fn record_a_connection(mut one: Node, two: &mut Node) -> Vec<u8> {
+    let relay = TcpListener::bind("127.0.0.1:0").unwrap();
+    relay.set_nonblocking(true).unwrap();
+    one.transport.set_peers(&[(identity(2), relay.local_addr().unwrap().to_string())]);
+    let pass = |mut from: &TcpStream, mut to: &TcpStream| {
+        let mut bytes = Vec::new();
+        from.set_nonblocking(true).unwrap();
+        // This ends with `WouldBlock`, and keeps what it has read.
+        let _ = from.read_to_end(&mut bytes);
+        to.write_all(&bytes).unwrap();
+        bytes
+    };
+    let (mut ends, mut recorded) = (None, Vec::new());
+    drive(&mut [&mut one, two], "a message through the relay", |nodes| {
+        if let Ok((dialing, _)) = relay.accept() {
+            ends = Some((dialing, TcpStream::connect(nodes[1].address()).unwrap()));
+        }
+        if let Some((dialing, accepting)) = &ends {
+            recorded.extend(pass(dialing, accepting));
+            pass(accepting, dialing);
+        }
+        nodes[0].transport.send(2, &small(1));
+        !nodes[1].messages().is_empty()
+    });
+    recorded
+}
+
+#[test]
+fn a_whole_recorded_connection_is_refused_when_it_is_replayed() {
+    let key = generate_cluster_key().unwrap();
+    let mut two = node(&key, 2);
+    let recorded = record_a_connection(node(&key, 1), &mut two);
+    drive(&mut [&mut two], "the end of the real connection", |nodes| {
+        nodes[0].transport.slots.iter().flatten().all(|c| c.phase.dialed().is_some())
+    });
+    two.inbound.clear();
+
+    let mut stream = TcpStream::connect(two.address()).unwrap();
+    stream.write_all(&recorded).unwrap();
+    drive(&mut [&mut two], "refuse the replay", |nodes| {
+        assert!(nodes[0].messages().is_empty(), "a replayed message has arrived");
+        nodes[0].transport.refusals.iter().any(|why| why.contains("cannot decrypt"))
+    });
 }
 
 #[test]

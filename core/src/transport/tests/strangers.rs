@@ -216,7 +216,7 @@ fn floods_and_fragments_end_and_the_cluster_serves_on() {
     });
     let address = two.address();
 
-    // A handshake of node 1, as somebody on the way has recorded it.
+    // The first message of node 1, as somebody on the way has recorded it.
     let security = Security::new(&Credentials::ClusterKey(key.clone()), "", "orchard", 1).unwrap();
     let hello = security.dialed().unwrap().to_send().to_vec();
     let plain = crate::wire::frame::encode(FrameKind::Ping, &[]);
