@@ -13,3 +13,4 @@ mod slow_disk;
 mod small_disk;
 mod snapshot_kills;
 mod snapshot_memory;
+mod strangers;
