@@ -68,6 +68,14 @@ bugs! {
     /// A block is deleted with the first of the snapshots that use it.
     DeleteASharedBlock,
 
+    // Backups.
+    /// The manifest of a backup is written before its blocks are durable.
+    NameBlocksBeforeTheyAreDurable,
+    /// A backup is reported as removed before the removal is durable.
+    RemoveABackupWithoutASync,
+    /// A group that was interrupted while it formed goes on without the backup that `restore_from` names.
+    ForgetTheBackupAtARestart,
+
     // Persistence of the replica.
     /// Votes and acknowledgements of appends are sent before they are durable.
     AcknowledgeBeforeTheBarrier,

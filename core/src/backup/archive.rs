@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::manifest::{BackupManifest, Origin};
+use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Uuid};
 use crate::snapshot::block::BlockHash;
@@ -159,6 +160,9 @@ impl<'a> Archive<'a> {
         let Some(formation) = places.last().map(|place| place.formation) else { return Ok(()) };
         for place in places.iter().filter(|place| place.formation == formation) {
             self.storage.remove(&place.name())?;
+        }
+        if is_on(Bug::RemoveABackupWithoutASync) {
+            return Ok(());
         }
         self.storage.sync()
     }

@@ -7,6 +7,7 @@ use super::archive::{block_name, Archive, Place};
 use super::manifest::{BackupManifest, Origin};
 use super::mark::{Mark, Work};
 use super::Backup;
+use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::Uuid;
 use crate::snapshot::block::BlockHash;
@@ -94,7 +95,9 @@ impl BackupWriter {
 
     /// Completes the backup. It is durable on return.
     pub(crate) fn finish(mut self) -> Result<Backup> {
-        self.sync()?;
+        if !is_on(Bug::NameBlocksBeforeTheyAreDurable) {
+            self.sync()?;
+        }
         let manifest = BackupManifest {
             written_bytes: self.written_bytes,
             snapshot: Manifest {

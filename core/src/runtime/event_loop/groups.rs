@@ -13,6 +13,7 @@ use super::super::snapshots::fetch::fetch_backup;
 use super::messages::CommitUpdates;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
+use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::event::GroupEvent;
 use crate::ids::{GroupId, Uuid, FEATURE_LEVEL};
@@ -372,6 +373,7 @@ impl HostedGroup {
             && !options.initial_members.is_empty()
             && self.initial_state.is_none()
             && is_unformed(held)
+            && !(held.is_some() && is_on(Bug::ForgetTheBackupAtARestart))
     }
 
     /// Has the machine restore a snapshot. It may take any time, but must not stop for longer than the group's options allow.

@@ -215,6 +215,27 @@ pub const TABLE: &[Row] = &[
             worlds(40),
         ],
     ),
+    row(
+        Bug::NameBlocksBeforeTheyAreDurable,
+        &[core(
+            "backup::tests",
+            "a_power_cut_costs_no_backup_that_was_made_and_brings_back_none_that_was_removed",
+        )],
+    ),
+    row(
+        Bug::RemoveABackupWithoutASync,
+        &[core(
+            "backup::tests",
+            "a_power_cut_costs_no_backup_that_was_made_and_brings_back_none_that_was_removed",
+        )],
+    ),
+    row(
+        Bug::ForgetTheBackupAtARestart,
+        &[core(
+            "runtime::event_loop::tests::restore_from",
+            "a_power_cut_while_a_new_group_begins_with_a_backup_costs_nothing",
+        )],
+    ),
     row(Bug::AcknowledgeBeforeTheBarrier, &[REPLICA, worlds(10)]),
     row(
         Bug::TellOfATermBeforeItIsDurable,
