@@ -5,9 +5,10 @@ use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
 use crate::support::{
     change, cluster, cluster_with, completer, eventually, group_options, hear, keeping_nothing,
-    large, leader, listen, members_of, node_options, propose, propose_many, recorder, status,
-    take_snapshot, Behaviour, Folder, TIMEOUT,
+    large, leader, listen, members_of, node_options, propose, propose_many, recorder, start,
+    status, take_snapshot, Behaviour, Folder, TIMEOUT,
 };
+use libraft::machine::MachineKind;
 use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions};
 
 #[test]
@@ -94,6 +95,43 @@ fn a_transfer_that_stands_still_is_reported_with_what_it_has_moved_and_then_goes
     joined.wait_ready(TIMEOUT).unwrap();
     assert!(probe.texts() == members[0].probe.texts(), "the state differs");
     assert_eq!(status(&joined).received_snapshot_total_bytes, 0);
+}
+
+#[test]
+fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
+    let folder = Folder::new();
+    // Such a machine is saved on a background thread.
+    let concurrent = || Behaviour { kind: MachineKind::Concurrent, ..Behaviour::default() };
+    let patient = |options| GroupOptions {
+        snapshot_transfer_timeout_ms: 3_600_000,
+        ..keeping_nothing(options)
+    };
+    let sender = cluster_with(&folder, 1, |_| concurrent(), patient).remove(0);
+    propose(&sender.group, &large(1)).unwrap();
+    take_snapshot(&sender.group).unwrap();
+    // Each holds one of the four threads that send, until the test ends.
+    let slow = [2, 3, 4, 5].map(|node_id| {
+        let proxy =
+            Proxy::holding(&folder.address(100 + node_id), &folder.address(node_id), 900 << 10);
+        let advertised_address = proxy.address.clone();
+        let options = NodeOptions { advertised_address, ..node_options(&folder, node_id) };
+        let peer = start(Node::open(options).unwrap(), patient(waiting()), concurrent());
+        change(&sender.group, vec![Change::add_learner(node_id, proxy.address.clone())]).unwrap();
+        eventually("the transfer to stand still", || (proxy.cuts() > 0).then_some(()));
+        (proxy, peer)
+    });
+
+    let alone = group_options(&members_of(std::slice::from_ref(&sender.node)));
+    let options = GroupOptions { group_id: 2, ..keeping_nothing(alone) };
+    let other = sender.node.start_group(options, recorder(concurrent()).0).unwrap();
+    other.wait_ready(TIMEOUT).unwrap();
+    for group in [&sender.group, &other] {
+        let index = propose(group, "meanwhile").unwrap().index;
+        assert!(take_snapshot(group).unwrap() >= index);
+    }
+    let index = take_snapshot(&other).unwrap();
+    eventually("the compaction", || (status(&other).first_index > index).then_some(()));
+    assert!(slow.iter().all(|(_, peer)| peer.probe.restores() == 0), "a peer was not slow");
 }
 
 #[test]
