@@ -1,4 +1,5 @@
-//! Backups, removals and prunes that a power cut interrupts, after every single change of the disk.
+//! Backups, removals and prunes that a power cut interrupts, after every single change of the disk; and backups
+//! of other groups and clusters.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -35,10 +36,19 @@ fn open(disk: &MemoryDisk) -> Arc<dyn Storage> {
 
 /// Backs up a state that has a block in common with those before and after it.
 fn back_up(archive: &Arc<dyn Storage>, index: Index, now: u64) -> Result<Backup> {
+    back_up_cluster("tests", archive, index, now)
+}
+
+fn back_up_cluster(
+    cluster: &str,
+    archive: &Arc<dyn Storage>,
+    index: Index,
+    now: u64,
+) -> Result<Backup> {
     let (snapshot, membership) = (Uuid([index as u8; 16]), Bytes::from_static(b"members"));
     let point = SnapshotPoint { group_id: GROUP, snapshot, index, term: 1, membership };
     let origin = Origin {
-        cluster: "tests".to_string(),
+        cluster: cluster.to_string(),
         formation: Uuid([1; 16]),
         machine_kind: MachineKind::InMemory,
         made_at_seconds: now,
@@ -120,4 +130,40 @@ fn a_power_cut_costs_no_backup_that_was_made_and_brings_back_none_that_was_remov
             told.check(&*archive, &when);
         }
     }
+}
+
+#[test]
+fn the_manifest_of_another_group_or_cluster_is_refused_under_the_name_of_a_backup() {
+    let storage = open(&MemoryDisk::new());
+    back_up(&storage, 10, 0).unwrap();
+    let archive = Archive::new(&*storage);
+    let place = archive.places(GROUP).unwrap().remove(0);
+    let own = archive.read_manifest(&place).unwrap();
+    let (mut of_group, mut of_formation, mut of_cluster) = (own.clone(), own.clone(), own);
+    of_group.snapshot.point.group_id += 1;
+    of_formation.origin.formation = Uuid([2; 16]);
+    of_cluster.origin.cluster = "others".to_string();
+    for other in [of_group, of_formation, of_cluster] {
+        storage.put(&place.name(), &other.encode()).unwrap();
+        let why = find(&*storage, GROUP, 0, false).unwrap_err().message;
+        assert!(why.contains("the manifest of another backup"), "{why}");
+    }
+    let why = archive.restorable("tests", GROUP + 1, 0).unwrap_err().message;
+    assert!(why.contains("no backup of group 4"), "{why}");
+}
+
+#[test]
+fn backups_of_two_clusters_in_one_archive_are_never_taken_for_each_other() {
+    let storage = open(&MemoryDisk::new());
+    let restored = |cluster| Archive::new(&*storage).restorable(cluster, GROUP, 0);
+    back_up(&storage, 10, 0).unwrap();
+    assert_eq!(restored("new").unwrap().index, 10, "a new cluster may have another name");
+    back_up_cluster("others", &storage, 20, 0).unwrap();
+    assert_eq!(["tests", "others"].map(|cluster| restored(cluster).unwrap().index), [10, 20]);
+    let errors = [
+        restored("new").unwrap_err(),
+        find(&*storage, GROUP, 0, false).unwrap_err(),
+        remove(&*storage, GROUP, 10).unwrap_err(),
+    ];
+    assert!(errors.iter().all(|error| error.message.contains("several clusters")), "{errors:?}");
 }

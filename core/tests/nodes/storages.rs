@@ -127,6 +127,29 @@ fn nodes_share_a_storage_and_each_starts_from_its_own_snapshots() {
 }
 
 #[test]
+fn two_clusters_with_the_same_ids_share_a_storage_and_each_keeps_its_own_state() {
+    let clusters = [("orchard", Folder::new()), ("garden", Folder::new())];
+    let storage: Arc<dyn Storage> = Gate::new(&clusters[0].1);
+    let alone = |name: &str, folder| {
+        let (cluster, snapshot_storage) = (name.to_string(), Some(storage.clone()));
+        let options = NodeOptions { cluster, snapshot_storage, ..node_options(folder, 1) };
+        let members = [InitialMember { node_id: 1, address: options.listen_address.clone() }];
+        let member = start(Node::open(options).unwrap(), &members, MachineKind::InMemory);
+        member.group.wait_ready(TIMEOUT).unwrap();
+        member
+    };
+    for (name, folder) in &clusters {
+        let member = alone(name, folder);
+        propose(&member.group, name).unwrap();
+        eventually("a snapshot", || take_snapshot(&member.group).ok());
+        member.node.close().unwrap();
+    }
+    for (name, folder) in &clusters {
+        assert_eq!(alone(name, folder).probe.texts(), [*name]);
+    }
+}
+
+#[test]
 fn while_the_storage_hangs_a_node_opens_and_votes_and_only_machines_that_need_it_wait() {
     let folder = Folder::new();
     let storage = Gate::new(&folder);
