@@ -5,6 +5,7 @@
 //     ./a.out data world        restores the list from RocksDB, and adds another word
 #include <rocksdb/db.h>
 
+#include <cstdlib>
 #include <iostream>
 #include <libraft.hpp>
 #include <stdexcept>
@@ -80,6 +81,7 @@ int main(int count, char **arguments) try {
   if (count != 3) throw std::invalid_argument("usage: snapshots_in_rocksdb DIRECTORY WORD");
   libraft::NodeOptions options;
   options.cluster = "words";
+  if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY")) options.cluster_key = key;
   options.node_id = 1;
   options.directory = arguments[1];
   options.snapshot_storage = std::make_shared<RocksStorage>(options.directory + ".rocksdb");

@@ -58,6 +58,11 @@ def test_notes_come_back_from_the_bucket(endpoint: str, tmp_path: Path) -> None:
     assert run(endpoint, tmp_path, "sell it") == "the bucket had 1 notes\nbuy milk\nsell it\n"
 
 
+def test_the_cluster_key_comes_from_the_environment(tmp_path: Path) -> None:
+    told = run("http://127.0.0.1:1", tmp_path, "buy milk", LIBRAFT_CLUSTER_KEY="wrong", **KEYS)
+    assert "raftctl cluster-key" in told
+
+
 def test_a_refusal_of_the_server_is_told(endpoint: str, tmp_path: Path) -> None:
     told = run(endpoint, tmp_path, "buy milk", AWS_SECRET_ACCESS_KEY="wrong")
     assert "S3Storage.list failed" in told

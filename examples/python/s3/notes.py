@@ -8,11 +8,13 @@ credentials and region from where boto3 finds them, such as AWS_ACCESS_KEY_ID.
 
 Each run adds a note, takes a snapshot, and prints all notes. The next run gets the earlier notes
 back from the bucket. With --endpoint, the bucket is on another server than that of AWS.
+LIBRAFT_CLUSTER_KEY in the environment protects the node's port (raftctl cluster-key makes one).
 """
 
 import argparse
 import io
 import json
+import os
 import sys
 from collections.abc import Iterator
 
@@ -91,6 +93,7 @@ def main() -> None:
     try:
         with libraft.Node.open(
             cluster="notes",
+            cluster_key=os.environ.get("LIBRAFT_CLUSTER_KEY", ""),
             node_id=1,
             directory=arguments.directory,
             snapshot_storage=storage,
