@@ -73,6 +73,26 @@ pub fn text(value: &Bound<'_, PyAny>, what: &str) -> PyResult<String> {
     })
 }
 
+/// A PEM file: its path as a str or os.PathLike, or its content as a str or bytes.
+pub fn pem(value: &Bound<'_, PyAny>, what: &str) -> PyResult<String> {
+    let py = value.py();
+    if let Ok(bytes) = value.cast::<PyBytes>() {
+        // Only comments in a PEM file can be other than ASCII.
+        let content = String::from_utf8_lossy(bytes.as_bytes());
+        if content.contains("-----BEGIN") {
+            return Ok(content.into_owned());
+        }
+        // The core would take it for a path, and might show a key in its error.
+        let message = format!("{what} is not the content of a PEM file: it has no `-----BEGIN`");
+        return Err(to_exception(py, &Error::rejected(Code::InvalidArgument, message)));
+    }
+    let decoded = py.import("os")?.call_method1("fsdecode", (value,)).map_err(|_| {
+        let given = type_name(value);
+        wrong_type(py, &format!("{what} must be a str, bytes or os.PathLike, not {given}"))
+    })?;
+    text(&decoded, what)
+}
+
 /// A sequence of str. A set is refused, because the order matters.
 pub fn texts(value: &Bound<'_, PyAny>, what: &str) -> PyResult<Vec<String>> {
     let is_one_text = value.is_instance_of::<PyString>() || value.is_instance_of::<PyBytes>();

@@ -7,7 +7,7 @@ use libraft::{Credentials, GroupOptions};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyTuple, PyType};
 
-use crate::arguments::{number, text, type_name};
+use crate::arguments::{number, pem, text, type_name};
 use crate::call::{runs, would_deadlock, Call, Value};
 use crate::error::{to_exception, wrong_type, OrRaise};
 use crate::event::{EventHub, EventListener};
@@ -176,10 +176,12 @@ impl Node {
                 &format!("`credentials` must be a ClusterKey or a Certificate, not {given}"),
             )
         })?;
-        let names =
-            ["the keys, separated by spaces,", "`certificate`", "`private_key`", "`authorities`"];
-        let part = |at: usize| text(&parts.get_item(at)?, names[at]);
-        let made = Credentials::new(part(0)?, part(1)?, part(2)?, part(3)?);
+        let made = Credentials::new(
+            text(&parts.get_item(0)?, "the keys, separated by spaces,")?,
+            pem(&parts.get_item(1)?, "`certificate`")?,
+            pem(&parts.get_item(2)?, "`private_key`")?,
+            pem(&parts.get_item(3)?, "`authorities`")?,
+        );
         interpreter::check_process().or_raise(py)?;
         let node = &self.open.node;
         py.detach(|| made.and_then(|made| node.set_credentials(&made))).or_raise(py)

@@ -1,7 +1,9 @@
 """Clusters: three nodes and more, in one process."""
 
+import subprocess
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import libraft
@@ -131,6 +133,29 @@ def test_the_cluster_key_is_changed_while_the_cluster_works(trio: dict[int, Memb
         node.set_credentials(new)  # type: ignore[arg-type]
     with pytest.raises(libraft.ArgumentTypeError, match="separated by spaces, must be a str"):
         node.set_credentials(libraft.ClusterKey([new]))  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("form", [Path, str, Path.read_bytes, Path.read_text])
+def test_a_certificate_is_given_as_paths_or_as_contents(
+    open_node: OpenNode, tmp_path: Path, form: Callable[[Path], Any]
+) -> None:
+    (tmp_path / "names").write_text("subjectAltName=URI:spiffe://tests/1")
+    for command in (
+        "req -x509 -newkey ed25519 -nodes -keyout ca.key -out ca.pem -subj /CN=ca",
+        "req -new -newkey ed25519 -nodes -keyout 1.key -out 1.csr -subj /CN=1",
+        "x509 -req -in 1.csr -CA ca.pem -CAkey ca.key -set_serial 1 -extfile names -out 1.pem",
+    ):
+        subprocess.run(["openssl", *command.split()], cwd=tmp_path, check=True)
+    files = {"certificate": "1.pem", "private_key": "1.key", "authorities": "ca.pem"}
+    parts = {option: form(tmp_path / name) for option, name in files.items()}
+    node = open_node(1, certificate_name="spiffe://tests/{node_id}", **parts)
+    assert node.status().certificate_expires_seconds > 0
+    node.set_credentials(libraft.Certificate(**parts))
+    parts["private_key"] = b"\x30\x82 in DER."
+    with pytest.raises(libraft.InvalidArgumentError, match="`private_key` is not the content"):
+        node.set_credentials(libraft.Certificate(**parts))
+    with pytest.raises(libraft.ArgumentTypeError, match="bytes or os.PathLike, not int"):
+        open_node(2, certificate=7)
 
 
 def test_a_node_proves_itself_with_the_first_of_its_cluster_keys_and_accepts_all(

@@ -1,6 +1,6 @@
 //! The native half: keyword arguments become options of the core, and its statuses, errors and events become objects.
 
-use super::{calls, default, Call};
+use super::{calls, default, is_pem, Call};
 use crate::model::{Enum, Events, Field, Interface, Kind, Struct};
 use crate::text::{snake_case, wrap};
 use crate::Written;
@@ -23,7 +23,7 @@ pub fn files(interface: &Interface) -> Vec<Written> {
 fn options(interface: &Interface) -> String {
     let mut out = "use libraft::{GroupOptions, NodeOptions};\nuse pyo3::prelude::*;\n\
         use pyo3::types::{PyDict, PyString};\n\nuse crate::arguments::{\n\
-        boolean, initial_members, number, optional_path, path, require, signed_number, text, texts, unknown,\n};\n\
+        boolean, initial_members, number, optional_path, path, pem, require, signed_number, text, texts, unknown,\n};\n\
         use crate::storage::optional_storage;\n\n"
         .to_string();
     for call in calls(interface) {
@@ -90,6 +90,7 @@ fn reader(field: &Field) -> &'static str {
         Kind::Id | Kind::Number => "number",
         Kind::SignedNumber => "signed_number",
         Kind::Flag => "boolean",
+        Kind::Text if is_pem(field) => "pem",
         Kind::Text => "text",
         Kind::Texts => "texts",
         Kind::Path => "path",

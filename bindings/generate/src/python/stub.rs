@@ -7,7 +7,7 @@ use std::path::Path;
 
 use syn::{Attribute, Expr, Fields, ImplItem, Item, Lit, Meta};
 
-use super::{annotation, calls, default, docstring, Result};
+use super::{annotation, calls, default, docstring, is_pem, Result};
 use crate::model::Interface;
 use crate::Written;
 
@@ -33,7 +33,11 @@ pub fn stub(root: &Path, interface: &Interface) -> Result<Written> {
             for field in call.keywords() {
                 let default =
                     default(field).map_or(String::new(), |default| format!(" = {default}"));
-                out += &format!("{indent}{}: {}{default},\n", field.name, annotation(field.kind));
+                let types = match is_pem(field) {
+                    true => "str | bytes | os.PathLike[str]",
+                    false => annotation(field.kind),
+                };
+                out += &format!("{indent}{}: {types}{default},\n", field.name);
             }
             continue;
         }

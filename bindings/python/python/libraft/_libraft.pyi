@@ -213,9 +213,9 @@ class Node:
         snapshot_receive_bytes_per_second: int = 0,
         log_directory: str | os.PathLike[str] | None = None,
         cluster_key: str = "",
-        certificate: str = "",
-        private_key: str = "",
-        authorities: str = "",
+        certificate: str | bytes | os.PathLike[str] = "",
+        private_key: str | bytes | os.PathLike[str] = "",
+        authorities: str | bytes | os.PathLike[str] = "",
         certificate_name: str = "",
         cluster_keys: Sequence[str] = (),
     ) -> Node:

@@ -1,5 +1,6 @@
 """What a node proves itself with to the other nodes of its cluster."""
 
+import os
 from dataclasses import dataclass, field
 
 
@@ -20,15 +21,15 @@ class ClusterKey:
 class Certificate:
     """A certificate of an authority of your own.
 
-    Each text is the path of a PEM file, or its content.
+    Each part is the path of a PEM file (str or os.PathLike), or its content (str or bytes).
     """
 
-    certificate: str
+    certificate: str | bytes | os.PathLike[str]
     """The node's certificate, followed by those between it and the authority."""
-    private_key: str = field(repr=False)
+    private_key: str | bytes | os.PathLike[str] = field(repr=False)
     """The private key of the certificate."""
-    authorities: str
+    authorities: str | bytes | os.PathLike[str]
     """The authorities whose certificates are accepted."""
 
-    def _parts(self) -> tuple[str, str, str, str]:
+    def _parts(self) -> tuple[object, ...]:
         return ("", self.certificate, self.private_key, self.authorities)

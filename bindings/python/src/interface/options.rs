@@ -5,8 +5,8 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
 use crate::arguments::{
-    boolean, initial_members, number, optional_path, path, require, signed_number, text, texts,
-    unknown,
+    boolean, initial_members, number, optional_path, path, pem, require, signed_number, text,
+    texts, unknown,
 };
 use crate::storage::optional_storage;
 
@@ -125,9 +125,9 @@ pub fn node_options(py: Python<'_>, keywords: Option<&Bound<'_, PyDict>>) -> PyR
             }
             "log_directory" => options.log_directory = optional_path(&value, &what)?,
             "cluster_key" => options.cluster_key = text(&value, &what)?,
-            "certificate" => options.certificate = text(&value, &what)?,
-            "private_key" => options.private_key = text(&value, &what)?,
-            "authorities" => options.authorities = text(&value, &what)?,
+            "certificate" => options.certificate = pem(&value, &what)?,
+            "private_key" => options.private_key = pem(&value, &what)?,
+            "authorities" => options.authorities = pem(&value, &what)?,
             "certificate_name" => options.certificate_name = text(&value, &what)?,
             "cluster_keys" => options.cluster_keys = texts(&value, &what)?,
             _ => return Err(unknown(py, "Node.open", &name)),
