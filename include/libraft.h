@@ -1500,7 +1500,7 @@ typedef struct {
   uint64_t machine_version;
   /**
    * Which additions to the log and to the messages between members the group uses. It rises when
-   * the libraft of every member understands more.
+   * the group first needs a newer one, and the libraft of every member understands it.
    */
   uint64_t feature_level;
 } libraft_group_status;

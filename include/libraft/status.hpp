@@ -135,7 +135,7 @@ struct GroupStatus {
   /// The version of the state machine that is in force: see `machine_version`.
   std::uint64_t machine_version = 0;
   /// Which additions to the log and to the messages between members the group uses. It rises when
-  /// the libraft of every member understands more.
+  /// the group first needs a newer one, and the libraft of every member understands it.
   std::uint64_t feature_level = 0;
 };
 

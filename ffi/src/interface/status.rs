@@ -171,7 +171,7 @@ pub struct libraft_group_status {
     /// The version of the state machine that is in force: see `machine_version`.
     pub machine_version: u64,
     /// Which additions to the log and to the messages between members the group uses. It rises when
-    /// the libraft of every member understands more.
+    /// the group first needs a newer one, and the libraft of every member understands it.
     pub feature_level: u64,
 }
 

@@ -119,7 +119,7 @@ export interface GroupStatus {
   machineVersion: number;
   /**
    * Which additions to the log and to the messages between members the group uses. It rises when
-   * the libraft of every member understands more.
+   * the group first needs a newer one, and the libraft of every member understands it.
    */
   featureLevel: number;
 }

@@ -164,7 +164,7 @@ class GroupStatus:
     feature_level: int
     """Which additions to the log and to the messages between members the group uses.
 
-    It rises when the libraft of every member understands more.
+    It rises when the group first needs a newer one, and the libraft of every member understands it.
     """
 
 

@@ -36,7 +36,8 @@ import java.util.UUID;
  * @param machineVersion The version of the state machine that is in force: see {@code
  *     machineVersion}.
  * @param featureLevel Which additions to the log and to the messages between members the group
- *     uses. It rises when the libraft of every member understands more.
+ *     uses. It rises when the group first needs a newer one, and the libraft of every member
+ *     understands it.
  */
 public record GroupStatus(
         long groupId,
