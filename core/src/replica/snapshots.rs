@@ -55,7 +55,7 @@ pub struct Snapshots<C> {
     pub wanted: Option<Index>,
     /// Members that a snapshot is being sent to.
     pub sending: BTreeSet<RaftId>,
-    /// Members to which a transfer has failed. Otherwise a member that cannot take a snapshot, because its disk is full, would be
+    /// Members to which a transfer has just ended. Otherwise a member that cannot take a snapshot, because its disk is full, would be
     /// offered one at every heartbeat.
     rests: BTreeMap<RaftId, Rest>,
     pub search: StateSearch,
@@ -547,15 +547,20 @@ impl<C> Replica<C> {
 
     pub(super) fn snapshot_sent(&mut self, to: RaftId, succeeded: bool) {
         self.snapshots.sending.remove(&to);
+        self.snapshots.rests.retain(|peer, _| self.membership.get(*peer).is_some());
         if succeeded {
             self.snapshots.rests.remove(&to);
+            if self.options.machine_kind == MachineKind::OnDisk {
+                // The member refuses entries until its replica hears of the snapshot. That must not stream the state again.
+                let until = self.now + self.options.node.election_ticks;
+                self.snapshots.rests.insert(to, Rest { until, ticks: 0 });
+            }
             let pins = self.snapshots.pins.iter_mut();
             pins.filter(|pin| pin.peer == to).for_each(|pin| pin.moved_at = self.now);
         } else {
             self.snapshots.pins.retain(|pin| pin.peer != to);
             let node = &self.options.node;
             let (least, most) = (node.heartbeat_ticks, RETRY_ELECTIONS * node.election_ticks);
-            self.snapshots.rests.retain(|peer, _| self.membership.get(*peer).is_some());
             let rest = self.snapshots.rests.entry(to).or_default();
             rest.ticks = (2 * rest.ticks).clamp(least, most);
             rest.until = self.now + rest.ticks;

@@ -511,6 +511,23 @@ fn sending() -> World {
 }
 
 #[test]
+fn a_state_is_not_streamed_again_before_the_member_has_heard_of_its_arrival() {
+    let mut world = sending();
+    let leader = world.node_mut(1);
+    leader.replica.as_mut().unwrap().options.machine_kind = MachineKind::OnDisk;
+    let to = leader.sends.remove(0).to;
+    world.step(1, Event::SnapshotSent { to, succeeded: true });
+    (0..3).for_each(|_| {
+        world.tick(1);
+        world.quiesce();
+    });
+    assert_ne!(world.applied(3), world.applied(1), "nothing more was sent");
+    // It never hears of that one, so it gets another.
+    (0..20).for_each(|_| world.settle());
+    assert_eq!(world.applied(3), world.applied(1));
+}
+
+#[test]
 fn a_long_transfer_keeps_any_amount_of_log_until_space_is_scarce() {
     let mut world = sending();
     world.node_mut(1).sends.clear();
