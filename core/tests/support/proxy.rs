@@ -45,6 +45,12 @@ impl Proxy {
         holds: bool,
     ) -> Proxy {
         let listener = TcpListener::bind(address).expect("the address is free");
+        if holds {
+            // The system may grow a buffer to tens of MiB. The sender would be done before it stands still.
+            socket2::SockRef::from(&listener)
+                .set_recv_buffer_size(256 << 10)
+                .expect("the size is set");
+        }
         let shared = Arc::new(Shared {
             ended: AtomicBool::new(false),
             bytes: AtomicU64::new(0),
