@@ -24,7 +24,7 @@ pub fn compile(source: &Path, program: &Path) {
     let test = env::current_exe().expect("this program");
     let build = test.parent().and_then(Path::parent).expect("the folder of the build");
     let profile = if build.ends_with("debug") { "dev" } else { "release" };
-    run(Command::new(env!("CARGO"))
+    run(crate::cargo::command()
         .current_dir(checkout())
         .args(["build", "--locked", "--quiet", "--package", "libraft-ffi", "--profile", profile])
         .arg("--target-dir")

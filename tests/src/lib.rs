@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 pub mod allocated;
 pub mod attacker;
 pub mod c_program;
+mod cargo;
 pub mod check;
 pub mod cluster;
 pub mod counter;

@@ -4,6 +4,8 @@
 //! `make test-deliberate-bugs BUGS="SkipTheSync ForgetTheVote"` tries only some of the bugs. With `--first`, only the first
 //! test of each bug is run, which is the quickest.
 
+#[path = "../../../src/cargo.rs"]
+mod cargo;
 mod suite;
 mod table;
 

@@ -78,7 +78,7 @@ fn worlds(seeds: u64) -> (Command, &'static str) {
 
 /// Builds all suites with one command, so that they share what they depend on.
 fn build(suites: &BTreeSet<Suite>) -> BTreeMap<Suite, PathBuf> {
-    let mut command = Command::new(env!("CARGO"));
+    let mut command = crate::cargo::command();
     command.args(["test", "--locked", "--quiet", "--no-run", "--message-format", "json"]);
     // With both packages, cargo chooses the features of other builds, and what they have built serves here too.
     command.args(["-p", "libraft", "-p", "libraft-storage"]);
