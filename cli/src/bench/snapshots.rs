@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{mpsc, Arc};
+use std::sync::{mpsc, Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -196,23 +196,52 @@ fn join(
     let term = leader.group.status()?.term;
     let member = Member::open(folder, node_id, state_bytes, None)?;
     let proposer = Proposer::start(&leader.group);
+    leader.times.saving_ns.store(0, Ordering::Relaxed);
     let begun = Instant::now();
-    let joined = leader.add(node_id, &member.address).and_then(|()| member.wait_ready());
-    let seconds = begun.elapsed().as_secs_f64();
+    let (joined, growth_kib) = with_memory_growth_kib(|| {
+        leader.add(node_id, &member.address).and_then(|()| member.wait_ready())
+    })?;
+    let ready = begun.elapsed();
     let latencies = proposer.stop()?;
     joined?;
-    let speed = state_bytes as f64 / MIB as f64 / seconds;
-    let elections = leader.group.status()?.term - term;
+    // The restore begins when the snapshot is verified and durable.
+    let arrived = *member.times.first_restore.get().ok_or("the member got no snapshot")? - begun;
     let limit =
-        if limit_mib_s > 0 { format!(" at most {limit_mib_s} MiB/s") } else { String::new() };
+        if limit_mib_s > 0 { format!(", at most {limit_mib_s} MiB/s") } else { String::new() };
+    println!("a new member joins{limit}:");
+    for (what, time) in
+        [("the snapshot is on its disk", arrived), ("its machine has restored it", ready)]
+    {
+        let seconds = time.as_secs_f64();
+        let speed = state_bytes as f64 / MIB as f64 / seconds;
+        let share = speed * 100.0 / floor;
+        println!("  {what}: {seconds:.1} s, {speed:.0} MiB/s, {share:.0}% of the slower of loopback and disk");
+    }
+    let elections = leader.group.status()?.term - term;
+    println!("  small proposals meanwhile: {latencies}; {elections} elections");
     println!(
-        "a new member joins{limit}: {seconds:.1} s, {speed:.0} MiB/s, {:.0}% of the slower of loopback and disk; \
-         small proposals meanwhile: {latencies}; {elections} elections",
-        speed * 100.0 / floor
+        "  the leader's machine stood still for a save: {} ms; both sides together grew by {} MiB",
+        leader.times.saving_ns.load(Ordering::Relaxed) / 1_000_000,
+        growth_kib >> 10
     );
     leader.remove(node_id)?;
     member.node.close()?;
     Ok(())
+}
+
+/// Does `work`, and returns also by how much the resident memory of this process grew at most meanwhile.
+fn with_memory_growth_kib<T>(work: impl FnOnce() -> T) -> Outcome<(T, u64)> {
+    let peak_kib = || -> Outcome<u64> {
+        let status = std::fs::read_to_string("/proc/self/status")?;
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
+        Ok(peak.ok_or("/proc/self/status has no VmHWM")?.trim().parse()?)
+    };
+    // This sets the peak to what is resident now.
+    std::fs::write("/proc/self/clear_refs", "5")
+        .map_err(|error| format!("cannot write /proc/self/clear_refs: {error}"))?;
+    let before = peak_kib()?;
+    let result = work();
+    Ok((result, peak_kib()?.saturating_sub(before)))
 }
 
 /// Makes one small proposal after the other, and notes how long each takes.
@@ -252,6 +281,7 @@ struct Member {
     node: Node,
     group: Group,
     address: String,
+    times: Arc<MachineTimes>,
 }
 
 impl Member {
@@ -285,11 +315,13 @@ impl Member {
             retained_entries: 0,
             ..GroupOptions::default()
         };
-        let group = node.start_group(options, Box::new(Pages::new(state_bytes)))?;
+        let pages = Pages::new(state_bytes);
+        let times = pages.times.clone();
+        let group = node.start_group(options, Box::new(pages))?;
         if node_id == 1 {
             group.wait_ready(PATIENCE)?;
         }
-        Ok(Member { node, group, address })
+        Ok(Member { node, group, address, times })
     }
 
     fn wait_ready(&self) -> Outcome<()> {
@@ -337,11 +369,20 @@ fn wait(begin: impl FnOnce(Completer) -> libraft::Result<()>) -> Outcome<Complet
 struct Pages {
     state: Vec<u8>,
     changes: u64,
+    times: Arc<MachineTimes>,
+}
+
+#[derive(Default)]
+struct MachineTimes {
+    /// How long the machine has saved snapshots. It applies nothing meanwhile.
+    saving_ns: AtomicU64,
+    /// When it began to restore a snapshot for the first time.
+    first_restore: OnceLock<Instant>,
 }
 
 impl Pages {
     fn new(bytes: usize) -> Pages {
-        let mut pages = Pages { state: vec![0; bytes], changes: 0 };
+        let mut pages = Pages { state: vec![0; bytes], changes: 0, times: Arc::default() };
         for page in 0..(bytes / PAGE_BYTES) as u64 {
             pages.fill(page, page);
         }
@@ -372,11 +413,15 @@ impl StateMachine for Pages {
     }
 
     fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+        let begun = Instant::now();
         let saved = writer.write_all(&self.changes.to_le_bytes());
-        reply.send(saved.and_then(|()| writer.write_all(&self.state)).map_err(Into::into));
+        let saved = saved.and_then(|()| writer.write_all(&self.state));
+        self.times.saving_ns.fetch_add(begun.elapsed().as_nanos() as u64, Ordering::Relaxed);
+        reply.send(saved.map_err(Into::into));
     }
 
     fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+        self.times.first_restore.get_or_init(Instant::now);
         let mut changes = [0; 8];
         let read = reader.read_exact(&mut changes);
         self.changes = u64::from_le_bytes(changes);
