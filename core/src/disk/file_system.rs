@@ -16,7 +16,7 @@ const SLICES_MAX: usize = 1024;
 /// How much `write_steadily` gives to the disk at a time, and how many such parts the disk may have to write. Whoever syncs
 /// meanwhile waits for them.
 const STEADY_BYTES: usize = 512 << 10;
-const STEADY_PARTS: usize = 4;
+const STEADY_PARTS: usize = 8;
 
 /// A folder of the real file system, with everything below it. Linux only.
 #[derive(Clone, Debug)]
