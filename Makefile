@@ -55,7 +55,7 @@ demo-rocksdb: lib ## the key-value store on RocksDB, with crashes and backups (n
 RUN = @tests/run --with-parent
 
 test: runner ## the tests to run after every change: about ten minutes the first time
-	$(RUN) test
+	$(RUN) --at-once test
 
 test-all: runner ## all tests: also other compilers, sanitizers, thousands of simulated worlds, packages
 	$(RUN) test-all
@@ -174,7 +174,7 @@ soak: build ## ROUNDS=200 crashes, a callback that blocks for a minute, 4 GiB to
 	LIBRAFT_ENDURANCE_MIB=51200 $(CARGO) test --locked --release -p libraft-storage --test endurance -- --nocapture
 	@$(MAKE) --no-print-directory soak-bindings
 
-# How many proposals `make soak-bindings` makes in each language; `make test` makes a million.
+# How many proposals `make soak-bindings` makes in each language; `make test-all` makes a million.
 LIBRAFT_MEMORY_PROPOSALS ?= 10000000
 soak-bindings: export LIBRAFT_MEMORY_PROPOSALS := $(LIBRAFT_MEMORY_PROPOSALS)
 soak-bindings: ## memory use with LIBRAFT_MEMORY_PROPOSALS=10000000 proposals in Java, Node.js, Python, C++ and C
