@@ -127,6 +127,8 @@ pub struct Replica<C> {
     /// The number of the effects that contain the record of the newest configuration.
     pub(super) configuration_number: u64,
     pub(super) refused_messages: u64,
+    /// How often a peer was told that the group does not accept it.
+    pub(super) refusals_sent: u64,
     pub(super) jitter: u64,
     pub(super) election_timeout: usize,
     pub(super) observed: Observed,
@@ -208,6 +210,7 @@ impl<C> Replica<C> {
             inflight_messages_max: 0,
             configuration_number: 0,
             refused_messages: 0,
+            refusals_sent: 0,
             jitter: options.jitter,
             election_timeout: 0,
             observed: Observed::default(),

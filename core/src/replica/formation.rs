@@ -328,11 +328,16 @@ impl<C> Replica<C> {
 
     /// Tells a peer that the group will never accept it as the member that it claims to be.
     pub(super) fn refuse_peer(&mut self, peer: PeerIdentity, to: RaftId, code: Code, reason: &str) {
-        tracing::warn!(
-            group = self.options.group.group_id,
-            node = peer.node_id,
-            "a message is refused: {reason}"
-        );
+        // The peer repeats its message at every tick, until a person acts.
+        self.refusals_sent += 1;
+        if self.refusals_sent.is_power_of_two() {
+            tracing::warn!(
+                group = self.options.group.group_id,
+                node = peer.node_id,
+                count = self.refusals_sent,
+                "a message is refused: {reason}"
+            );
+        }
         let body = PeerMessage::Refused { code, message: reason.to_string() };
         let envelope = Envelope {
             group_id: self.options.group.group_id,
