@@ -70,6 +70,18 @@ pub fn print(group: &Value) {
     held_back(group).iter().for_each(|line| println!("{line}"));
 }
 
+/// The feature level of the group, and that of each member. Only the leader knows them.
+pub fn feature_levels(group: &Value) -> Option<String> {
+    let status = &group["status"];
+    let members = group["members"].as_array().filter(|_| status["role"] == "leader")?;
+    let of_member = |member: &Value| match number(&member["feature_level"]) {
+        0 => format!("node {} has not said", member["node_id"]),
+        level => format!("node {} has {level}", member["node_id"]),
+    };
+    let levels: Vec<String> = members.iter().map(of_member).collect();
+    Some(format!("uses feature level {}; {}", status["feature_level"], levels.join(", ")))
+}
+
 /// What the newest members understand and the group does not use yet, and which members it waits for. Only the
 /// leader knows the feature levels.
 pub fn held_back(group: &Value) -> Vec<String> {

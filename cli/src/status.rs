@@ -57,7 +57,7 @@ pub fn print(status: &Value) {
         _ => print_table(&rows),
     }
     for group in groups(status) {
-        for line in members::held_back(group) {
+        for line in members::feature_levels(group).into_iter().chain(members::held_back(group)) {
             println!("group {}: {line}", group["status"]["group_id"]);
         }
     }

@@ -123,6 +123,7 @@ pub fn verify(target: &StoppedTarget) -> Outcome<()> {
             println!("{} of entries and snapshots were read, and nothing is damaged", size(bytes));
             Ok(())
         }
+        1 => Err("one part is damaged".into()),
         count => Err(format!("{count} parts are damaged").into()),
     }
 }

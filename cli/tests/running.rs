@@ -279,6 +279,37 @@ fn raftctl_ends_quietly_when_its_reader_has_gone() {
 }
 
 #[test]
+fn events_are_followed_as_they_happen() {
+    let cluster = Cluster::start("follow");
+    let mut command = Command::new("timeout");
+    command.args([&TIMEOUT.as_secs().to_string(), env!("CARGO_BIN_EXE_raftctl")]);
+    command.args(["events", "--follow", "--directory"]).arg(cluster.directory(1));
+    let mut events = command.stdout(Stdio::piped()).spawn().expect("it runs");
+    let lines = BufReader::new(events.stdout.take().expect("it is a pipe")).lines();
+    let mut lines = lines.map_while(Result::ok);
+    assert!(lines.any(|line| line.contains("leads in term")), "what has happened comes first");
+    cluster.raftctl(1, &["snapshot"]);
+    assert!(lines.any(|line| line.contains("group 7: took the snapshot at index")));
+    drop(cluster);
+    assert_ne!(events.wait().expect("it ends").code(), Some(124), "it ends with the node");
+}
+
+#[test]
+fn verify_names_a_damaged_file() {
+    let mut cluster = Cluster::start("damage");
+    cluster.raftctl(1, &["snapshot"]);
+    for (node, _) in cluster.members.drain(..) {
+        node.close().expect("it closes");
+    }
+    let blocks = std::fs::read_dir(cluster.directory(1).join("snapshots/blocks"));
+    let block =
+        blocks.expect("it is there").flatten().next().expect("the state is one block").path();
+    std::fs::write(&block, b"stale").expect("it can be written");
+    let said = cluster.refused(1, &["verify"]);
+    assert!(said.contains(&format!("{} is damaged", block.display())), "{said}");
+}
+
+#[test]
 fn only_the_user_of_the_node_may_open_its_socket() {
     let cluster = Cluster::start("mode");
     let socket = std::fs::metadata(cluster.directory(1).join("control")).expect("it is there");
@@ -337,6 +368,11 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
     let leader = cluster.leader();
     if leader != 1 {
         cluster.raftctl(1, &["transfer", "1"]);
+    }
+    // Members tell their feature levels when they answer a heartbeat.
+    let deadline = Instant::now() + TIMEOUT;
+    while cluster.raftctl(1, &["status"]).matches(" has 2").count() < 3 {
+        assert!(Instant::now() < deadline, "{}", cluster.raftctl(1, &["status"]));
     }
     let address =
         |cluster: &Cluster, at: usize| cluster.members[at].0.status().expect("it runs").address;
