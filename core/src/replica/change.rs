@@ -347,8 +347,9 @@ impl<C> Replica<C> {
         }
         self.joint_left(index, term);
         if self.membership.is_dead(self.meta.raft_id) {
-            return self.hand_over_and_leave();
+            return self.removed(Removal::Unconfirmed);
         }
+        self.notice_leader_without_vote(term);
         let role = self.membership.get(self.meta.raft_id).map(|member| member.role());
         let Some(raft) = self.raft.as_mut() else { return };
         if role != Some(ConfiguredRole::Voter) && raft.raft.state == StateRole::Leader {
@@ -397,20 +398,6 @@ impl<C> Replica<C> {
         if !self.membership.is_joint() {
             self.joint_left(index, term);
         }
-    }
-
-    /// This replica was removed. If it leads, it first asks the voter with the longest log to take over.
-    fn hand_over_and_leave(&mut self) {
-        if let Some(raft) = self.raft.as_mut().filter(|raft| raft.raft.state == StateRole::Leader) {
-            let voters = self.membership.voters().map(|member| member.raft_id);
-            let matched = |raft_id: &u64| raft.raft.prs().get(*raft_id).map(|p| p.matched);
-            if let Some(successor) = voters.max_by_key(matched) {
-                raft.raft.send_timeout_now(successor);
-            }
-            let messages = std::mem::take(&mut raft.raft.msgs);
-            self.send_raft(messages);
-        }
-        self.removed(Removal::Unconfirmed);
     }
 
     /// An entry of `term` is committed. Changes that were proposed in an earlier term, and are not

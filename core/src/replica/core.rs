@@ -330,6 +330,9 @@ impl<C> Replica<C> {
             Event::SnapshotSent { to, succeeded } => self.snapshot_sent(to, succeeded),
             Event::Unreachable { node_id } => self.unreachable(node_id),
             Event::ConnectionLost { node_id } => {
+                for member in self.membership.of_node(node_id) {
+                    self.peer_health.disconnected(member.raft_id);
+                }
                 self.unreachable(node_id);
                 self.proposals_may_be_lost(node_id);
             }

@@ -4,7 +4,11 @@
 //! Heartbeats need neither the disk nor the state machine. Without a transfer, a leader whose disk hangs
 //! would lead for ever, and its group would stop with it. If no other voter is healthy, the leader stays:
 //! an election would not help.
+//!
+//! A leader that removes or demotes itself cannot transfer anything: raft-rs ignores the request until the change is
+//! applied, and afterwards it comes from no voter. So the first voter campaigns unasked when it applies the change.
 
+use raft::eraftpb::{Message, MessageType};
 use raft::StateRole;
 
 use super::core::Replica;
@@ -13,7 +17,7 @@ use super::membership::ConfiguredRole;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error};
 use crate::event::GroupEvent;
-use crate::ids::{Index, RaftId};
+use crate::ids::{Index, RaftId, Term};
 use crate::log::Admission;
 
 /// A replica in trouble, or without its state, campaigns only after this many election timeouts without a
@@ -39,6 +43,10 @@ pub struct Trouble {
     led_at: u64,
     /// No transfer starts before this tick.
     not_before: u64,
+    /// The member to which the last transfer went.
+    successor: RaftId,
+    /// A term that has no leader. This replica campaigns as soon as it may, unless that term is over.
+    pub leaderless_term: Option<Term>,
     /// The code of the last warning that the listener was sent.
     reported: Option<Code>,
 }
@@ -232,26 +240,54 @@ impl<C> Replica<C> {
 
     fn transfer_to(&mut self, successor: RaftId) {
         self.trouble.not_before = self.now + 2 * self.options.node.election_ticks;
+        self.trouble.successor = successor;
         if let Some(raft) = self.raft.as_mut() {
             raft.transfer_leader(successor);
         }
     }
 
-    /// Whether a leader transfer is under way. It is until this replica knows the new leader.
-    pub(crate) fn is_handing_over(&self) -> bool {
-        self.raft.as_ref().is_some_and(|raft| match raft.raft.state {
-            StateRole::Leader => raft.raft.lead_transferee.is_some(),
-            _ => raft.raft.leader_id == 0,
-        })
+    /// The leader of `term` has changed the membership. Notes whether this replica has to take its place.
+    pub(super) fn notice_leader_without_vote(&mut self, term: Term) {
+        let leader = self.leader_id();
+        let voters = || self.membership.voters().map(|member| member.raft_id);
+        let has_no_vote = leader != 0 && voters().all(|voter| voter != leader);
+        if has_no_vote && voters().min() == Some(self.meta.raft_id) {
+            self.trouble.leaderless_term = Some(term);
+        }
     }
 
-    /// The voter that can take over. It must have caught up, and must not have the trouble that is the
-    /// `reason`. The highest priority wins, and then the longest log.
+    /// Campaigns as after a transfer, so that members vote although they have just heard from the old leader.
+    pub(super) fn campaign_if_due(&mut self) {
+        let Some(term) = self.trouble.leaderless_term.filter(|_| self.may_campaign()) else {
+            return;
+        };
+        self.trouble.leaderless_term = None;
+        // raft-rs ignores this if the term is over, as when a member catches up with old changes.
+        let mut message = Message { to: self.meta.raft_id, term, ..Message::default() };
+        message.set_msg_type(MessageType::MsgTimeoutNow);
+        self.step_raft(message);
+    }
+
+    /// Whether a transfer that this replica has begun by itself is under way. It is until this replica knows the
+    /// new leader, or loses the connection to the successor.
+    pub(crate) fn is_handing_over(&self) -> bool {
+        let successor = self.peer_health.get(self.trouble.successor);
+        self.now < self.trouble.not_before
+            && successor.is_some_and(|peer| !peer.is_disconnected)
+            && self.raft.as_ref().is_some_and(|raft| match raft.raft.state {
+                StateRole::Leader => raft.raft.lead_transferee.is_some(),
+                _ => raft.raft.leader_id == 0,
+            })
+    }
+
+    /// The voter that can take over. It must be connected, must have caught up, and must not have the trouble
+    /// that is the `reason`. The highest priority wins, and then the longest log.
     fn successor(&self, reason: &Reason) -> Option<RaftId> {
         let raft = self.raft.as_ref()?;
         let applied = self.apply.applied();
         let suits = |peer: &PeerHealth| {
-            !peer.reported.refuses_entries
+            !peer.is_disconnected
+                && !peer.reported.refuses_entries
                 && match reason {
                     Reason::Disk(since) => peer.acknowledged_at.is_some_and(|at| at >= *since),
                     Reason::Full => true,

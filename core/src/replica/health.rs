@@ -57,6 +57,8 @@ pub struct PeerHealth {
     pub acknowledged_at: Option<u64>,
     /// When it last answered a heartbeat.
     pub answered_at: Option<u64>,
+    /// The connection to its node has ended, and no message has arrived since.
+    pub is_disconnected: bool,
     /// Its last report about itself.
     pub reported: Health,
 }
@@ -80,10 +82,12 @@ impl PeerHealths {
             heard_at: now,
             acknowledged_at: None,
             answered_at: None,
+            is_disconnected: false,
             reported: Health::default(),
         };
         let peer = self.0.entry(from).or_insert(unknown);
         peer.heard_at = now;
+        peer.is_disconnected = false;
         match message.get_msg_type() {
             MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),
             MessageType::MsgHeartbeatResponse => {
@@ -95,6 +99,13 @@ impl PeerHealths {
                 peer.reported.feature_level = Health::read(message).feature_level
             }
             _ => {}
+        }
+    }
+
+    /// Takes note that the connection to a member's node has ended.
+    pub fn disconnected(&mut self, raft_id: RaftId) {
+        if let Some(peer) = self.0.get_mut(&raft_id) {
+            peer.is_disconnected = true;
         }
     }
 

@@ -36,6 +36,7 @@ impl<C> Replica<C> {
             self.propose_all();
             self.ask_reads();
             self.handle_readies();
+            self.campaign_if_due();
             let changes = self.drive_change();
             let has_ready = self.raft.as_ref().is_some_and(|raft| raft.has_ready());
             if !changes && !has_ready && !self.can_propose() {

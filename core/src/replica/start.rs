@@ -388,7 +388,11 @@ pub fn begin_group<C>(replica: &mut Replica<C>, membership: Membership) -> Resul
     replica.out.peers = Some(replica.peers());
     if replica.meta.raft_id == FIRST_RAFT_ID {
         // One member campaigns at once, so that a new group need not wait for an election timeout.
-        replica.campaign();
+        if is_restored {
+            replica.trouble.leaderless_term = Some(term);
+        } else {
+            replica.campaign();
+        }
     }
     Ok(())
 }

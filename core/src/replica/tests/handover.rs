@@ -156,11 +156,57 @@ fn a_leader_that_is_about_to_stop_hands_over_without_an_election_timeout() {
     world.quiesce();
     let successor = leader(&world).expect("no time had to pass");
     assert_ne!(successor, 1);
-    assert!(!world.node(1).replica.as_ref().unwrap().is_handing_over());
+    assert!(!is_handing_over(&world, 1));
     // A leader that has no successor is not handing over, so nobody waits for it.
     let mut alone = World::formed(1);
     alone.step(1, Event::HandOver);
-    assert!(!alone.node(1).replica.as_ref().unwrap().is_handing_over());
+    assert!(!is_handing_over(&alone, 1));
+}
+
+fn is_handing_over(world: &World, node_id: u64) -> bool {
+    world.node(node_id).replica.as_ref().unwrap().is_handing_over()
+}
+
+#[test]
+fn a_leader_does_not_hand_over_to_a_member_that_has_just_gone() {
+    for (gone, left) in [(2, 3), (3, 2)] {
+        let mut world = World::formed(3);
+        world.crash(gone);
+        world.step(1, Event::ConnectionLost { node_id: gone });
+        world.step(1, Event::HandOver);
+        world.quiesce();
+        assert_eq!(world.status(left).role, Role::Leader);
+    }
+}
+
+#[test]
+fn a_leader_hands_over_to_a_member_that_has_connected_again() {
+    let mut world = World::formed(2);
+    world.step(1, Event::ConnectionLost { node_id: 2 });
+    world.settle();
+    world.step(1, Event::HandOver);
+    world.quiesce();
+    assert_eq!(leader(&world), Some(2));
+}
+
+#[test]
+fn a_leader_does_not_wait_for_a_successor_that_has_gone() {
+    let mut world = World::formed(2);
+    world.crash(2);
+    world.step(1, Event::HandOver);
+    assert!(is_handing_over(&world, 1));
+    world.step(1, Event::ConnectionLost { node_id: 2 });
+    assert!(!is_handing_over(&world, 1));
+}
+
+#[test]
+fn a_member_that_knows_no_leader_has_nothing_to_hand_over() {
+    let mut world = World::formed(2);
+    world.crash(1);
+    world.crash(2);
+    world.restart(2).unwrap();
+    world.step(2, Event::HandOver);
+    assert!(!is_handing_over(&world, 2));
 }
 
 fn machine_fails(world: &mut World, node_id: u64) {

@@ -430,17 +430,23 @@ fn a_replica_that_missed_its_removal_is_told() {
 }
 
 #[test]
-fn a_leader_that_removes_itself_hands_over() {
-    let mut world = World::formed(3);
-    let removed = world.change(1, vec![Change::remove(1)]);
-    for _ in 0..30 {
-        world.settle();
+fn a_leader_that_gives_up_its_vote_is_replaced_without_an_election_timeout() {
+    for count in [2, 3, 5] {
+        for (change, role) in
+            [(Change::remove(1), Role::Stopped), (Change::demote(1), Role::Learner)]
+        {
+            let mut world = World::formed(count);
+            let changed = world.change(1, vec![change]);
+            world.quiesce();
+            assert!(world.outcome(changed).is_ok());
+            assert_eq!(world.status(1).role, role);
+            world.tick(2);
+            let call = world.propose(2, "goes on");
+            world.quiesce();
+            assert_eq!(world.status(2).role, Role::Leader, "{count} members, {role:?}");
+            assert!(world.outcome(call).is_ok());
+        }
     }
-    assert!(world.outcome(removed).is_ok());
-    assert_eq!(world.status(1).role, Role::Stopped);
-    let call = world.propose(2, "goes on");
-    world.settle();
-    assert!(world.outcome(call).is_ok());
 }
 
 #[test]

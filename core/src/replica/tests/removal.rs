@@ -72,6 +72,37 @@ fn one_of_two_goes_on_though_it_never_heard_that_the_removal_of_its_leader_was_c
     }
 }
 
+/// The removed leader may have the longer log, and then refuses its vote.
+#[test]
+fn the_others_go_on_whichever_of_the_last_messages_of_a_removed_leader_are_lost() {
+    for (count, arriving) in
+        [2, 3].into_iter().flat_map(|count| (0..64).map(move |set| (count, set)))
+    {
+        let mut world = World::formed(count);
+        remove(&mut world, 1, 1);
+        while world.status(1).failure.is_none() {
+            world.propose(1, "meanwhile");
+            for node_id in 1..=count {
+                world.sync(node_id);
+            }
+            let packet = world.network.pop_front().expect("the change goes on");
+            world.deliver(packet);
+        }
+        let mut from_the_end = world.network.len();
+        world.network.retain(|_| {
+            from_the_end -= 1;
+            from_the_end < 6 && arriving >> from_the_end & 1 == 1
+        });
+        pass(&mut world, 60);
+        let call = world.propose(2, "goes on");
+        world.settle();
+        assert!(
+            world.is_done(call) && world.outcome(call).is_ok(),
+            "{count} members, {arriving:#b}"
+        );
+    }
+}
+
 #[test]
 fn one_of_two_goes_on_though_it_lost_power_right_after_it_removed_the_other() {
     let mut world = pair();
