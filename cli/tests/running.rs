@@ -32,16 +32,22 @@ impl StateMachine for Machine {
 struct Cluster {
     folder: PathBuf,
     key: String,
+    election_ticks: u64,
     members: Vec<(Node, Group)>,
 }
 
 impl Cluster {
-    /// Three nodes. Their directories have paths that are too long for a socket.
+    /// With an election timeout of 20 s, so that a busy machine or a slow sync does not move the leadership.
     fn start(name: &str) -> Cluster {
+        Cluster::with_election_ticks(name, 200)
+    }
+
+    /// Three nodes. Their directories have paths that are too long for a socket.
+    fn with_election_ticks(name: &str, election_ticks: u64) -> Cluster {
         let name = format!("{name}-{}-{}", std::process::id(), "long-".repeat(30));
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
         let key = libraft::generate_cluster_key().expect("a key is made");
-        let mut cluster = Cluster { folder, key, members: Vec::new() };
+        let mut cluster = Cluster { folder, key, election_ticks, members: Vec::new() };
         let nodes: Vec<Node> = (1..=3).map(|id| cluster.open(id)).collect();
         let member = |node: &Node| {
             let status = node.status().expect("the node is open");
@@ -63,6 +69,7 @@ impl Cluster {
             node_id,
             directory: self.directory(node_id),
             cluster_key: self.key.clone(),
+            election_ticks: self.election_ticks,
             ..NodeOptions::default()
         })
         .expect("the node opens")
@@ -169,7 +176,7 @@ fn an_operator_sees_and_changes_a_cluster_from_any_of_its_nodes() {
 
 #[test]
 fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
-    let mut cluster = Cluster::start("majority");
+    let mut cluster = Cluster::with_election_ticks("majority", 10);
     let (last, _) = cluster.members.pop().expect("there are three");
     let (second, _) = cluster.members.pop().expect("there are two left");
     last.close().expect("it closes");
@@ -424,7 +431,7 @@ impl StateMachine for Picky {
 
 #[test]
 fn an_entry_that_no_machine_can_apply_is_skipped_and_the_group_goes_on() {
-    let mut cluster = Cluster::start("poison");
+    let mut cluster = Cluster::with_election_ticks("poison", 10);
     // The program has a defect: start the groups again, with that program.
     let restart = |cluster: &mut Cluster| {
         for (node, group) in &mut cluster.members {

@@ -70,6 +70,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     assert!(said.len() <= 4, "three nodes say it {} times: {said:#?}", said.len());
 
     // All nodes have moved, and none knows the addresses of the others.
+    folder.expect_elections();
     while !members.is_empty() {
         close(&mut members);
     }

@@ -10,6 +10,7 @@ typedef struct {
   const char *directory[NODES + 1];
   char address[NODES + 1][64];
   libraft_initial_member members[NODES];
+  uint64_t election_ticks, proposal_timeout_ms;
 } cluster;
 
 static void start_member(cluster *c, int i, size_t initial_members) {
@@ -19,7 +20,7 @@ static void start_member(cluster *c, int i, size_t initial_members) {
   machine = memory_machine(c->memory[i]);
   OK(libraft_group_options_init(&options));
   options.group_id = 1;
-  options.proposal_timeout_ms = 5000;
+  options.proposal_timeout_ms = c->proposal_timeout_ms;
   options.initial_members = initial_members > 0 ? c->members : NULL;
   options.initial_members_count = initial_members;
   OK(libraft_group_start(c->node[i], &options, &machine, &c->group[i], &failure));
@@ -27,13 +28,17 @@ static void start_member(cluster *c, int i, size_t initial_members) {
 
 static void open_member(cluster *c, int i) {
   c->directory[i] = fresh_directory();
-  c->node[i] = open_node((uint64_t)i + 1, c->directory[i]);
+  libraft_node_options options = node_options((uint64_t)i + 1, c->directory[i]);
+  options.election_ticks = c->election_ticks;
+  OK(libraft_node_open(&options, &c->node[i], &failure));
   node_address(c->node[i], c->address[i], sizeof(c->address[i]));
 }
 
-static cluster *form(void) {
+static cluster *form_with(uint64_t election_ticks, uint64_t proposal_timeout_ms) {
   cluster *c = calloc(1, sizeof(*c));
   CHECK(c != NULL);
+  c->election_ticks = election_ticks;
+  c->proposal_timeout_ms = proposal_timeout_ms;
   for (int i = 0; i < NODES; i++) {
     open_member(c, i);
     c->members[i].node_id = (uint64_t)i + 1;
@@ -47,6 +52,9 @@ static cluster *form(void) {
   }
   return c;
 }
+
+/* A cluster whose leader stays. */
+static cluster *form(void) { return form_with(LONG_ELECTION_TICKS, 60000); }
 
 static void close_member(cluster *c, int i) {
   if (c->node[i] != NULL) {
@@ -99,16 +107,8 @@ static void propose_until_it_works(libraft_group *group, const char *text) {
   }
 }
 
-/* On a busy machine an election may move the leadership at any time. Then this asks the new leader. */
 static void change_membership(cluster *c, const libraft_change *changes, size_t count) {
-  int32_t code = LIBRAFT_OK;
-  do {
-    libraft_error *error = NULL;
-    code = libraft_group_change_membership_wait(c->group[leader_of(c)], changes, count, &error);
-    record_code(code);
-    libraft_error_free(error);
-  } while (code == LIBRAFT_ERR_NOT_LEADER);
-  CHECK_EQ(code, LIBRAFT_OK);
+  OK(libraft_group_change_membership_wait(c->group[leader_of(c)], changes, count, &failure));
 }
 
 static void all_members_apply_the_same_whoever_proposes(void) {
@@ -391,10 +391,9 @@ static void a_group_that_forms_says_so(void) {
 }
 
 static void without_a_majority_a_proposal_fails_in_time_and_its_outcome_is_told(void) {
-  cluster *c = form();
+  cluster *c = form_with(SHORT_ELECTION_TICKS, 5000);
   int leader = leader_of(c);
   libraft_error *error = NULL;
-  propose_until_it_works(c->group[leader], "x");
   close_member(c, (leader + 1) % NODES);
   close_member(c, (leader + 2) % NODES);
   int32_t code = libraft_group_propose_wait(c->group[leader], "x", 1, NULL, NULL, NULL, &error);

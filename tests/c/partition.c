@@ -151,14 +151,14 @@ typedef struct {
 
 static libraft_initial_member initial[NODES];
 
-static void open_again(member *m, uint64_t node_id) {
+static void open_again(member *m, uint64_t node_id, uint64_t election_ticks) {
   libraft_node_options options = node_options(node_id, m->directory);
   libraft_group_options group_options;
   m->memory = memory_new();
   libraft_state_machine machine = memory_machine(m->memory);
   options.listen_address = m->listen_address;
   options.advertised_address = m->address;
-  options.tick_ms = 100; /* long enough that a busy machine causes no election */
+  options.election_ticks = election_ticks;
   OK(libraft_node_open(&options, &m->node, &failure));
   OK(libraft_group_options_init(&group_options));
   group_options.group_id = 1;
@@ -183,7 +183,7 @@ static void form(member *members, relay *r) {
     initial[i].address = members[i].address;
   }
   for (int i = 0; i < NODES; i++) {
-    open_again(&members[i], (uint64_t)i + 1);
+    open_again(&members[i], (uint64_t)i + 1, LONG_ELECTION_TICKS);
   }
   for (int i = 0; i < NODES; i++) {
     OK(libraft_group_wait_ready(members[i].group, 60000, &failure));
@@ -246,8 +246,8 @@ static void a_new_leader_costs_proposals_time_and_undoes_a_change_that_nobody_el
   begin_to_block(members[0].group, &until_others_decided);
   gate_pass(&until_others_are_gone.go_on);
   gate_wait(&until_others_decided.blocked, 1);
-  open_again(&members[1], 2);
-  open_again(&members[2], 3);
+  open_again(&members[1], 2, SHORT_ELECTION_TICKS);
+  open_again(&members[2], 3, SHORT_ELECTION_TICKS);
   propose_until_it_works(&members[1], "decided;");
   CHECK_EQ(gate_passed(&r.done), 0);
   gate_pass(&until_others_decided.go_on);

@@ -21,8 +21,8 @@ struct Cluster {
     for (std::uint64_t id = 1; id <= 3; ++id) {
       libraft::NodeOptions options = node_options(fresh_directory());
       options.node_id = id;
-      // Long ticks, so that a short delay on a busy computer does not start an election.
-      options.tick = 100ms;
+      // 20 s, so that a busy machine or a slow sync does not move the leadership.
+      options.election_ticks = 1000;
       options.cluster_key = key;
       nodes.push_back(ok(libraft::Node::open(options)));
       addresses.push_back(ok(nodes.back().status()).address);

@@ -12,10 +12,10 @@ const ROOT = resolve(__dirname, '../../..');
 const TIMEOUT_MS = 60_000;
 
 /**
- * Options for a cluster whose leader must not change. With long ticks, a short delay on a busy
- * computer does not start an election. Its nodes share a cluster key.
+ * Options for a cluster whose leader must not change. With an election timeout of 20 s, a busy
+ * machine or a slow sync does not move the leadership. Its nodes share a cluster key.
  */
-const STABLE = { tickMs: 100, clusterKey: generateClusterKey() };
+const STABLE = { electionTicks: 1000, clusterKey: generateClusterKey() };
 
 /** Tasks for the end of a test, of which the newest runs first. `t.after` runs the oldest first. */
 const cleanups = new WeakMap();

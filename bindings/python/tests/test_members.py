@@ -16,8 +16,8 @@ KEY = libraft.generate_cluster_key()
 
 class Member:
     def __init__(self, open_node: OpenNode, node_id: int) -> None:
-        # Long ticks, so that a short delay on a busy computer does not start an election.
-        self.node = open_node(node_id, tick_ms=100, cluster_key=KEY)
+        # 20 s, so that a busy machine or a slow sync does not move the leadership.
+        self.node = open_node(node_id, election_ticks=1000, cluster_key=KEY)
         self.machine = Counter()
         self.group: libraft.Group
 

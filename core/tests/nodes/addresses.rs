@@ -56,6 +56,7 @@ fn a_changed_address_is_told_to_all_members_and_used_after_restarts() {
     members[2].group.wait_ready(TIMEOUT).unwrap();
     // After a restart the other two know the new address only from the membership.
     members.iter().for_each(|member| member.node.close().unwrap());
+    folder.expect_elections();
     let members: Vec<Member> = [1, 2]
         .map(|node_id| reopen(&folder, node_id, waiting(), Behaviour::default()))
         .into_iter()
@@ -106,6 +107,7 @@ fn all_members_that_moved_at_once_find_each_other_by_a_new_list_of_the_same_init
     propose(&members[0].group, "before").unwrap();
     members.iter().for_each(|member| member.node.close().unwrap());
     drop(members);
+    folder.expect_elections();
     let moved = |node_id| InitialMember { node_id, address: folder.address(node_id + 100) };
     let options = GroupOptions { initial_members: [1, 2, 3].map(moved).to_vec(), ..waiting() };
     let members: Vec<Member> =

@@ -203,6 +203,7 @@ fn on_disk_machines_of_a_new_cluster_begin_with_a_backup_and_go_on_after_a_resta
     }
 
     nodes.iter().for_each(|node| node.close().unwrap());
+    new.expect_elections();
     let nodes: Vec<Node> = (1..=3).map(open).collect();
     let groups: Vec<Group> = nodes.iter().zip(1..).map(start).collect();
     propose(&groups[0], "after the restart").unwrap();

@@ -45,6 +45,7 @@ fn a_member_whose_snapshot_is_damaged_gets_the_state_from_another_one() {
         ("manifests", flip_a_bit),
     ];
     let folder = Folder::new();
+    folder.expect_elections();
     let mut members = with_snapshots(&folder, 3);
     for (kind, damage) in damages {
         let closed = members.pop().unwrap();

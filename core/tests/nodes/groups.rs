@@ -105,6 +105,7 @@ fn fifty_groups_of_three_nodes_survive_the_loss_of_one() {
     }
     nodes.pop().unwrap().close().unwrap();
     drop(all.pop());
+    folder.expect_elections();
     for (group, _) in &all[0] {
         eventually("a proposal without the third", || propose(group, "without it").ok());
     }

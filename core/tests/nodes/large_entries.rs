@@ -13,9 +13,7 @@ const LARGE_BYTES: usize = 8 << 20;
 /// Starts a group on nodes with the smallest possible journal: usually four segments of 1 MiB.
 fn groups(folder: &Folder, count: u64) -> Vec<(Node, Group)> {
     let open = |node_id| {
-        // Slow ticks, because large entries take long in an unoptimized build.
-        let options =
-            NodeOptions { tick_ms: 100, segments_max: 2, ..node_options(folder, node_id) };
+        let options = NodeOptions { segments_max: 2, ..node_options(folder, node_id) };
         Node::open(options).expect("the node opens")
     };
     let nodes: Vec<Node> = (1..=count).map(open).collect();

@@ -260,6 +260,7 @@ fn a_machine_whose_file_is_an_older_copy_fetches_the_state_although_nobody_write
 /// `lose` gets the file of a member's state, and what was in it earlier.
 fn fetches_the_state_after(lose: impl FnOnce(&Path, &[u8])) {
     let folder = Folder::new();
+    folder.expect_elections();
     let mut members = cluster(&folder, 3);
     propose_many(&members[0].group, "entry", 5);
     read(&members[2].group).unwrap();

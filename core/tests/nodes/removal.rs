@@ -39,6 +39,7 @@ fn a_member_that_was_removed_while_it_was_away_learns_it_when_it_comes_back() {
     members.remove(removed).node.close().unwrap();
     let before = status(&members[leader(&members)].group).term;
     change_at_leader(&members, &[Change::remove(node_id)]);
+    folder.expect_elections();
     let again = reopen(&folder, node_id, waiting(), Behaviour::default());
     let failure = eventually("the removal", || status(&again.group).failure);
     assert_eq!(failure.code, Code::Removed);

@@ -22,6 +22,7 @@ fn empty(folder: &Folder, members: &mut [Member], at: usize) {
 #[test]
 fn a_node_whose_directory_was_emptied_comes_back_by_itself_with_the_state_and_its_vote() {
     let folder = Folder::with_key();
+    folder.expect_elections();
     let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     let leading = leader(&members);
     propose_many(&members[leading].group, "before", 20);
@@ -46,6 +47,7 @@ fn a_node_whose_directory_was_emptied_comes_back_by_itself_with_the_state_and_it
 #[test]
 fn a_learner_takes_the_vote_of_a_node_that_is_away_and_the_group_survives_the_next_loss() {
     let folder = Folder::new();
+    folder.expect_elections();
     let standby = |options| GroupOptions { standby_after_ms: 500, ..options };
     let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), standby);
     members.push(reopen(&folder, 4, standby(waiting()), Behaviour::default()));
@@ -71,6 +73,7 @@ fn a_learner_takes_the_vote_of_a_node_that_is_away_and_the_group_survives_the_ne
 #[test]
 fn a_node_that_proves_nothing_is_not_taken_back() {
     let folder = Folder::new();
+    folder.expect_elections();
     let mut members = cluster(&folder, 3, |_| Behaviour::default());
     let at = (leader(&members) + 1) % 3;
     empty(&folder, &mut members, at);

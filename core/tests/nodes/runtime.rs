@@ -169,6 +169,7 @@ fn an_apply_that_blocks_for_twenty_election_timeouts_costs_no_election() {
 
 fn an_apply_blocks_without_an_election() -> bool {
     let folder = Folder::new();
+    folder.expect_elections();
     let release = Arc::new(AtomicBool::new(false));
     let (entered, has_entered) = mpsc::channel();
     let behaviour = |_| {
@@ -191,9 +192,9 @@ fn an_apply_blocks_without_an_election() -> bool {
     let term = members[leading].group.status().unwrap().term;
     let waiting = propose_later(&members[leading].group).unwrap();
     has_entered.recv_timeout(TIMEOUT).unwrap();
-    // Twenty election timeouts are 20 times 10 ticks of 10 ms. A soak test sets a longer time.
+    // Twenty election timeouts are 20 times 50 ticks of 10 ms. A soak test sets a longer time.
     let blocked_ms = std::env::var("LIBRAFT_BLOCKED_MS")
-        .map_or(2_000, |text| text.parse().expect("LIBRAFT_BLOCKED_MS is a number"));
+        .map_or(10_000, |text| text.parse().expect("LIBRAFT_BLOCKED_MS is a number"));
     let blocked_since = Instant::now();
     let same_term = || members[leading].group.status().unwrap().term == term;
     while same_term() && blocked_since.elapsed() < Duration::from_millis(blocked_ms) {

@@ -40,6 +40,7 @@ pub fn restart_all(folder: &Folder, members: Vec<Member>) -> Vec<Member> {
         members.iter().map(|member| member.node.status().unwrap().node_id).collect();
     members.iter().for_each(|member| member.node.close().unwrap());
     drop(members);
+    folder.expect_elections();
     let again = ids.iter().map(|id| reopen(folder, *id, waiting(), Behaviour::default()));
     let again: Vec<Member> = again.collect();
     again.iter().for_each(|member| member.group.wait_ready(TIMEOUT).unwrap());

@@ -26,12 +26,19 @@ use libraft::{
 /// A timeout far longer than any operation needs, since the machine may be busy.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// An election timeout of 20 s, so that a busy machine or a slow sync does not move the leadership. A new group does not
+/// wait for it, and neither does one whose leader closes.
+const LONG_ELECTION_TICKS: u64 = 2000;
+/// For tests that wait for an election timeout. They must expect a new leader at any time.
+const SHORT_ELECTION_TICKS: u64 = 50;
+
 /// A folder that is deleted at the end of the test, and the addresses of the nodes in it.
 pub struct Folder {
     path: PathBuf,
     number: u64,
     /// The key of its nodes; empty if their connections are plain.
     cluster_key: String,
+    election_ticks: AtomicU64,
 }
 
 impl Folder {
@@ -42,7 +49,12 @@ impl Folder {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir_all(&path).expect("the test's folder can be made");
-        Folder { path, number, cluster_key: String::new() }
+        Folder {
+            path,
+            number,
+            cluster_key: String::new(),
+            election_ticks: LONG_ELECTION_TICKS.into(),
+        }
     }
 
     /// For nodes whose connections are protected.
@@ -51,6 +63,11 @@ impl Folder {
         let mut folder = Folder::new();
         folder.cluster_key = cluster_key;
         folder
+    }
+
+    /// Gives a short election timeout to the nodes that are opened from now on.
+    pub fn expect_elections(&self) {
+        self.election_ticks.store(SHORT_ELECTION_TICKS, Ordering::Relaxed);
     }
 
     pub fn node(&self, node_id: u64) -> PathBuf {
@@ -80,6 +97,7 @@ pub fn node_options(folder: &Folder, node_id: u64) -> NodeOptions {
         listen_address: folder.address(node_id),
         cluster_key: folder.cluster_key.clone(),
         tick_ms: 10,
+        election_ticks: folder.election_ticks.load(Ordering::Relaxed),
         segment_bytes: 1 << 20,
         ..NodeOptions::default()
     }
@@ -410,6 +428,7 @@ pub fn group_options(initial_members: &[InitialMember]) -> GroupOptions {
     GroupOptions {
         group_id: 1,
         initial_members: initial_members.to_vec(),
+        proposal_timeout_ms: 50_000,
         ..GroupOptions::default()
     }
 }

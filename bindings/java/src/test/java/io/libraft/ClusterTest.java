@@ -29,8 +29,8 @@ class ClusterTest {
             nodes.add(
                     Node.open(
                             new NodeOptions("test", id, OneNode.folder())
-                                    // Long ticks, so that a short delay does not start an election.
-                                    .tick(java.time.Duration.ofMillis(100))
+                                    // 20 s, so that a slow sync does not move the leadership.
+                                    .electionTicks(200)
                                     .clusterKey(KEY)
                                     .segmentBytes(1 << 20)));
             ledgers.add(new Ledger());
