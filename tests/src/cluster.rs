@@ -377,13 +377,26 @@ impl Cluster {
 
     /// Does the same for these members.
     pub fn check_at(&mut self, members: &[usize]) -> usize {
-        let dumps: Vec<Vec<String>> = members.iter().map(|member| self.dump(*member)).collect();
-        for (member, dump) in members.iter().zip(&dumps) {
-            self.history.check(dump, &format!("member {}", member + 1));
-            // All reads came after all writes were answered, so all members hold the same.
-            assert_eq!(dump, &dumps[0], "members {} and {} differ", members[0] + 1, member + 1);
+        // A proposal that has timed out may still be committed between two reads. So each read must continue the one
+        // before it, and the reads go on until all members in a row have given the same answer.
+        let (mut last, mut agreeing) = (Vec::new(), 0);
+        let mut turns = members.iter().cycle();
+        while agreeing < members.len() {
+            let member = *turns.next().expect("there are members");
+            let dump = self.dump(member);
+            self.history.check(&dump, &format!("member {}", member + 1));
+            let same = last.iter().zip(&dump).take_while(|(before, now)| before == now).count();
+            assert!(
+                same == last.len(),
+                "member {} has {:?} at position {same}, where another had {:?}",
+                member + 1,
+                dump.get(same),
+                last[same]
+            );
+            agreeing = if dump.len() == last.len() { agreeing + 1 } else { 1 };
+            last = dump;
         }
-        dumps[0].len()
+        last.len()
     }
 }
 

@@ -245,14 +245,15 @@ fn a_follower_that_has_no_room_for_the_snapshot_it_needs_gets_it_when_it_has(kin
     let before = cluster.status(leader).applied_index;
     cluster.kill(late);
     cluster.history.lost(late);
-    // More than the leader keeps for followers that lag.
-    for _ in 0..10 {
+    // No number of entries is sure to be enough: after a slow snapshot, the next one is put off.
+    let others: Vec<usize> = (0..3).filter(|member| *member != late).collect();
+    cluster.until("the others forget the entries that it lacks", |cluster| {
         cluster.put(leader, SNAPSHOT_ENTRIES);
         cluster.settle();
-    }
+        others.iter().all(|member| cluster.status(*member).first_index > before + SNAPSHOT_ENTRIES)
+    });
     let held = snapshots(&cluster, late);
     // The member opens, and its disk becomes full before it hears from the others.
-    let others: Vec<usize> = (0..3).filter(|member| *member != late).collect();
     others.iter().for_each(|member| cluster.signal(*member, libc::SIGSTOP));
     cluster.restart(late);
     disks.set(late, DiskFault::Full);
