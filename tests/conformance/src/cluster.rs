@@ -14,8 +14,9 @@ use crate::relay::Relay;
 use crate::scenario::Settings;
 use crate::Outcome;
 
-/// How long an answer may take. Only a call that hangs takes so long.
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+/// How long an answer, or the start of a driver, may take. Thirty drivers may start at once, and on a busy machine a JVM
+/// among them has needed more than a minute.
+pub const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Codes of callbacks that failed.
 const CALLBACK_FAILURES: &[&str] =

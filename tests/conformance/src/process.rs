@@ -10,11 +10,10 @@ use std::time::{Duration, Instant};
 
 use libraft_conformance::words::{unhex, Words};
 
+use crate::cluster::TIMEOUT;
 use crate::driver::Driver;
 use crate::Outcome;
 
-/// How long a driver may take to start on a busy machine.
-const START_LIMIT: Duration = Duration::from_secs(60);
 /// The last lines of its standard error that are shown when something went wrong.
 const LAST_LINES: usize = 12;
 
@@ -128,7 +127,7 @@ impl Process {
     }
 
     fn check_identity(&mut self) -> Outcome<()> {
-        let greeting = self.output.wait(START_LIMIT, |lines| {
+        let greeting = self.output.wait(TIMEOUT, |lines| {
             let first = lines.events.first().cloned();
             lines.events.clear();
             first

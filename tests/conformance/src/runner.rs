@@ -169,6 +169,7 @@ impl Runner<'_, '_> {
             defaults.push(("state".to_string(), state));
             defaults.extend(self.cluster.settings.group.iter().cloned());
             defaults.push(("machine".to_string(), "memory".to_string()));
+            defaults.push(("proposal_timeout_ms".to_string(), TIMEOUT.as_millis().to_string()));
         }
         for (name, value) in defaults {
             if find(arguments, &name).is_none() {
