@@ -29,6 +29,7 @@ static void start_member(cluster *c, int i, size_t initial_members) {
 static void open_member(cluster *c, int i) {
   c->directory[i] = fresh_directory();
   libraft_node_options options = node_options((uint64_t)i + 1, c->directory[i]);
+  options.tick_ms = CLUSTER_TICK_MS;
   options.election_ticks = c->election_ticks;
   OK(libraft_node_open(&options, &c->node[i], &failure));
   node_address(c->node[i], c->address[i], sizeof(c->address[i]));
@@ -48,7 +49,8 @@ static cluster *form_with(uint64_t election_ticks, uint64_t proposal_timeout_ms)
     start_member(c, i, NODES);
   }
   for (int i = 0; i < NODES; i++) {
-    OK(libraft_group_wait_ready(c->group[i], 60000, &failure));
+    /* The first handshakes take minutes under valgrind on a busy machine. */
+    OK(libraft_group_wait_ready(c->group[i], 600000, &failure));
   }
   return c;
 }

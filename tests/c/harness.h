@@ -255,9 +255,11 @@ static inline const char *fresh_address(void) {
 /* The cluster key of all nodes; empty for plain connections. */
 static char cluster_key[LIBRAFT_CLUSTER_KEY_BYTES];
 
-/* Election timeouts. With the long one, 20 s, a busy machine or a slow sync does not move the leadership. A new group
+/* Clusters have slower ticks, since under valgrind their heartbeats would use up a busy processor. */
+enum { CLUSTER_TICK_MS = 100 };
+/* Their election timeouts. With the long one, 20 s, a busy machine or a slow sync does not move the leadership. A new group
  * does not wait for it. A test that takes the short one must expect a new leader at any time. */
-enum { LONG_ELECTION_TICKS = 1000, SHORT_ELECTION_TICKS = 50 };
+enum { LONG_ELECTION_TICKS = 200, SHORT_ELECTION_TICKS = 10 };
 
 static inline libraft_node_options node_options(uint64_t node_id, const char *directory) {
   libraft_node_options options;

@@ -77,15 +77,17 @@ static void an_entry_has_the_version_in_force_and_members_know_what_others_say(v
   libraft_state_machine machine = memory_machine(m);
   machine.apply = note_versions;
   libraft_node *node = open_node(1, fresh_directory());
-  libraft_group *group = NULL;
+  /* An older program writes the first entry. The newer one applies it again, with the version of that time. */
+  memory *older = memory_new();
+  libraft_state_machine older_machine = memory_machine(older);
+  libraft_group *group = start_alone(node, 1, &older_machine);
+  OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
+  OK(libraft_group_stop(group, &failure));
+  libraft_group_free(group);
+  memory_free(older);
   libraft_group_options options;
   OK(libraft_group_options_init(&options));
-  char address[64];
-  node_address(node, address, sizeof(address));
-  libraft_initial_member alone = {1, address, {0, 0}};
   options.group_id = 1;
-  options.initial_members = &alone;
-  options.initial_members_count = 1;
   options.machine_version = 3;
   options.member_text = "http://here";
   OK(libraft_group_start(node, &options, &machine, &group, &failure));

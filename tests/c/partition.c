@@ -158,6 +158,7 @@ static void open_again(member *m, uint64_t node_id, uint64_t election_ticks) {
   libraft_state_machine machine = memory_machine(m->memory);
   options.listen_address = m->listen_address;
   options.advertised_address = m->address;
+  options.tick_ms = CLUSTER_TICK_MS;
   options.election_ticks = election_ticks;
   OK(libraft_node_open(&options, &m->node, &failure));
   OK(libraft_group_options_init(&group_options));

@@ -11,7 +11,7 @@ static void in_child(void (*body)(world *), world *w) {
   pid_t child = fork();
   CHECK(child >= 0);
   if (child == 0) {
-    alarm(30); /* a hang is a failure */
+    alarm(300); /* a hang is a failure */
     body(w);
     fflush(NULL);
     /* Do not use _exit: a leak checker would report memory that only the parent's threads refer to. */
