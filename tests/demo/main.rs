@@ -172,7 +172,7 @@ impl Demo {
 
         self.cluster.stop_all()?;
         self.log(&format!("all {} nodes stopped cleanly", self.count_in_words()));
-        let confined = self.restart_all_confined()?;
+        let confined = self.restart_all_confined(last_index)?;
         self.check_dumps(last_index)?;
         self.log("each node's own state is still the checkout, hash by hash");
         self.cluster.stop_all()?;
@@ -325,7 +325,7 @@ impl Demo {
         Ok(())
     }
 
-    fn restart_all_confined(&mut self) -> Result<Option<&'static str>, Failure> {
+    fn restart_all_confined(&mut self, last_index: u64) -> Result<Option<&'static str>, Failure> {
         let probe = self.source.join(&self.files[0].path);
         let confined = self.cluster.confine(&self.source, &probe);
         for &id in &self.initial_members {
@@ -333,6 +333,10 @@ impl Demo {
         }
         self.cluster.start(self.newcomer, &[])?;
         let (leader, status) = self.cluster.wait_for_leader(&self.all())?;
+        // A majority can elect before the slowest program listens.
+        for id in self.all() {
+            self.wait_until_applied(id, last_index)?;
+        }
         let how = match confined {
             Some(name) => format!("the source tree out of their reach ({name})"),
             None if self.cluster.is_mixed() => "what they had kept themselves".to_owned(),
