@@ -1,9 +1,9 @@
 //! How groups form, and which members are refused.
 
-use super::world::{options, World};
+use super::world::{options, Machine, StoredSnapshot, World};
 use crate::error::Code;
 use crate::ids::Uuid;
-use crate::replica::ReplicaOptions;
+use crate::replica::{InitialState, ReplicaOptions, SnapshotMeta};
 use crate::status::Role;
 
 #[test]
@@ -35,6 +35,21 @@ fn a_group_forms_and_elects_its_first_member_without_waiting_for_a_timeout() {
     let call = world.propose(4, "x");
     world.quiesce();
     assert!(world.outcome(call).is_ok());
+}
+
+#[test]
+fn a_group_that_begins_with_a_backup_elects_without_waiting_for_a_timeout() {
+    let (snapshot, index, term) = (Uuid([9; 16]), 40, 3);
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let initial_state = Some(InitialState { snapshot, index, term, last_user_index: None });
+        world.add(ReplicaOptions { initial_state, ..options(node_id, &[1, 2, 3]) }).unwrap();
+        let received = SnapshotMeta { snapshot, index, term, membership: Default::default() };
+        let machine = Machine { applied_index: index, ..Machine::default() };
+        world.node_mut(node_id).store.insert(snapshot, StoredSnapshot { received, machine });
+    }
+    world.quiesce();
+    assert_eq!(world.status(1).role, Role::Leader, "no tick has passed");
 }
 
 #[test]
