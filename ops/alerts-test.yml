@@ -28,7 +28,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, group: "1", instance: a}
             exp_annotations:
-              summary: "Group 1 stops if one more member fails: a member is down or cut off."
+              summary: "Group 1 stops if one more member fails: a voter is down, cut off, behind, or has a bad disk."
       - eval_time: 2m
         alertname: LibraftDiskAlmostFull
         exp_alerts:

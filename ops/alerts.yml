@@ -13,7 +13,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Group {{ $labels.group }} stops if one more member fails: a member is down or cut off."
+          summary: "Group {{ $labels.group }} stops if one more member fails: a voter is down, cut off, behind, or has a bad disk."
       - alert: LibraftNodeFailed
         expr: libraft_failed == 1
         labels: {severity: critical}

@@ -50,6 +50,8 @@ pub struct GroupMetrics {
     /// By the number of the error code.
     failures: Mutex<BTreeMap<i32, u64>>,
     pub leader_changes: AtomicU64,
+    /// As of the last tick.
+    pub failures_tolerated: AtomicU64,
     snapshot_index: AtomicU64,
     /// When there was a new snapshot, in seconds since the beginning of 1970.
     snapshot_at_seconds: AtomicU64,
@@ -97,8 +99,6 @@ pub struct GroupView<'a> {
     pub status: GroupStatus,
     pub members: Vec<Member>,
     pub metrics: &'a GroupMetrics,
-    /// A member that the leader has not heard of for so long does not count as alive.
-    pub election_ms: u64,
 }
 
 /// What a node measures that belongs to no group.
@@ -321,7 +321,7 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         "How many more voters may fail before the group stops. Only the leader knows it.",
     );
     for group in led() {
-        text.sample("", &labels(group), failures_tolerated(group));
+        text.sample("", &labels(group), group.metrics.failures_tolerated.load(Ordering::Relaxed));
     }
     text.family("libraft_group_voters", "gauge", "Members that vote. Only the leader knows it.");
     for group in led() {
@@ -374,12 +374,6 @@ fn newest_members<'a>(group: &'a GroupView<'_>) -> impl Iterator<Item = &'a Memb
 
 fn voters<'a>(group: &'a GroupView<'_>) -> impl Iterator<Item = &'a Member> + Clone {
     group.members.iter().filter(|member| member.role != MemberRole::Learner)
-}
-
-/// Voters that answer, beyond the majority that the group needs.
-fn failures_tolerated(group: &GroupView<'_>) -> usize {
-    let alive = voters(group).filter(|member| member.last_contact_ms < group.election_ms).count();
-    alive.saturating_sub(voters(group).count() / 2 + 1)
 }
 
 fn labels(group: &GroupView<'_>) -> String {
@@ -458,31 +452,15 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_says_how_many_voters_may_still_fail() {
-        let (metrics, voter) = (GroupMetrics::default(), MemberRole::Voter);
-        for (contacts, expected) in
-            [([0, 10, 10, 10, 10], 2), ([0, 10, 10, 5000, 10], 1), ([0, 10, 10, 5000, 5000], 0)]
-        {
-            let members = (1..).zip(contacts).map(|(id, contact)| member(id, voter, contact));
-            let learner = member(9, MemberRole::Learner, 10);
-            let members = members.chain([learner]).collect();
-            let status = GroupStatus {
-                group_id: 7,
-                last_index: 100,
-                role: Role::Leader,
-                ..Default::default()
-            };
-            let group = GroupView { status, members, metrics: &metrics, election_ms: 1000 };
-            let (sync, round_trips) = (&Histogram::default(), &BTreeMap::new());
-            let times = NodeTimes { sync, round_trips };
+    fn only_a_leader_says_how_many_voters_may_still_fail() {
+        let metrics = GroupMetrics { failures_tolerated: 2.into(), ..Default::default() };
+        for role in [Role::Leader, Role::Follower] {
+            let status = GroupStatus { group_id: 7, role, ..Default::default() };
+            let group = GroupView { status, members: Vec::new(), metrics: &metrics };
+            let times = NodeTimes { sync: &Histogram::default(), round_trips: &BTreeMap::new() };
             let text = text(&NodeStatus::default(), 0, &times, &[group]);
-            assert!(
-                text.contains(&format!(
-                    "libraft_group_failures_tolerated{{group=\"7\"}} {expected}\n"
-                )),
-                "{text}"
-            );
-            assert!(text.contains("libraft_member_lag_entries{group=\"7\",peer=\"9\"} 10\n"));
+            let says_it = text.contains("libraft_group_failures_tolerated{group=\"7\"} 2\n");
+            assert_eq!(says_it, role == Role::Leader, "{text}");
         }
     }
 
@@ -493,7 +471,7 @@ mod tests {
         let members = vec![member(3, MemberRole::Voter, 5000), returning];
         let status =
             GroupStatus { group_id: 7, last_index: 100, role: Role::Leader, ..Default::default() };
-        let group = GroupView { status, members, metrics: &Default::default(), election_ms: 1000 };
+        let group = GroupView { status, members, metrics: &Default::default() };
         let times = NodeTimes { sync: &Histogram::default(), round_trips: &BTreeMap::new() };
         let text = text(&NodeStatus::default(), 0, &times, &[group]);
         assert_eq!(text.matches("peer=\"3\"").count(), 4, "{text}");
@@ -514,7 +492,7 @@ mod tests {
         metrics.note_snapshot(40, || 1_000);
         metrics.note_snapshot(40, || 1_900);
         let status = GroupStatus { group_id: 7, snapshot_index: 40, ..Default::default() };
-        let group = GroupView { status, members: Vec::new(), metrics: &metrics, election_ms: 1 };
+        let group = GroupView { status, members: Vec::new(), metrics: &metrics };
         let text = text(&node, 2_000, &times, &[group]);
         for line in [
             "libraft_disk_sync_seconds_bucket{le=\"0.0001\"} 1",

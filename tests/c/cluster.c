@@ -414,18 +414,24 @@ static void without_a_majority_a_proposal_fails_in_time_and_its_outcome_is_told(
   close_cluster(c);
 }
 
+static int metrics_have(libraft_node *node, const char *line) {
+  libraft_bytes *text = NULL;
+  OK(libraft_node_metrics(node, &text, &failure));
+  int found = memmem(libraft_bytes_data(text), libraft_bytes_len(text), line, strlen(line)) != NULL;
+  libraft_bytes_free(text);
+  return found;
+}
+
 static void metrics_tell_the_leader_and_the_calls(void) {
   cluster *c = form();
-  libraft_bytes *text = NULL;
   propose_until_it_works(c->group[0], "x");
-  OK(libraft_node_metrics(c->node[leader_of(c)], &text, &failure));
-  char *copy = calloc(1, libraft_bytes_len(text) + 1);
-  CHECK(copy != NULL);
-  memcpy(copy, libraft_bytes_data(text), libraft_bytes_len(text));
-  CHECK(strstr(copy, "libraft_group_is_leader{group=\"1\"} 1\n") != NULL);
-  CHECK(strstr(copy, "libraft_group_failures_tolerated{group=\"1\"} 1\n") != NULL);
-  free(copy);
-  libraft_bytes_free(text);
+  libraft_node *leader = c->node[leader_of(c)];
+  CHECK(metrics_have(leader, "libraft_group_is_leader{group=\"1\"} 1\n"));
+  /* The leader counts its voters once in a tick. */
+  for (int polls = 0; !metrics_have(leader, "libraft_group_failures_tolerated{group=\"1\"} 1\n"); polls++) {
+    CHECK(polls < 6000);
+    usleep(10000);
+  }
   close_cluster(c);
 }
 

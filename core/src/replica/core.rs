@@ -14,7 +14,7 @@ use super::effect::Effects;
 use super::event::{Event, InitialState, SnapshotMeta};
 use super::formation::Forming;
 use super::handover::Trouble;
-use super::health::PeerHealths;
+use super::health::{PastCommit, PeerHealths};
 use super::logging::ReportedLeadership;
 use super::membership::Membership;
 use super::meta::Meta;
@@ -135,6 +135,7 @@ pub struct Replica<C> {
     /// The same as raft-rs says it, also if this replica serves nobody.
     pub(super) in_raft: Observed,
     pub(super) peer_health: PeerHealths,
+    pub(super) past_commit: PastCommit,
     pub(super) trouble: Trouble,
     pub(super) reported_leadership: ReportedLeadership,
     pub(super) failure: Option<Error>,
@@ -216,6 +217,7 @@ impl<C> Replica<C> {
             observed: Observed::default(),
             in_raft: Observed::default(),
             peer_health: PeerHealths::default(),
+            past_commit: PastCommit::default(),
             trouble: Trouble::default(),
             reported_leadership: ReportedLeadership::default(),
             failure: None,
@@ -361,6 +363,7 @@ impl<C> Replica<C> {
         self.ask_for_hashes();
         self.look_at_trouble();
         self.look_at_members();
+        self.sample_commit_index();
         let may_campaign = self.may_campaign();
         self.ask_for_state();
         if let Some(raft) = self.raft.as_mut() {

@@ -115,7 +115,50 @@ impl PeerHealths {
     }
 }
 
+/// The commit index of a while ago. A healthy member has that much, however fast the log grows.
+#[derive(Debug, Default)]
+pub struct PastCommit {
+    /// One to two election timeouts old.
+    index: Index,
+    next_index: Index,
+}
+
 impl<C> Replica<C> {
+    /// Called at every tick.
+    pub(super) fn sample_commit_index(&mut self) {
+        if self.now % self.options.node.election_ticks == 0 {
+            let next_index = self.raft.as_ref().map_or(0, |raft| raft.raft.raft_log.committed);
+            self.past_commit = PastCommit { index: self.past_commit.next_index, next_index };
+        }
+    }
+
+    /// How many more voters may fail before the group stops committing. 0 if this replica does not lead.
+    pub fn failures_tolerated(&self) -> u64 {
+        if !self.leads() {
+            return 0;
+        }
+        let beyond_majority = |voters: &Vec<RaftId>| {
+            let storing = voters.iter().filter(|raft_id| self.stores_entries(**raft_id));
+            storing.count().saturating_sub(voters.len() / 2 + 1) as u64
+        };
+        // A joint configuration needs both majorities.
+        let halves = self.voters();
+        halves.iter().filter(|voters| !voters.is_empty()).map(beyond_majority).min().unwrap_or(0)
+    }
+
+    /// Whether a member helps to commit. One that answers may still have a disk that is full or hangs, or wait for a snapshot.
+    fn stores_entries(&self, raft_id: RaftId) -> bool {
+        let takes_entries = if raft_id == self.meta.raft_id {
+            !self.trouble.refuses_entries()
+        } else {
+            let peer = self.peer_health.get(raft_id);
+            peer.is_some_and(|peer| !peer.is_disconnected && !peer.reported.refuses_entries)
+        };
+        let progress = self.raft.as_ref().and_then(|raft| raft.raft.prs().get(raft_id));
+        let keeps_up = progress.is_some_and(|progress| progress.matched >= self.past_commit.index);
+        self.answers(raft_id) && takes_entries && keeps_up
+    }
+
     /// What this replica reports about itself.
     pub(super) fn health(&self) -> Health {
         Health {

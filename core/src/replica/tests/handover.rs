@@ -1,4 +1,4 @@
-//! Transfers of leadership that a leader begins by itself.
+//! What a leader knows about the health of the members, and the transfers of leadership that it begins by itself.
 
 use super::world::{options_with, space, World};
 use crate::error::{Code, Error};
@@ -34,6 +34,40 @@ fn live(world: &mut World, ticks: u64, hung_disks: &[NodeId], stuck_machines: &[
 fn leader(world: &World) -> Option<NodeId> {
     let leads = |node_id: &NodeId| world.status(*node_id).role == Role::Leader;
     world.nodes.keys().copied().find(leads)
+}
+
+fn failures_tolerated(world: &World) -> u64 {
+    world.nodes[&1].replica.as_ref().unwrap().failures_tolerated()
+}
+
+#[test]
+fn a_voter_that_is_down_or_has_a_bad_disk_counts_as_failed() {
+    let mut world = World::formed(7);
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(failures_tolerated(&world), 3);
+    world.crash(7);
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(failures_tolerated(&world), 2, "one is down");
+    world.step(6, space(Admission::Full));
+    live(&mut world, 3, &[], &[]);
+    assert_eq!(failures_tolerated(&world), 1, "and one is full");
+    world.propose(1, "a");
+    live(&mut world, 30, &[5], &[]);
+    assert_eq!(failures_tolerated(&world), 0, "and one hangs");
+    world.step(6, space(Admission::Admitted));
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(failures_tolerated(&world), 2);
+}
+
+#[test]
+fn a_voter_that_is_a_little_slower_than_the_others_does_not_count_as_failed() {
+    let mut world = World::formed(3);
+    for _ in 0..20 {
+        world.propose(1, "a");
+        live(&mut world, 5, &[3], &[]);
+        assert_eq!(failures_tolerated(&world), 1);
+        live(&mut world, 1, &[], &[]);
+    }
 }
 
 #[test]

@@ -274,7 +274,6 @@ impl NodeHandle {
                 status: group.status(),
                 members: group.members(),
                 metrics: &group.metrics,
-                election_ms: self.options.tick_ms * self.options.election_ticks,
             })
             .collect();
         let times = NodeTimes { sync: &self.sync_times, round_trips: &self.round_trips.lock() };

@@ -217,6 +217,8 @@ impl EventLoop {
         let now = self.ticks.count();
         if std::mem::replace(&mut hosted.progress_at, now) != now {
             hosted.group.publish_progress(|members| replica.tell_progress(members));
+            let tolerated = replica.failures_tolerated();
+            hosted.group.metrics.failures_tolerated.store(tolerated, Ordering::Relaxed);
         }
     }
 }
