@@ -96,12 +96,24 @@ fn problems(status: &Value) -> Vec<String> {
         if let Some(warning) = group["warning"]["message"].as_str() {
             problems.push(format!("group {id}: {warning}"));
         }
+        if let Some(progress) = snapshot_progress(group) {
+            problems.push(format!("group {id} is behind, and receives a snapshot: {progress}"));
+        }
         if group["leader"].is_null() {
             problems
                 .push(format!("group {id} has no leader that this node knows: nobody can write"));
         }
     }
     problems
+}
+
+/// How much of a snapshot has arrived, if the replica receives one.
+fn snapshot_progress(group: &Value) -> Option<String> {
+    let bytes = number(&group["received_snapshot_bytes"]);
+    match number(&group["received_snapshot_total_bytes"]) {
+        0 => (bytes > 0).then(|| format!("{} so far", size(bytes))),
+        total_bytes => Some(format!("{} of {}", size(bytes), size(total_bytes))),
+    }
 }
 
 /// Prints what is wrong. Nothing is wrong if the exit code is 0.

@@ -227,6 +227,56 @@ fn a_group_that_lost_its_majority_goes_on_with_one_node() {
     assert_eq!(cluster.voters(2), [2, 3]);
 }
 
+/// Has a state of 16 MiB in which nothing repeats.
+struct Large;
+
+impl StateMachine for Large {
+    fn apply(&mut self, request: Apply) {
+        Machine.apply(request);
+    }
+
+    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+        let scattered = |number: u64| number.wrapping_mul(0x9E37_79B9_7F4A_7C15).to_le_bytes();
+        let state: Vec<[u8; 8]> = (0..2 << 20).map(scattered).collect();
+        reply.send(writer.write_all(state.as_flattened()).map_err(Into::into));
+    }
+
+    fn restore_snapshot(&mut self, reader: SnapshotReader, reply: Reply<()>) {
+        Machine.restore_snapshot(reader, reply);
+    }
+}
+
+#[test]
+fn a_member_is_not_healthy_while_it_receives_a_snapshot() {
+    let cluster = Cluster::start("receiving");
+    let (sender, receiver) = (&cluster.members[0].0, &cluster.members[1].0);
+    let address = |node: &Node| node.status().expect("it is open").address;
+    let options = GroupOptions { group_id: 8, retained_entries: 0, ..GroupOptions::default() };
+    let _joining = receiver.start_group(options.clone(), Box::new(Large)).expect("it starts");
+    let initial_members = vec![InitialMember { node_id: 1, address: address(sender) }];
+    let options = GroupOptions { initial_members, ..options };
+    let group = sender.start_group(options, Box::new(Large)).expect("it starts");
+    group.wait_ready(TIMEOUT).expect("the group is ready");
+    cluster.raftctl(1, &["snapshot", "--group", "8"]);
+    // At this rate the transfer lasts longer than the test waits.
+    sender.limit_snapshots(200_000, 0);
+    cluster.raftctl(1, &["add", "--group", "8", "--learner", "2", &address(receiver)]);
+    let health_says = |text: &str| {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let output = cluster.run(2, &["health"]);
+            if String::from_utf8_lossy(&output.stdout).contains(text) {
+                return output.status;
+            }
+            assert!(Instant::now() < deadline, "{output:?}");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    };
+    assert!(!health_says("group 8 is behind, and receives a snapshot: ").success());
+    sender.limit_snapshots(0, 0);
+    assert!(health_says("the node and its groups work").success());
+}
+
 #[test]
 fn the_status_says_which_members_hold_back_a_new_version() {
     let mut cluster = Cluster::start("version");

@@ -53,6 +53,8 @@ impl Progress {
     pub(super) fn begin(&self, group: Arc<GroupHandle>, index: Index, total_bytes: u64) {
         let moved = Moved { bytes: 0, total_bytes };
         let transfer = Transfer { group, index, moved, next_event_bytes: 0 };
+        // On a slow link the first block takes seconds.
+        self.publish(&transfer, Some(moved));
         *self.transfer.lock() = Some(transfer);
     }
 
