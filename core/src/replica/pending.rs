@@ -336,8 +336,8 @@ impl<C> Proposals<C> {
             || self.runs.iter().any(|run| run.open > 0 && run.deadline_min <= now)
     }
 
-    /// Fails all proposals that have reached their deadline at tick `now`. `why` says why
-    /// queued ones could not leave.
+    /// Fails all proposals that have reached their deadline at tick `now`. `why` says what the
+    /// group waits for.
     pub fn expire(&mut self, now: u64, why: &str, done: &mut Done<C>) {
         if self.queue_deadline_min <= now {
             self.expire_queue(now, why, done);
@@ -355,7 +355,9 @@ impl<C> Proposals<C> {
                         let message = format!("the proposal was not made in time: {why}");
                         Error::rejected(Code::Timeout, message)
                     } else {
-                        let message = "the proposal was not applied in time; it still may be";
+                        let message = format!(
+                            "the group did not apply the proposal in time, but still may: {why}"
+                        );
                         match is_on(Bug::RejectWhatIsUnknown) {
                             true => Error::rejected(Code::Timeout, message),
                             false => Error::unknown(Code::Timeout, message),
