@@ -275,11 +275,11 @@ static void what_became_of_a_proposal_that_a_snapshot_jumped_over_is_unknown(voi
   lead(&members[0], 1);
   propose_until_it_works(&members[2], "before;");
   OK(libraft_group_read_index_wait(members[2].group, NULL, &failure));
-  uint64_t applied = gate_passed(&members[0].memory->applied);
   /* The other members receive its messages, but it receives none of theirs. */
   turn_relay(&r, 1, 0);
   OK(libraft_group_propose(members[2].group, "jumped over;", 12, &completer, &s, &failure));
-  gate_wait(&members[0].memory->applied, applied + 1);
+  /* Wait for both entries: the leader may apply the first one later than the member that proposed it. */
+  gate_wait(&members[0].memory->applied, 2);
   OK(libraft_group_take_snapshot_wait(members[0].group, NULL, &failure));
   CHECK_EQ(gate_passed(&s.done), 0);
   turn_relay(&r, 0, 0);
