@@ -210,7 +210,8 @@ impl SnapshotStore {
         self.list(group_id).iter().any(|held| held.point.snapshot == snapshot)
     }
 
-    /// Deletes every snapshot of a group. Call it before the log forgets the group.
+    /// Deletes every snapshot of a group. Call it once the log has durably forgotten the group. In the other order, a crash
+    /// would leave a compacted log without its snapshot.
     pub fn remove_group(&self, group_id: GroupId) -> Result<()> {
         self.catalog().mark_group_obsolete(group_id);
         self.collect()

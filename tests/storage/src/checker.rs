@@ -99,10 +99,6 @@ fn check_identity(node: &Node, notes: &[Note]) -> Result<(), Fault> {
 fn check_snapshots(model: &Model, node: &Node, notes: &[Note]) -> Result<usize, Fault> {
     let mut count = 0;
     for (log_id, group) in &model.groups {
-        // The snapshots of a group are deleted before the group.
-        if is_going(notes, *log_id) {
-            continue;
-        }
         let newest = node.snapshots.newest(group.group_id)?;
         let of_group = |note: &&SnapshotNote| note.log_id == *log_id;
         let own = snapshots(notes).filter(of_group).filter(|note| !note.is_received);
@@ -142,10 +138,6 @@ fn check_snapshots(model: &Model, node: &Node, notes: &[Note]) -> Result<usize, 
         }
     }
     Ok(count)
-}
-
-fn is_going(notes: &[Note], log_id: LogId) -> bool {
-    notes.iter().any(|note| matches!(note, Note::Removing { log_id: id } if *id == log_id))
 }
 
 fn snapshots(notes: &[Note]) -> impl Iterator<Item = &SnapshotNote> {

@@ -18,8 +18,6 @@ pub enum Note {
     Appended { lsn: Lsn, log_id: LogId, what: What },
     /// Everything up to here is durable.
     Durable { lsn: Lsn },
-    /// A group will be removed, and its snapshots before it.
-    Removing { log_id: LogId },
     /// A snapshot is complete and durable.
     Snapshot(SnapshotNote),
 }
@@ -116,7 +114,6 @@ impl fmt::Display for Note {
         match self {
             Note::Boot { counter, incarnation } => write!(f, "boot {counter} {incarnation}"),
             Note::Durable { lsn } => write!(f, "durable {lsn}"),
-            Note::Removing { log_id } => write!(f, "removing {log_id}"),
             Note::Snapshot(note) => write!(
                 f,
                 "snapshot {} {} {} {} {} {}",
@@ -181,7 +178,6 @@ fn parse(words: &mut Words<'_>) -> Option<Note> {
     Some(match words.next()? {
         "boot" => Note::Boot { counter: number(words)?, incarnation: uuid(words)? },
         "durable" => Note::Durable { lsn: number(words)? },
-        "removing" => Note::Removing { log_id: number(words)? },
         "snapshot" => Note::Snapshot(SnapshotNote {
             log_id: number(words)?,
             group_id: number(words)?,

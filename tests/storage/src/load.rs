@@ -260,11 +260,14 @@ impl Load {
             self.applied(lsn, log_id, What::Created(group_id))?;
         } else if self.random.below(6) == 0 {
             let Some(log_id) = self.some_group() else { return Ok(()) };
-            self.note(&Note::Removing { log_id })?;
-            self.node.snapshots.remove_group(self.model.groups[&log_id].group_id)?;
+            // The same order as in `StoppedNode::forget_group`.
+            let group_id = self.model.groups[&log_id].group_id;
             self.node.log.remove_group(log_id);
             let lsn = self.node.log.status().appended_lsn;
             self.applied(lsn, log_id, What::Removed)?;
+            let lsn = self.node.barrier()?;
+            self.note(&Note::Durable { lsn })?;
+            self.node.snapshots.remove_group(group_id)?;
         }
         Ok(())
     }

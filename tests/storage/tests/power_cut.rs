@@ -191,7 +191,7 @@ impl Counts {
         for note in &recording.notes {
             match note {
                 Note::Boot { .. } => self.openings += 1,
-                Note::Durable { .. } | Note::Removing { .. } => {}
+                Note::Durable { .. } => {}
                 Note::Snapshot(_) => self.snapshots += 1,
                 Note::Appended { log_id, what, .. } => {
                     self.records += 1;
