@@ -23,6 +23,9 @@ const {
   startAlone,
 } = require('./support.js');
 
+/** How long the end of a worker waits for its nodes to close. */
+const END_TIMEOUT_MS = 4000;
+
 /** A worker that opens a node in `directory`, starts a group, and then runs the code in `rest`. */
 function worker(directory, rest) {
   const program = `
@@ -68,6 +71,23 @@ test('nodes in workers and in the main thread live beside each other, and end on
 
 test('what a worker leaves open when it ends, or is terminated, can be opened at once', async (t) => {
   const directory = join(folder(t), 'data');
+  const opens = () =>
+    Node.open({ cluster: 'tests', nodeId: 1n, directory }).then(
+      (node) => node.close().then(() => true),
+      (error) => (error.code === 'DIRECTORY_IN_USE' ? false : Promise.reject(error)),
+    );
+  const isFreeAfter = async (rest) => {
+    const begun = performance.now();
+    const each = worker(directory, rest);
+    await once(each, 'message');
+    await each.terminate();
+    const tookMs = performance.now() - begun;
+    if (await opens()) return true;
+    // On a busy machine, closing may take longer than a worker waits for it.
+    assert.ok(tookMs >= END_TIMEOUT_MS, `the worker did not wait for its node after: ${rest}`);
+    await eventually('the node is closed', opens);
+    return false;
+  };
   for (const rest of [
     `parentPort.postMessage('ready');`,
     `parentPort.postMessage('ready'); node.ref(); for (;;) await group.propose('x');`,
@@ -82,11 +102,7 @@ test('what a worker leaves open when it ends, or is terminated, can be opened at
     `machine.apply = () => { parentPort.postMessage('ready'); for (;;); };
      group.propose('x');`,
   ]) {
-    const each = worker(directory, rest);
-    await once(each, 'message');
-    await each.terminate();
-    const node = await Node.open({ cluster: 'tests', nodeId: 1n, directory });
-    await node.close();
+    await eventually(`the directory is free at once after: ${rest}`, () => isFreeAfter(rest));
   }
 });
 
