@@ -12,7 +12,9 @@ use libraft_sim::{Counters, Report, Settings};
 /// The seeds that run without `LIBRAFT_WORLDS`. `make test` and `make test-all` run fewer: see `tests/run`.
 const WORLDS: Range<u64> = 1..4_001;
 /// Fewer worlds may lack some kinds of faults by chance, so `MINIMUMS` is not checked for them.
-const COUNTED_MIN: u64 = 2_000;
+const COUNTED_MIN: u64 = 200;
+/// For the same reason, a minimum that is scaled to less than this is not checked.
+const SCALED_MIN: u64 = 10;
 /// `MINIMUMS` is for this many worlds. It is scaled to the number that ran.
 const MINIMUMS_FOR: u64 = 4_000;
 /// Worlds whose bytes are compared between two processes.
@@ -129,7 +131,8 @@ fn worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
         return;
     }
     let scaled = MINIMUMS.iter().map(|(what, least)| (*what, least * sum.worlds / MINIMUMS_FOR));
-    let lacks = |(what, least): &(&str, u64)| sum.counters.get(what) < *least;
+    let lacks =
+        |(what, least): &(&str, u64)| *least >= SCALED_MIN && sum.counters.get(what) < *least;
     let short: Vec<String> =
         scaled.filter(lacks).map(|row| shortfall(&row, &sum.counters)).collect();
     assert!(short.is_empty(), "too little happened:\n{}", short.join("\n"));
