@@ -45,11 +45,15 @@ fn main() -> ExitCode {
     assert!(!rows.is_empty(), "there are no such bugs: {arguments:?}");
     let suites = Suites::build(&rows);
     let wrong = with_nothing_broken(&suites, &rows);
-    let failures = wrong.len() + try_all(&suites, &rows);
-    for what in wrong {
-        println!("with nothing broken: {what}");
+    let missed = try_all(&suites, &rows);
+    for what in &wrong {
+        println!("FAILED with nothing broken, {what}");
     }
-    println!("{} deliberate bugs, {failures} failures", rows.len());
+    for bug in &missed {
+        println!("FAILED {bug:?} was not found");
+    }
+    let failures = wrong.len() + missed.len();
+    println!("{} passed, {failures} failed", rows.len() - missed.len());
     if failures > 0 {
         ExitCode::FAILURE
     } else {
@@ -78,8 +82,8 @@ fn with_nothing_broken(suites: &Suites, rows: &[&Row]) -> Vec<String> {
     failed.map(|(by, run)| format!("{by} fails\n{}", run.output)).collect()
 }
 
-/// Tries the bugs, and prints a table of the results. Returns how many were not found.
-fn try_all(suites: &Suites, rows: &[&Row]) -> usize {
+/// Tries the bugs, and prints a table of the results. Returns those that were not found.
+fn try_all(suites: &Suites, rows: &[&Row]) -> Vec<Bug> {
     println!("{:38} {:8} found out by", "bug", "reached");
     let trials = rows.iter().flat_map(|row| row.by.iter().map(|by| (row.bug, *by)));
     let trials: Vec<(Bug, By)> = trials.collect();
@@ -90,7 +94,11 @@ fn try_all(suites: &Suites, rows: &[&Row]) -> usize {
         println!("{:38} {reached:8} {verdict}", format!("{bug:?}"));
         outcome
     });
-    outcomes.iter().filter(|outcome| !outcome.was_reached || outcome.verdict.is_err()).count()
+    let is_missed = |outcome: &Outcome| !outcome.was_reached || outcome.verdict.is_err();
+    let missed = trials.iter().zip(&outcomes).filter(|(_, outcome)| is_missed(outcome));
+    let mut missed: Vec<Bug> = missed.map(|((bug, _), _)| *bug).collect();
+    missed.dedup();
+    missed
 }
 
 fn try_one(suites: &Suites, bug: Bug, by: By) -> Outcome {
