@@ -80,9 +80,10 @@ impl Group {
     ///
     /// **Errors** (the completer is then not called): `EmptyProposal`, `TooLarge`, `Busy`, `Closed`,
     /// `Stopped`, `Forked`, or the failure of the group. The completion may carry others, such as `NoSpace`.
-    /// A change of leadership delays the call, but is no error. After `Timeout` and `OutcomeLost`, check the
-    /// outcome: if it is unknown, the entry may have been applied, so ask the state machine before you
-    /// propose it again. After `Busy`, see [`Group::wait_for_room`].
+    /// A change of leadership delays the call, but is no error. `Unreachable` means that the proposal could
+    /// not be sent to the leader, and later ones were: it had no effect, so propose it again. After `Timeout`
+    /// and `OutcomeLost`, check the outcome: if it is unknown, the entry may have been applied, so ask the
+    /// state machine before you propose it again. After `Busy`, see [`Group::wait_for_room`].
     pub fn propose(&self, data: &[u8], completer: Completer) -> Result<()> {
         self.check_proposal(data)?;
         self.check_in_service()?;

@@ -128,8 +128,10 @@ class Group {
   ///
   /// Errors: Code::empty_proposal, Code::too_large, Code::busy, Code::no_space, Code::stopped,
   /// Code::closed at once; later any of 2xx to 9xx. A change of leadership costs time, but no
-  /// error. After Code::timeout and Code::outcome_lost look at the outcome: if it is unknown, the
-  /// entry may have been applied, so ask the state machine first. After Code::busy wait for completions, or call `wait_for_room`.
+  /// error. Code::unreachable means that the proposal could not be sent to the leader, and later
+  /// ones were: it had no effect, so propose it again. After Code::timeout and Code::outcome_lost
+  /// look at the outcome: if it is unknown, the entry may have been applied, so ask the state
+  /// machine first. After Code::busy wait for completions, or call `wait_for_room`.
   std::future<Result<Applied>> propose(bytes_view data) {
     return detail::promised<detail::ToApplied>(detail::proposing(handle(), data));
   }
@@ -139,6 +141,7 @@ class Group {
     return detail::called_back(std::forward<Callback>(callback), false,
                                detail::proposing(handle(), data));
   }
+  /// As above; `callback` runs on the event loop, so it must not block.
   template <typename Callback, typename = detail::if_completion_callback<Callback>>
   Result<void> propose(bytes_view data, Callback &&callback, quick_t) {
     return detail::called_back(std::forward<Callback>(callback), true,
@@ -159,6 +162,7 @@ class Group {
     return detail::called_back(std::forward<Callback>(callback), false,
                                detail::proposing(handle(), batch));
   }
+  /// As above; `callback` runs on the event loop, so it must not block.
   template <typename Callback, typename = detail::if_batch_callback<Callback>>
   Result<void> propose_batch(const Batch &batch, Callback &&callback, quick_t) {
     return detail::called_back(std::forward<Callback>(callback), true,
@@ -191,6 +195,7 @@ class Group {
   Result<void> read_index(Callback &&callback) {
     return detail::called_back(std::forward<Callback>(callback), false, detail::reading(handle()));
   }
+  /// As above; `callback` runs on the event loop, so it must not block.
   template <typename Callback, typename = detail::if_completion_callback<Callback>>
   Result<void> read_index(Callback &&callback, quick_t) {
     return detail::called_back(std::forward<Callback>(callback), true, detail::reading(handle()));

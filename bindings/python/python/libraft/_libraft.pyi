@@ -549,6 +549,8 @@ class Group:
             TimeoutError: It took longer than `proposal_timeout_ms`. The outcome may be unknown.
             OutcomeLostError: This node received a snapshot in place of the entry. The outcome is
                 unknown.
+            UnreachableError: It could not be sent to the leader, and later proposals were. It had
+                no effect: propose it again.
             TooLargeError: The entry exceeds `proposal_bytes_max`.
         """
 

@@ -120,7 +120,8 @@ public final class Group {
      * TimedOutException} or an {@link OutcomeLostException} may have the outcome {@link
      * Outcome#UNKNOWN}: the entry may have been applied, so check the state machine before you
      * propose it again. A {@link BusyException} means that too much is pending: wait for
-     * completions, or for {@linkplain #waitForRoom room}.
+     * completions, or for {@linkplain #waitForRoom room}. An {@link UnreachableException} means
+     * that the proposal could not be sent to the leader, and later ones were; it is retriable.
      *
      * <p><b>Check a command before you propose it.</b> An entry that makes {@code apply} fail stops
      * the group on <em>every</em> member, and again after each restart, because all members apply
