@@ -42,7 +42,7 @@ class Error : public std::exception {
       content.message = std::string("libraft answered ") + libraft_code_name(code);
     } else {
       content.outcome = static_cast<Outcome>(libraft_error_outcome(error));
-      content.message = libraft_error_message(error);
+      content.message = spelled(libraft_error_message(error));
       content.retriable = libraft_error_retriable(error) == 1;
       std::uint64_t node_id = 0;
       const char *address = nullptr;
@@ -73,6 +73,12 @@ class Error : public std::exception {
     bool retriable;
     std::optional<Leader> leader;
   };
+
+  // Messages name options as C does. Here an option that is a duration has no unit in its name.
+  static std::string spelled(std::string message) {
+    for (std::size_t at = 0; (at = message.find("_ms`", at)) != std::string::npos;) message.erase(at, 3);
+    return message;
+  }
 
   explicit Error(Content content) : content_(std::make_shared<Content>(std::move(content))) {}
 

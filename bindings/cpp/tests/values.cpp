@@ -63,6 +63,12 @@ TEST_CASE("options have the defaults of the library") {
   CHECK(std::memcmp(&group, &group_given, sizeof group) == 0);
 }
 
+TEST_CASE("a message names an option as C++ does") {
+  libraft::NodeOptions options = node_options(fresh_directory());
+  options.tick = 0ms;
+  CHECK(libraft::Node::open(options).error().message().find("`tick` is 0 ms") != std::string::npos);
+}
+
 TEST_CASE("a batch holds its entries one behind the other") {
   libraft::Batch batch;
   batch.add("one");

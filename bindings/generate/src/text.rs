@@ -63,7 +63,8 @@ impl Text {
 }
 
 /// The callbacks and methods that error messages name, besides the options.
-const CALLS: [&str; 6] = [
+const CALLS: [&str; 7] = [
+    "forget_group",
     "prepare_snapshot",
     "save_snapshot",
     "restore_snapshot",

@@ -179,7 +179,7 @@ impl Security {
             true => tracing::warn!(
                 node,
                 days,
-                "the certificate of this node expires soon: replace it with `set_credentials`"
+                "the certificate of this node expires soon: give the node new credentials, which needs no restart"
             ),
             false => tracing::error!(
                 node,

@@ -109,6 +109,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "standby_after_ms" => "standbyAfterMs",
         "member_text" => "memberText",
         "machine_version" => "machineVersion",
+        "forget_group" => "forgetGroup",
         "prepare_snapshot" => "prepareSnapshot",
         "save_snapshot" => "saveSnapshot",
         "restore_snapshot" => "restoreSnapshot",

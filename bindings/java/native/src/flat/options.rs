@@ -124,6 +124,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "standby_after_ms" => "standbyAfter",
         "member_text" => "memberText",
         "machine_version" => "machineVersion",
+        "forget_group" => "forgetGroup",
         "prepare_snapshot" => "prepareSnapshot",
         "save_snapshot" => "saveSnapshot",
         "restore_snapshot" => "restoreSnapshot",
