@@ -17,11 +17,16 @@ export function toStatus<S extends { failure?: LibraftError }>(
   host?: MachineHost,
 ): S {
   if (isNativeError(answer)) throw fromNative(answer);
-  const { failure, leader } = answer as { failure?: NativeError; leader?: Leader };
+  const { failure, warning, leader } = answer as {
+    failure?: NativeError;
+    warning?: NativeError;
+    leader?: Leader;
+  };
   if (leader !== undefined) withJson(leader);
   if (failure !== undefined) {
     Object.assign(answer, { failure: host?.errorOf(failure) ?? fromNative(failure) });
   }
+  if (warning !== undefined) Object.assign(answer, { warning: fromNative(warning) });
   return withJson(answer) as S;
 }
 

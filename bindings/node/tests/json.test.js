@@ -3,6 +3,7 @@
 const assert = require('node:assert/strict');
 const test = require('node:test');
 const { inspect } = require('node:util');
+const { LibraftError } = require('libraft');
 const { Recorder, alone, errorOf, eventually, folder, openNode } = require('./support.js');
 
 /** The value as it is in a log or an HTTP answer: a part of a larger JSON text. */
@@ -50,6 +51,16 @@ test('an error can be written as JSON, with its message and the leader', async (
   const { code, message, outcome } = written(error);
   assert.deepEqual([code, message, outcome], ['APPLY_FAILED', error.message, 'unknown']);
   assert.equal(written(group.status()).failure.message, error.message);
+});
+
+test('the warning in a status is an error like all others', async (t) => {
+  const stuck = Object.assign(new Recorder(), { apply: () => new Promise(() => {}) });
+  const { group } = await alone(t, stuck);
+  group.propose('x').catch(() => undefined);
+  const isAboutApply = ({ warning }) => warning?.code === 'BUSY' && warning;
+  const warning = await eventually('it warns', () => isAboutApply(group.status()));
+  assert.ok(warning instanceof LibraftError);
+  assert.equal(written(warning).message, warning.message);
 });
 
 test('to print, compare, copy and clone a status shows its data alone', async (t) => {
