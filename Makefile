@@ -57,7 +57,7 @@ RUN = @tests/run --with-parent
 test: runner ## the tests to run after every change: about ten minutes the first time
 	$(RUN) --at-once test
 
-test-all: runner ## all tests: also other compilers, sanitizers, thousands of simulated worlds, packages
+test-all: runner ## all tests: also other compilers, sanitizers, more simulated worlds, packages
 	$(RUN) test-all
 
 # For example PARTS="rust c". LOAD is the number of busy processes that compete for the processors.
@@ -201,11 +201,11 @@ package-python: ## build the wheel of the Python package, in target/wheels
 	target/venv/bin/maturin build --profile $(PROFILE) --manifest-path bindings/python/Cargo.toml --out target/wheels
 	@ls target/wheels/*.whl
 
-package-java: ## build the jar for Java programs, with the native library inside
+package-java: ## build the jar for Java programs, with the native library inside, and the jars for editors
 	@.ci/setup package-java
 	@echo $(TAKES)
 	bindings/java/build-native $(PROFILE)
-	mvn -B -q -f bindings/java -Dmaven.test.skip=true package
+	mvn -B -q -f bindings/java -Dmaven.test.skip=true -DskipTests package
 	@ls target/java/*.jar
 
 package-node: ## build the npm package, with the native library inside, in target/node
