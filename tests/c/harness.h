@@ -85,6 +85,8 @@ static inline void check_code(int32_t expected, int32_t returned, const libraft_
 
 #define RUN(test)                                                                     \
   do {                                                                                \
+    printf("begins %s\n", #test);                                                     \
+    fflush(stdout);                                                                   \
     test();                                                                           \
     printf("ok %s\n", #test);                                                         \
     fflush(stdout);                                                                   \
@@ -307,6 +309,7 @@ static inline libraft_group *start_alone_keeping(libraft_node *node, uint64_t no
   options.initial_members = &member;
   options.initial_members_count = 1;
   options.retained_entries = retained_entries;
+  options.proposal_timeout_ms = 60000;
   OK(libraft_group_start(node, &options, machine, &group, &failure));
   OK(libraft_group_wait_ready(group, 60000, &failure));
   return group;

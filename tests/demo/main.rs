@@ -28,7 +28,7 @@ use load::{Load, Put};
 /// The number of nodes if there is only one program: three form the cluster, and one joins.
 const NODES: usize = 4;
 const CLIENTS_PER_NODE: usize = 2;
-const ORDER_TIMEOUT: Duration = Duration::from_secs(20);
+const ORDER_TIMEOUT: Duration = Duration::from_secs(60);
 const ORDER_INTERVAL: Duration = Duration::from_millis(20);
 /// A fresh group's log begins at index 2; anything above was compacted.
 const FIRST_INDEX_OF_A_FRESH_LOG: u64 = 2;

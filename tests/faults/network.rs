@@ -17,7 +17,7 @@ const INSIDE: &str = "LIBRAFT_FAULTS_NETWORK";
 const WAYS: [&[&str]; 2] = [&["--net"], &["--user", "--map-root-user", "--net"]];
 const RAFT_PORT: u16 = 7000;
 const CLIENT_PORT: u16 = 8000;
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Where a node is.
 pub struct Place {

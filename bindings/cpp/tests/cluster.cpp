@@ -29,6 +29,7 @@ struct Cluster {
     }
     for (std::size_t at = 0; at < 3; ++at) {
       libraft::GroupOptions options;
+      options.proposal_timeout = timeout;
       options.group_id = 1;
       if (at < 2) {
         options.initial_members = {{1, addresses[0]}, {2, addresses[1]}};

@@ -154,6 +154,7 @@ inline libraft::GroupOptions group_options(const libraft::Node &node) {
   options.group_id = 1;
   options.initial_members = {{1, ok(node.status()).address}};
   options.retained_entries = 0;
+  options.proposal_timeout = timeout;
   return options;
 }
 

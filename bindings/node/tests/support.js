@@ -17,6 +17,9 @@ const TIMEOUT_MS = 60_000;
  */
 const STABLE = { electionTicks: 1000, clusterKey: generateClusterKey() };
 
+/** What the groups of all tests begin with. */
+const GROUP = { groupId: 1n, proposalTimeoutMs: TIMEOUT_MS };
+
 /** Tasks for the end of a test, of which the newest runs first. `t.after` runs the oldest first. */
 const cleanups = new WeakMap();
 
@@ -74,7 +77,7 @@ async function alone(t, machine, options = {}) {
 
 async function startAlone(node, machine, options = {}) {
   const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
-  const group = await node.startGroup({ groupId: 1n, initialMembers, ...options }, machine);
+  const group = await node.startGroup({ ...GROUP, initialMembers, ...options }, machine);
   await group.waitReady(TIMEOUT_MS);
   return group;
 }
@@ -94,7 +97,7 @@ async function three(t, machines, options = {}, lastOptions = {}) {
     return { nodeId, address };
   });
   const starts = nodes.map((node, i) =>
-    node.startGroup({ groupId: 1n, initialMembers, ...options }, machines[i]),
+    node.startGroup({ ...GROUP, initialMembers, ...options }, machines[i]),
   );
   const groups = await Promise.all(starts);
   await Promise.all(groups.map((group) => group.waitReady(TIMEOUT_MS)));

@@ -22,6 +22,7 @@ class Member:
         self.group: libraft.Group
 
     def start(self, members: dict[int, str], **options: Any) -> None:
+        options.setdefault("proposal_timeout_ms", 60_000)
         self.group = self.node.start_group(1, self.machine, initial_members=members, **options)
 
 

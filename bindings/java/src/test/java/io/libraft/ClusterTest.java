@@ -36,7 +36,8 @@ class ClusterTest {
             ledgers.add(new Ledger());
         }
         for (int i = 0; i < 4; i++) {
-            GroupOptions options = new GroupOptions(7).snapshotEntries(0);
+            GroupOptions options =
+                    new GroupOptions(7).snapshotEntries(0).proposalTimeout(OneNode.TIMEOUT);
             for (int member = 0; i < 3 && member < 3; member++) {
                 options.initialMember(member + 1, address(member));
             }

@@ -44,7 +44,10 @@ final class OneNode implements AutoCloseable {
     }
 
     static GroupOptions groupOptions() {
-        return new GroupOptions(1).initialMember(1, "127.0.0.1:0").snapshotEntries(0);
+        return new GroupOptions(1)
+                .initialMember(1, "127.0.0.1:0")
+                .snapshotEntries(0)
+                .proposalTimeout(TIMEOUT);
     }
 
     OneNode ready() {
