@@ -1,5 +1,6 @@
 """Processes of the SQL example, and a client for them. They end with the program that started them."""
 
+import copy
 import ctypes
 import hashlib
 import json
@@ -58,6 +59,12 @@ class Member:
         self.address = f"{self.host}:{7000 + number}"
         self.process: subprocess.Popen | None = None
         self.connection = None
+
+    def for_another_thread(self) -> "Member":
+        """The same process, with a connection of its own. Threads that share one read each other's answers."""
+        other = copy.copy(self)
+        other.connection = None
+        return other
 
     def start(self, *options: str) -> None:
         arguments = ["--node", str(self.number), "--directory", str(self.directory), "--listen", self.address]
