@@ -2,6 +2,8 @@
 #include "harness.h"
 
 enum { NODES = 3 };
+/* Under valgrind on a busy machine, the first handshake and the first snapshot each take minutes. */
+enum { READY_MS = 600000 };
 
 typedef struct {
   libraft_node *node[NODES + 1];
@@ -49,8 +51,7 @@ static cluster *form_with(uint64_t election_ticks, uint64_t proposal_timeout_ms)
     start_member(c, i, NODES);
   }
   for (int i = 0; i < NODES; i++) {
-    /* The first handshakes take minutes under valgrind on a busy machine. */
-    OK(libraft_group_wait_ready(c->group[i], 600000, &failure));
+    OK(libraft_group_wait_ready(c->group[i], READY_MS, &failure));
   }
   return c;
 }
@@ -210,7 +211,7 @@ static void a_member_is_added_caught_up_promoted_and_removed(void) {
   OK(libraft_group_change_membership(group, &add, 1, &completer, &r, &failure));
   gate_wait(&r.done, 1);
   CHECK_EQ(r.last.code, LIBRAFT_OK);
-  OK(libraft_group_wait_ready(c->group[NODES], 60000, &failure));
+  OK(libraft_group_wait_ready(c->group[NODES], READY_MS, &failure));
   gate_wait(&at_leader.sending, 1);
   gate_wait(&at_joiner.receiving, 1);
   gate_wait(&at_joiner.installed, 1);
@@ -332,7 +333,7 @@ static void existing_data_wins_over_initial_members(void) {
   options.initial_members = other;
   options.initial_members_count = 2;
   OK(libraft_group_start(c->node[0], &options, &machine, &group, &failure));
-  OK(libraft_group_wait_ready(group, 60000, &failure));
+  OK(libraft_group_wait_ready(group, READY_MS, &failure));
   libraft_members *members = NULL;
   OK(libraft_group_members(group, &members, &failure));
   CHECK_EQ(libraft_members_count(members), NODES);

@@ -1,6 +1,8 @@
-//! Tests of members that move to other addresses, through the public API.
+//! Tests of members that move to other addresses, and of connections to them, through the public API.
 
-use std::net::TcpListener;
+use std::io::Read;
+use std::net::{TcpListener, TcpStream};
+use std::time::{Duration, Instant};
 
 use crate::support::membership::{change_at_leader, same_everywhere, waiting};
 use crate::support::{
@@ -117,4 +119,17 @@ fn all_members_that_moved_at_once_find_each_other_by_a_new_list_of_the_same_init
         propose(&member.group, "found").unwrap();
     }
     same_everywhere(&members);
+}
+
+#[test]
+fn a_handshake_may_take_as_long_as_the_election_timeout() {
+    let folder = Folder::new();
+    let options = NodeOptions { tick_ms: 100, election_ticks: 40, ..node_options(&folder, 1) };
+    let _node = Node::open(options).expect("it opens");
+    let begun = Instant::now();
+    let mut slow = TcpStream::connect(folder.address(1)).expect("it listens");
+    slow.set_read_timeout(Some(TIMEOUT)).expect("the timeout is set");
+    slow.read_to_end(&mut Vec::new()).expect("the node ends the connection");
+    // A busy machine only makes it longer. With the default election timeout it is 2 s.
+    assert!(begun.elapsed() > Duration::from_secs(3), "it was ended after {:?}", begun.elapsed());
 }
