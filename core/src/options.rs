@@ -7,6 +7,7 @@
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::address::{check, check_dialable};
 use crate::error::{Code, Error, Result};
@@ -303,8 +304,16 @@ const MACHINE_VERSION_MAX: u64 = (1 << 32) - 1;
 pub(crate) const MEMBER_TEXT_BYTES_MAX: usize = 256;
 /// The most initial members that a group may have.
 const MEMBERS_MAX: usize = 64;
+/// However long the election timeout is, a connection that says nothing is closed after this.
+const HANDSHAKE_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 impl NodeOptions {
+    /// How long a new connection has for its handshake. A long election timeout says that links or machines are slow. If the
+    /// handshake never fitted into its limit, their nodes would never connect.
+    pub(crate) fn handshake_timeout(&self, min: Duration) -> Duration {
+        Duration::from_millis(self.tick_ms * self.election_ticks).clamp(min, HANDSHAKE_TIMEOUT_MAX)
+    }
+
     /// Returns an error if these options cannot work. Its message says what would.
     pub fn check(&self) -> Result<()> {
         self.check_ranges()?;

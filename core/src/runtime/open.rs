@@ -33,8 +33,6 @@ use crate::transport::{Transport, TransportOptions};
 
 /// The standby thread runs the event loop when a barrier takes longer than this, or than a tick if that is shorter.
 const STANDBY_AFTER: Duration = Duration::from_millis(20);
-/// However long the election timeout is, a connection that says nothing is closed after this.
-const HANDSHAKE_TIMEOUT_MS_MAX: u64 = 30_000;
 
 /// `serve` answers `raftctl`.
 pub(crate) fn open(options: NodeOptions, serve: Serve) -> Result<Arc<NodeHandle>> {
@@ -220,11 +218,8 @@ fn transport_options(
     transport.seed = seed;
     transport.frame_bytes_max = FRAME_BYTES_MAX;
     transport.queue_bytes_max = 2 * FRAME_BYTES_MAX;
-    // A long election timeout says that links or machines are slow. A handshake that never fits into its limit would keep
-    // their group from ever forming.
-    let election_ms = options.tick_ms * options.election_ticks;
-    transport.handshake_timeout_ms =
-        election_ms.clamp(transport.handshake_timeout_ms, HANDSHAKE_TIMEOUT_MS_MAX);
+    let min = Duration::from_millis(transport.handshake_timeout_ms);
+    transport.handshake_timeout_ms = options.handshake_timeout(min).as_millis() as u64;
     transport
 }
 

@@ -12,10 +12,10 @@ use crate::error::{Code, Error, Result};
 use crate::ids::{NodeId, Uuid};
 use crate::wire::Intent;
 
-/// A node may take this long to answer.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// A node has at least this long to answer.
+const TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
-/// Adds to each step that adds a node the incarnation of that node. Blocks for up to five seconds per node.
+/// Adds to each step that adds a node the incarnation of that node. Blocks for up to one handshake timeout per node.
 pub(super) fn identify_new_members(
     node: &NodeHandle,
     mut steps: Vec<Change>,
@@ -35,7 +35,7 @@ pub(super) fn identify_new_members(
 }
 
 fn ask_incarnation(node: &NodeHandle, node_id: NodeId, address: &str) -> Result<Uuid> {
-    let (intent, timeout) = (Intent::Identity, TIMEOUT);
+    let (intent, timeout) = (Intent::Identity, node.options.handshake_timeout(TIMEOUT_MIN));
     let (_connection, peer, _guard) = node.dial(&Dial { address, intent, node_id, timeout })?;
     Ok(peer.incarnation)
 }

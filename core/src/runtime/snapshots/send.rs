@@ -20,7 +20,7 @@ use crate::snapshot::{send_snapshot, Begin, SnapshotPoint, Source};
 use crate::stream::Stream;
 use crate::wire::Intent;
 
-const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
+const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 impl MachineSnapshots {
     /// Sends the machine's state, which is that of `point`, to a peer without a local copy.
@@ -116,8 +116,9 @@ impl SnapshotTransfer {
     fn dial(&self) -> Result<(Box<dyn Stream>, ConnectionGuard<'_>)> {
         let peer = self.order.peer;
         let mut failure = Error::rejected(Code::Unreachable, "the peer's address is not known");
+        let (intent, node_id) = (Intent::Snapshot, peer.node_id);
+        let timeout = self.node.options.handshake_timeout(DIAL_TIMEOUT_MIN);
         for address in &self.addresses {
-            let (intent, node_id, timeout) = (Intent::Snapshot, peer.node_id, DIAL_TIMEOUT);
             match self.node.dial(&Dial { address, intent, node_id, timeout }) {
                 Ok((stream, found, guard)) if found == peer => return Ok((stream, guard)),
                 Ok(_) => {
