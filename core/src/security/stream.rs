@@ -30,9 +30,12 @@ impl TlsStream {
                 return Err(ErrorKind::TimedOut.into());
             }
             self.flush(left)?;
-            if self.receive(left)? == 0 {
-                return Err(ErrorKind::UnexpectedEof.into());
-            }
+            match self.receive(left) {
+                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+                // Even with all signals blocked, this happens when the process is stopped and continued.
+                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+                received => received?,
+            };
             // Nothing of the protocol comes before our own first message.
             let mut nothing: &mut [u8] = &mut [];
             let advanced = self.session.read(&mut nothing);
