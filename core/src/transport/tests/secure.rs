@@ -249,3 +249,29 @@ fn new_credentials_renew_connections_without_losing_a_message() {
         nodes.iter().all(|node| node.connected_peers() == 1)
     });
 }
+
+/// A process that is stopped and continued has its reads interrupted in the same way.
+#[test]
+fn a_signal_does_not_end_the_handshake_of_a_blocking_dial() {
+    use std::os::unix::thread::JoinHandleExt;
+
+    extern "C" fn nothing(_: libc::c_int) {}
+    // SAFETY: the handler does nothing, and no other test uses this signal.
+    unsafe { libc::signal(libc::SIGURG, nothing as *const () as libc::sighandler_t) };
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    let own = Node::new(1).transport.peer_info();
+    let security = security(&generate_cluster_key().unwrap(), 1);
+    let timeout = Duration::from_millis(500);
+    let dialing = std::thread::spawn(move || {
+        dial_blocking(&own, Some(&security), &address, Intent::Identity, 0, timeout, |_| Ok(()))
+            .unwrap_err()
+    });
+    while !dialing.is_finished() {
+        // SAFETY: the thread has not been joined, so its id is valid.
+        unsafe { libc::pthread_kill(dialing.as_pthread_t(), libc::SIGURG) };
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    let error = dialing.join().unwrap();
+    assert!(!error.message.contains("Interrupted"), "{error}");
+}
