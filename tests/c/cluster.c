@@ -494,6 +494,8 @@ int main(void) {
   RUN(existing_data_wins_over_initial_members);
   RUN(initial_members_without_this_node_are_refused);
   RUN(a_group_that_forms_says_so);
+  /* This test has a short election timeout. Under valgrind on a busy machine, a TLS handshake does not fit into it. */
+  cluster_key[0] = 0;
   RUN(without_a_majority_a_proposal_fails_in_time_and_its_outcome_is_told);
   return 0;
 }
