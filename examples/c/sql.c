@@ -5,13 +5,19 @@
  * (apply_entries). They are safe as long as a majority of the processes survives. A client may
  * connect to any process.
  *
- *     sql --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 8001 \
- *         --member 1=127.0.0.1:7001
- *     sql --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 8002
- *     printf '.add 2 127.0.0.1:7002\n.promote 2\n' | nc -N 127.0.0.1 8001
+ * Three processes form a group. Give each the same three --member, at every start:
  *
- * The first process forms a group alone. The others wait to be added. For LIBRAFT_CLUSTER_KEY, the
- * secret that protects the connections, see kv.c.
+ *     M="--member 1=127.0.0.1:7001 --member 2=127.0.0.1:7002 --member 3=127.0.0.1:7003"
+ *     sql --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 8001 $M
+ *     sql --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 8002 $M
+ *     sql --node 3 --directory data-3 --listen 127.0.0.1:7003 --clients 8003 $M
+ *
+ * A process that joins later starts without --member. Ask the leader to add it:
+ *
+ *     sql --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 8004
+ *     printf '.add 4 127.0.0.1:7004\n.promote 4\n' | nc -N 127.0.0.1 8001
+ *
+ * For LIBRAFT_CLUSTER_KEY, the secret that protects the connections, see kv.c.
  *
  * Each request is one line. An answer is a line of JSON for each row, and ends with a line that
  * begins with `ok` or `error`. Try it with `nc 127.0.0.1 8001`.

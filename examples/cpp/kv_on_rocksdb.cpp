@@ -3,11 +3,17 @@
 //
 //     c++ -std=c++17 -O2 kv_on_rocksdb.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
 //
-// The first process forms a group alone. Start the others without --new-group, and add them:
+// Three processes form a group. Give each the same three --member, at every start:
 //
-//     kv_on_rocksdb --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 8001 --new-group
-//     kv_on_rocksdb --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 8002
-//     echo 'add 2 127.0.0.1:7002' | nc -N 127.0.0.1 8001
+//     M="--member 1=127.0.0.1:7001 --member 2=127.0.0.1:7002 --member 3=127.0.0.1:7003"
+//     kv_on_rocksdb --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 8001 $M
+//     kv_on_rocksdb --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 8002 $M
+//     kv_on_rocksdb --node 3 --directory data-3 --listen 127.0.0.1:7003 --clients 8003 $M
+//
+// A process that joins later starts without --member. Ask the leader to add it:
+//
+//     kv_on_rocksdb --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 8004
+//     echo 'add 4 127.0.0.1:7004' | nc -N 127.0.0.1 8001
 //
 // The state machine is in rocksdb_store.hpp.
 //
@@ -220,14 +226,13 @@ struct Settings {
   kv::StoreOptions store;
   std::string directory, archive, restore_from;
   std::uint64_t clients_port = 0, backup_seconds = 0;
-  bool is_new_group = false;
 };
 
 const char *const usage =
     "usage: kv_on_rocksdb --node N --directory DIR [--listen HOST:PORT] [--clients PORT]\n"
     "    LIBRAFT_CLUSTER_KEY   in the environment: a secret that protects the connections (raftctl cluster-key)\n"
-    "    --new-group           forms a group, unless the directory has one\n"
-    "    --restore-from DIR    with --new-group: the group begins with the newest backup in DIR\n"
+    "    --member N=HOST:PORT  an initial member; give all of them the same list\n"
+    "    --restore-from DIR    with --member: a new group begins with the newest backup in DIR\n"
     "    --archive DIR         where backups go\n"
     "    --backup-seconds N    with --archive: makes a backup every N seconds\n"
     "    --old-directory DIR   for old data, maybe on another disk\n"
@@ -259,10 +264,6 @@ Settings read_settings(int argc, char **argv) {
   bool is_understood = true;
   for (int i = 1; i < argc && is_understood; ++i) {
     const std::string name = argv[i];
-    if (name == "--new-group") {
-      settings.is_new_group = true;
-      continue;
-    }
     is_understood = false;
     if (++i == argc) break;
     for (const auto &[known, text] : texts)
@@ -270,6 +271,11 @@ Settings read_settings(int argc, char **argv) {
     for (const auto &[known, number] : numbers)
       if (name == known) *number = std::strtoull(argv[i], nullptr, 10), is_understood = true;
     if (name == "--old-directory") settings.store.old_directory = argv[i], is_understood = true;
+    if (const std::string value = argv[i]; name == "--member" && value.find('=') != value.npos) {
+      settings.group.initial_members.push_back(
+          {std::strtoull(argv[i], nullptr, 10), value.substr(value.find('=') + 1)});
+      is_understood = true;
+    }
   }
   if (!is_understood || settings.directory.empty() || settings.clients_port > UINT16_MAX ||
       (settings.backup_seconds > 0 && settings.archive.empty())) {
@@ -301,7 +307,6 @@ int main(int argc, char **argv) try {
 
   libraft::Node node = libraft::Node::open(settings.node).value();
   const std::string address = node.status()->address;
-  if (settings.is_new_group) settings.group.initial_members = {{settings.node.node_id, address}};
   if (!settings.restore_from.empty())
     settings.group.restore_from = libraft::open_directory_storage(settings.restore_from).value();
   libraft::SharedStorage archive;

@@ -42,19 +42,24 @@ import java.util.function.Consumer;
  * process in the same order ({@link #apply}). They are safe as long as a majority of the processes
  * survives. A client may connect to any process.
  *
- * <p>The first process forms a group alone:
+ * <p>Three processes form a group. Give each the same three --member, at every start:
  *
  * <pre>
+ *     M="--member 1=127.0.0.1:7001 --member 2=127.0.0.1:7002 --member 3=127.0.0.1:7003"
  *     java -cp libraft.jar Kv.java --node 1 --directory data-1 --listen 127.0.0.1:7001 \
- *          --clients 8001 --member 1=127.0.0.1:7001
+ *         --clients 8001 $M
+ *     java -cp libraft.jar Kv.java --node 2 --directory data-2 --listen 127.0.0.1:7002 \
+ *         --clients 8002 $M
+ *     java -cp libraft.jar Kv.java --node 3 --directory data-3 --listen 127.0.0.1:7003 \
+ *         --clients 8003 $M
  * </pre>
  *
- * <p>Start the others without --member. They wait to be added:
+ * <p>A process that joins later starts without --member. Ask the leader to add it:
  *
  * <pre>
- *     java -cp libraft.jar Kv.java --node 2 --directory data-2 --listen 127.0.0.1:7002 \
- *          --clients 8002
- *     printf 'add 2 127.0.0.1:7002\npromote 2\n' | nc -N 127.0.0.1 8001
+ *     java -cp libraft.jar Kv.java --node 4 --directory data-4 --listen 127.0.0.1:7004 \
+ *         --clients 8004
+ *     printf 'add 4 127.0.0.1:7004\npromote 4\n' | nc -N 127.0.0.1 8001
  * </pre>
  *
  * <p>Clients connect to a port of 127.0.0.1. Each request is one line. The bytes of a value follow

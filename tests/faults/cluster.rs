@@ -25,7 +25,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Forms a group with one node, and adds the others.
+    /// Starts the nodes, all with the same initial members, and waits until they have formed the group.
     pub fn form(program: &str, folder: &Path, nodes: usize) -> Result<Cluster, Failure> {
         std::fs::create_dir_all(folder)
             .map_err(|error| Failure(format!("{}: {error}", folder.display())))?;
@@ -40,12 +40,9 @@ impl Cluster {
                 .map_err(|error| Failure(format!("cannot make a cluster key: {error}")))?,
         };
         (1..=nodes).try_for_each(|node| cluster.start(node))?;
-        cluster.wait_for("a leader", 1, |status| status.text("role") == "leader")?;
-        for node in 2..=nodes {
-            let address = cluster.places[node - 1].raft;
-            cluster.wait_for("an answer", node, |_| true)?;
-            cluster.order(1, &format!("add {node} {address}"))?;
-            cluster.order(1, &format!("promote {node}"))?;
+        for node in 1..=nodes {
+            cluster
+                .wait_for("the group to form", node, |status| status.text("role") != "forming")?;
         }
         Ok(cluster)
     }
@@ -77,8 +74,8 @@ impl Cluster {
         command.args(["--clients", &place.clients.to_string()]);
         command.env("LIBRAFT_CLUSTER_KEY", &self.cluster_key);
         command.arg("--directory").arg(directory);
-        if node == 1 {
-            command.args(["--member", &format!("1={}", place.raft)]);
+        for (member, place) in (1..).zip(&self.places) {
+            command.args(["--member", &format!("{member}={}", place.raft)]);
         }
         self.disks.apply(&mut command, node - 1);
         command.stderr(log);
@@ -157,11 +154,6 @@ impl Cluster {
 
     fn status(&self, node: usize) -> Result<Status, RequestError> {
         Client::connect(self.clients(node))?.status()
-    }
-
-    fn order(&self, node: usize, line: &str) -> Result<(), Failure> {
-        let order = Client::connect(self.clients(node)).and_then(|mut client| client.order(line));
-        order.map_err(|error| Failure(format!("node {node}, {line}: {error}")))
     }
 }
 

@@ -8,15 +8,17 @@
  * process in the same order (apply). They are safe as long as a majority of the processes survives.
  * A client may connect to any process.
  *
- * The first process forms a group alone:
+ * Three processes form a group. Give each the same three --member, at every start:
  *
- *     node kv.js --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 8001 \
- *        --member 1=127.0.0.1:7001
+ *     M="--member 1=127.0.0.1:7001 --member 2=127.0.0.1:7002 --member 3=127.0.0.1:7003"
+ *     node kv.js --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 8001 $M
+ *     node kv.js --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 8002 $M
+ *     node kv.js --node 3 --directory data-3 --listen 127.0.0.1:7003 --clients 8003 $M
  *
- * Start the others without --member. They wait to be added:
+ * A process that joins later starts without --member. Ask the leader to add it:
  *
- *     node kv.js --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 8002
- *     printf 'add 2 127.0.0.1:7002\npromote 2\n' | nc -N 127.0.0.1 8001
+ *     node kv.js --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 8004
+ *     printf 'add 4 127.0.0.1:7004\npromote 4\n' | nc -N 127.0.0.1 8001
  *
  * The others may be written in other languages: all of them use the entries, the snapshots and the
  * protocol of examples/c/kv.c.

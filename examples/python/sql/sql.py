@@ -4,14 +4,20 @@ r"""sql: SQLite, replicated. Every process has the whole database in a file.
 Changes go through libraft, which passes them to every process in the same order (Database.apply).
 They are safe as long as a majority of the processes survives. A client may connect to any process.
 
-    sql.py --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 127.0.0.1:8001 \
-           --member 1=127.0.0.1:7001
-    sql.py --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 127.0.0.1:8002
-    printf '.add 2 127.0.0.1:7002\n.promote 2\n' | nc -N 127.0.0.1 8001
+Three processes form a group. Give each the same three --member, at every start:
 
-The first process forms a group alone. The others wait to be added. The requests and answers are
-those of examples/c/sql.c, which explains them, and what keeps the databases equal. Do not mix
-processes of both in one cluster: this one makes other random numbers.
+    M="--member 1=127.0.0.1:7001 --member 2=127.0.0.1:7002 --member 3=127.0.0.1:7003"
+    sql.py --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 127.0.0.1:8001 $M
+    sql.py --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 127.0.0.1:8002 $M
+    sql.py --node 3 --directory data-3 --listen 127.0.0.1:7003 --clients 127.0.0.1:8003 $M
+
+A process that joins later starts without --member. Ask the leader to add it:
+
+    sql.py --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 127.0.0.1:8004
+    printf '.add 4 127.0.0.1:7004\n.promote 4\n' | nc -N 127.0.0.1 8001
+
+The requests and answers are those of examples/c/sql.c, which explains them, and what keeps the
+databases equal. Do not mix processes of both in one cluster: this one makes other random numbers.
 
 This needs Python 3.11, which has the codes of SQLite's errors.
 """
