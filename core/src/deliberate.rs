@@ -97,6 +97,8 @@ bugs! {
     // Configurations.
     /// At the start, configuration entries after the last recorded membership are ignored.
     ForgetTheConfigurationAtRestart,
+    /// A replica that restarts with entries but without their commit index is two configurations behind its log.
+    TrustTheRecordedCommitIndex,
     /// A snapshot replaces the log, but not the membership.
     LoseTheMembershipOfASnapshot,
     /// After a restart, the votes of learners count.
@@ -145,6 +147,8 @@ bugs! {
     CompactBeyondTheApplied,
     /// A machine that lost its state continues from a snapshot that ends before its log begins.
     GoOnFromAnOldState,
+    /// A state that another member has offered is restored although a newer snapshot has replaced the log since.
+    RestoreAnOldOffer,
     /// A member that lost its state refuses a snapshot that was taken before it joined.
     RefuseStateFromBeforeItJoined,
     /// The log that a peer needs after its snapshot is compacted during the transfer.
@@ -157,6 +161,8 @@ bugs! {
     ReuseProposalIds,
     /// Reads of all boots of a replica have the same ids.
     ReuseReadIds,
+    /// A read that is asked for again reaches raft-rs under the same context.
+    ReuseReadContexts,
     /// A leader appends proposals again that a follower sent twice, because it had lost its connection.
     AppendWhatWasSentAgain,
     /// A proposal that ran out of time is reported as rejected, although it may still be applied.

@@ -19,7 +19,7 @@ use crate::message::{Completion, PeerMessage};
 const ASKED_MAX: usize = 4;
 /// How many ReadIndex requests a leader handles at the same time.
 const READS_MAX: usize = 1_024;
-const READ_CONTEXT_BYTES: usize = 24;
+const READ_CONTEXT_BYTES: usize = 32;
 
 struct Read<C> {
     completion: C,
@@ -47,6 +47,8 @@ pub struct Reads<C> {
     fresh: Vec<Read<C>>,
     batches: VecDeque<Batch<C>>,
     next_sequence: u64,
+    /// How many contexts this replica has given to raft-rs.
+    contexts: u64,
     count: u64,
     deadline_min: u64,
 }
@@ -58,6 +60,7 @@ impl<C> Reads<C> {
             fresh: Vec::new(),
             batches: VecDeque::new(),
             next_sequence: first_sequence,
+            contexts: 0,
             count: 0,
             deadline_min: u64::MAX,
         }
@@ -101,6 +104,20 @@ impl<C> Reads<C> {
             batch.sequence
         })
         .collect()
+    }
+
+    /// The context under which raft-rs confirms a read index for a batch of `asker`.
+    ///
+    /// Each is new, also if the batch is asked for again. raft-rs takes a heartbeat response with a context as confirmation of
+    /// every read that was queued before it. With a repeated context, a response that was sent before those reads began would
+    /// confirm them. The count may begin anew at a restart, since a restarted replica never leads in the same term again.
+    fn new_context(&mut self, asker: RaftId, boot: u64, sequence: u64) -> Vec<u8> {
+        self.contexts += u64::from(!is_on(Bug::ReuseReadContexts));
+        let mut context = Vec::with_capacity(READ_CONTEXT_BYTES);
+        for number in [asker, boot, sequence, self.contexts] {
+            context.extend_from_slice(&number.to_be_bytes());
+        }
+        context
     }
 
     /// The read index of a batch is known.
@@ -255,10 +272,7 @@ impl<C> Replica<C> {
 
     fn work_out_read_index(&mut self, asker: RaftId, boot: u64, sequence: u64) {
         let Some(raft) = self.raft.as_mut() else { return };
-        let mut context = Vec::with_capacity(READ_CONTEXT_BYTES);
-        for number in [asker, boot, sequence] {
-            context.extend_from_slice(&number.to_be_bytes());
-        }
+        let context = self.reads.new_context(asker, boot, sequence);
         let is_early = !raft.raft.commit_to_current_term();
         let is_blind = is_early && is_on(Bug::ReadBeforeACommitInTheTerm);
         if is_blind || is_on(Bug::ReadWithoutAQuorum) {

@@ -576,3 +576,32 @@ fn a_read_that_waits_for_a_machine_to_open_completes_though_no_entry_follows() {
     world.settle();
     assert!(world.outcome(read).is_ok());
 }
+
+#[test]
+fn a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began() {
+    let mut world = World::formed(3);
+    world.read_index(2);
+    // The request reaches the leader, and its heartbeats reach both followers. Then the leader pauses.
+    for _ in 0..3 {
+        let packet = world.network.pop_front().unwrap();
+        world.deliver(packet);
+    }
+    let held = world.run(&[&[2, 3]], 40);
+    let write = world.propose(2, "new");
+    world.run(&[&[2, 3]], 1);
+    assert!(world.has_succeeded(write));
+
+    // The old leader goes on, and its two links deliver what waited in them, each in order.
+    let link = |from| held.iter().filter(move |packet| (packet.from, packet.to) == (from, 1));
+    let (mut from_2, mut from_3) = (link(2).cloned(), link(3).cloned());
+    world.deliver(from_2.next().unwrap());
+    let read = world.read_index(1);
+    let again = from_2.next().unwrap();
+    assert!(matches!(again.envelope.body, PeerMessage::Read { .. }), "node 2 has asked again");
+    world.deliver(again);
+    world.deliver(from_3.next().unwrap());
+    assert!(!world.is_done(read), "the read misses an acknowledged write");
+    world.run(&[&[1, 2, 3]], 5);
+    assert!(world.has_succeeded(read));
+    assert_eq!(world.applied(1), ["new"]);
+}

@@ -483,6 +483,44 @@ impl World {
         }
     }
 
+    /// Lets `ticks` pass on the nodes of `sides`, which reach only the nodes of their own side. Returns the packets that would
+    /// have crossed, in order.
+    pub fn run(&mut self, sides: &[&[NodeId]], ticks: u64) -> Vec<Packet> {
+        let mut held = self.quiesce_sides(sides);
+        for _ in 0..ticks {
+            sides.iter().copied().flatten().for_each(|node_id| self.tick(*node_id));
+            held.extend(self.quiesce_sides(sides));
+        }
+        held
+    }
+
+    fn quiesce_sides(&mut self, sides: &[&[NodeId]]) -> Vec<Packet> {
+        let meet = |a, b| sides.iter().any(|side| side.contains(&a) && side.contains(&b));
+        let mut held = Vec::new();
+        let mut busy = true;
+        while std::mem::take(&mut busy) {
+            for &node_id in sides.iter().copied().flatten() {
+                busy |= self.sync(node_id) | self.work(node_id) | self.read(node_id);
+                let sends = std::mem::take(&mut self.node_mut(node_id).sends).into_iter();
+                let (near, far): (Vec<_>, Vec<_>) =
+                    sends.partition(|send| meet(node_id, send.peer.node_id));
+                self.node_mut(node_id).sends = near;
+                busy |= self.transfer(node_id);
+                for send in far {
+                    self.step(node_id, Event::SnapshotSent { to: send.to, succeeded: false });
+                }
+            }
+            while let Some(packet) = self.network.pop_front() {
+                busy = true;
+                match meet(packet.from, packet.to) {
+                    true => self.deliver(packet),
+                    false => held.push(packet),
+                }
+            }
+        }
+        held
+    }
+
     /// Finishes everything that is in progress, without any ticks, but delivers nothing to one node.
     pub fn settle_without(&mut self, cut_off: NodeId) {
         for _ in 0..50 {
@@ -592,6 +630,10 @@ impl World {
 
     pub fn is_done(&self, call: u64) -> bool {
         self.node(self.calls[&call]).done.iter().any(|(done, _)| *done == call)
+    }
+
+    pub fn has_succeeded(&self, call: u64) -> bool {
+        self.is_done(call) && self.outcome(call).is_ok()
     }
 
     pub fn code(&self, call: u64) -> (Code, crate::error::Outcome) {
