@@ -136,10 +136,7 @@ impl<C> Replica<C> {
     /// Whether a received snapshot ends within the log of a replica that lacks its state. It is kept for the
     /// machine then, and raft-rs does not see it.
     pub(super) fn takes_state(&mut self, received: &SnapshotMeta) -> bool {
-        let Some(raft) = self.raft.as_ref() else { return false };
-        let is_in_log = raft.store().term_of(received.index) == Some(received.term)
-            || received.index < raft.store().compacted_index() && is_on(Bug::GoOnFromAnOldState);
-        if !self.snapshots.needs_state || !is_in_log {
+        if !self.can_resume_from(received) {
             return false;
         }
         if !self.is_named_in(received) && is_on(Bug::RefuseStateFromBeforeItJoined) {
@@ -148,6 +145,14 @@ impl<C> Replica<C> {
         self.snapshots.search.offer = Some(received.clone());
         self.take_offered_state();
         true
+    }
+
+    /// Whether the state machine needs a state, and the log continues this one.
+    fn can_resume_from(&self, state: &SnapshotMeta) -> bool {
+        let Some(log) = self.raft.as_ref().map(|raft| raft.store()) else { return false };
+        let is_in_log = log.term_of(state.index) == Some(state.term)
+            || state.index < log.compacted_index() && is_on(Bug::GoOnFromAnOldState);
+        is_in_log && self.snapshots.needs_state && self.snapshots.installing.is_none()
     }
 
     fn is_named_in(&self, received: &SnapshotMeta) -> bool {
@@ -162,6 +167,10 @@ impl<C> Replica<C> {
         let committed = raft.raft.raft_log.committed;
         let is_committed = |offer: &mut SnapshotMeta| offer.index <= committed;
         let Some(offer) = self.snapshots.search.offer.take_if(is_committed) else { return };
+        // While the offer waited, a snapshot of the leader may have replaced the log.
+        if !self.can_resume_from(&offer) && !is_on(Bug::RestoreAnOldOffer) {
+            return;
+        }
         let SnapshotMeta { snapshot, index, term, .. } = offer;
         if index < self.meta.repaired_index {
             // It may have the effect of an entry that the group skips. The member is asked again.

@@ -744,3 +744,53 @@ fn saving_a_machine_that_stands_still_meanwhile_takes_at_most_a_tenth_of_the_tim
     world.quiesce();
     assert_eq!(snapshots_taken(&world, 1), before + 2);
 }
+
+#[test]
+fn an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log() {
+    let compact = |world: &mut World, nodes: &[u64]| {
+        for node_id in nodes.iter().copied() {
+            world.sync_machine(node_id);
+            let completion = world.call(node_id);
+            world.step(node_id, Event::TakeSnapshot { completion });
+        }
+        world.run(&[nodes], 0);
+    };
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let machine_kind = MachineKind::OnDisk;
+        world.add(ReplicaOptions { machine_kind, ..options(node_id, &[1, 2, 3]) }).unwrap();
+    }
+    world.settle();
+    world.propose(1, "a");
+    world.settle();
+    compact(&mut world, &[1, 2, 3]);
+    lose_state(&mut world, 3);
+
+    // Node 3 gets an entry, and a state that contains it, but never hears that the entry is committed.
+    world.propose(1, "b");
+    let append = world.network.iter().position(|packet| packet.to == 3).unwrap();
+    let append = world.network.remove(append).unwrap();
+    world.deliver(append);
+    world.run(&[&[1, 2], &[3]], 0);
+    world.tick(3);
+    let wanted = world.network.pop_front().unwrap();
+    assert!(matches!(wanted.envelope.body, PeerMessage::StateWanted { .. }));
+    world.deliver(wanted);
+    while world.work(1) {}
+    assert!(world.transfer(1));
+
+    // The others go on without it, and compact their logs.
+    world.crash(1);
+    world.restart(1).unwrap();
+    world.run(&[&[1, 2], &[3]], 40);
+    world.propose(1, "c");
+    world.run(&[&[1, 2], &[3]], 2);
+    compact(&mut world, &[1, 2]);
+    world.run(&[&[1, 2, 3]], 40);
+    assert_eq!(world.status(3).failure.map(|failure| failure.message), None);
+    world.crash(3);
+    world.restart(3).unwrap();
+    world.propose(1, "d");
+    world.run(&[&[1, 2, 3]], 40);
+    assert_eq!(world.applied(3), ["a", "b", "c", "d"]);
+}
