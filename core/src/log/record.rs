@@ -21,7 +21,8 @@ pub struct HardState {
 }
 
 /// One durable change of one group. Records of a group take effect in the order in which they were
-/// appended.
+/// appended. A crash may keep any prefix of those that are not durable yet, also within one barrier: so each prefix must be a
+/// state from which the replica can start safely.
 #[derive(Clone, Debug)]
 pub enum Record {
     /// Entries with consecutive indexes. They replace everything that the group had from the first index on.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::codec::{put_varint, Change, EntriesHeader, Fields};
 use super::record::{HardState, LogId, Record, RecoveredGroup};
-use crate::ids::{GroupId, Uuid};
+use crate::ids::{GroupId, Term, Uuid};
 
 impl RecoveredGroup {
     pub(crate) fn new(log_id: LogId, group_id: GroupId) -> RecoveredGroup {
@@ -27,6 +27,11 @@ impl RecoveredGroup {
     /// `docs/format.md`.
     pub(crate) fn has_whole_log(&self) -> bool {
         self.compacted_index <= 1 && self.unrestored.is_none()
+    }
+
+    /// The term of the last entry, or of the compacted one if the log is empty.
+    pub fn last_term(&self) -> Term {
+        self.terms.last().map_or(self.compacted_term, |(term, _)| *term)
     }
 
     /// Applies a record. `None` if it cannot follow the records before it.

@@ -137,7 +137,8 @@ impl<C> Replica<C> {
             membership = self.membership.to_bytes();
         }
         let Some(raft) = self.raft.as_mut() else { return Ok(0) };
-        let hard_state = hard_state_of(&raft.raft.hard_state());
+        // Entries of the same ready may be committed too, but their record follows this one.
+        let hard_state = HardState { commit: index, ..hard_state_of(&raft.raft.hard_state()) };
         raft.mut_store().reset(index, term);
         let snapshot = SnapshotMeta { snapshot, index, term, membership };
         self.replace_log(snapshot, hard_state, None)?;

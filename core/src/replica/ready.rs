@@ -103,8 +103,9 @@ impl<C> Replica<C> {
             self.out.records.push(Record::Entries(entries));
         }
         let term = hard_state.as_ref().map_or(0, |hard_state| hard_state.term);
-        // The `Reset` record of a snapshot already contains the hard state.
-        if let Some(hard_state) = hard_state.filter(|_| snapshot_index == 0) {
+        // The `Reset` record of a snapshot already contains the hard state, as far as the snapshot reaches.
+        let is_news = |state: &HardState| snapshot_index == 0 || state.commit > snapshot_index;
+        if let Some(hard_state) = hard_state.filter(is_news) {
             self.out.records.push(Record::HardState(hard_state_of(&hard_state)));
         }
         let pending = PendingReady {

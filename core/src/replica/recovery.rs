@@ -77,8 +77,7 @@ pub fn recover_alone(
         return Err(refuse("this node is no member of the group any more"));
     };
     (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
-    let end_term = group.terms.last().map_or(group.compacted_term, |(term, _)| *term);
-    let end = (group.last_index, end_term);
+    let end = (group.last_index, group.last_term());
     meta.former_formations.push(meta.formation);
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
     // No entry says that the others have left, so new members must begin behind this point.
@@ -91,9 +90,10 @@ pub fn recover_alone(
     meta.members = Uuid::NIL;
     let membership =
         Record::Membership { index: group.last_index, membership: membership.to_bytes() };
-    let hard_state = HardState { vote: 0, commit: group.last_index, ..group.hard_state };
-    let hard_state = HardState { term: hard_state.term + 1, ..hard_state };
-    Ok(vec![membership, Record::HardState(hard_state), Record::Meta(meta.to_bytes())])
+    let term = group.hard_state.term.max(group.last_term()) + 1;
+    let hard_state = HardState { term, vote: 0, commit: group.last_index };
+    // The formation comes first: an interrupted recovery must not leave a second quorum within the old one.
+    Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])
 }
 
 /// The membership of the last configuration entry behind the one that the log has recorded.

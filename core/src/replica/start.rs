@@ -5,7 +5,7 @@
 //! them to the machine itself.
 
 use bytes::Bytes;
-use raft::eraftpb::{self, ConfState, EntryType};
+use raft::eraftpb::{self, ConfState, Entry, EntryType};
 use raft::{Config, RawNode};
 
 use super::apply::ApplyQueue;
@@ -114,6 +114,8 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     // record that names the snapshot.
     let restored_to = unrestored.map_or(0, |(_, index)| index);
     let commit = hard_state.commit.max(group.compacted_index).max(restored_to);
+    // A membership is recorded only once it is in force.
+    let commit = commit.max(group.membership_index);
     if commit > group.last_index {
         return Err(Error::rejected(
             Code::Corrupted,
@@ -123,6 +125,7 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
             ),
         ));
     }
+    let commit = implied_commit(&storage, commit, group.last_index)?;
     if !group.membership.is_empty() {
         replica.membership = Membership::from_bytes(&group.membership)?;
         replica.membership.last_user_index = None;
@@ -239,16 +242,32 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
     Ok(())
 }
 
+/// The hard state of a log. A crash may keep entries and lose the record of their term, which follows them. The replica has cast
+/// no vote in that term then, since a vote leaves only once it is durable.
 fn remembered(group: &RecoveredGroup) -> HardState {
     let mut hard_state = group.hard_state;
     if hard_state.vote != 0 && is_on(Bug::ForgetTheVote) {
         hard_state.vote = 0;
     }
-    let log_term = group.terms.last().map_or(group.compacted_term, |(term, _)| *term);
-    if hard_state.term > log_term && is_on(Bug::ForgetTheTerm) {
+    let log_term = group.last_term();
+    if hard_state.term < log_term || hard_state.term > log_term && is_on(Bug::ForgetTheTerm) {
         hard_state = HardState { term: log_term, vote: 0, ..hard_state };
     }
     hard_state
+}
+
+/// The commit index that follows from the configuration entries after the `recorded` one.
+///
+/// A configuration comes into force when it is committed. That is safe only while a replica is at most one configuration behind
+/// its log: quorums that are two changes apart need not overlap. A crash may keep entries and lose the commit index that arrived
+/// with them. But a leader appends a configuration entry only when the previous one is committed, so all but the last one are.
+fn implied_commit(storage: &ReplicaStorage, recorded: Index, last_index: Index) -> Result<Index> {
+    let (mut commit, mut newest) = (recorded, recorded);
+    for_each_configuration(storage, recorded, last_index, |entry| {
+        commit = std::mem::replace(&mut newest, entry.index);
+        Ok(())
+    })?;
+    Ok(if commit > recorded && is_on(Bug::TrustTheRecordedCommitIndex) { recorded } else { commit })
 }
 
 /// Whether an on-disk machine has all entries that were compacted. Its applied index may still be below the
@@ -265,18 +284,29 @@ fn fold<C>(
     from: Index,
     to: Index,
 ) -> Result<()> {
+    for_each_configuration(storage, from, to, |entry| {
+        if !is_on(Bug::ForgetTheConfigurationAtRestart) {
+            let (change, membership) = ConfChange::from_bytes(&entry.data)?;
+            replica.notice_skipped(&membership, entry.index);
+            replica.membership = membership;
+            replica.history.push_back((entry.index, change.membership().clone()));
+        }
+        Ok(())
+    })
+}
+
+/// Visits the configuration entries in `(from, to]`, in order.
+fn for_each_configuration(
+    storage: &ReplicaStorage,
+    from: Index,
+    to: Index,
+    mut visit: impl FnMut(&Entry) -> Result<()>,
+) -> Result<()> {
     let mut next = from + 1;
     while next <= to {
         let entries = storage.read_now(next, to + 1, FOLD_BYTES_MAX)?;
-        for entry in &entries {
-            let is_configuration = entry.entry_type != EntryType::EntryNormal;
-            if is_configuration && !is_on(Bug::ForgetTheConfigurationAtRestart) {
-                let (change, membership) = ConfChange::from_bytes(&entry.data)?;
-                replica.notice_skipped(&membership, entry.index);
-                replica.membership = membership;
-                replica.history.push_back((entry.index, change.membership().clone()));
-            }
-        }
+        let is_configuration = |entry: &&Entry| entry.entry_type != EntryType::EntryNormal;
+        entries.iter().filter(is_configuration).try_for_each(&mut visit)?;
         next += entries.len() as u64;
     }
     Ok(())

@@ -14,5 +14,6 @@ mod removal;
 mod returning;
 mod skipping;
 mod snapshots;
+mod torn;
 mod transcript;
 mod world;

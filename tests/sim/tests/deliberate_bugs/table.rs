@@ -122,6 +122,9 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::SameSaltAfterRecycling, &[LOG, POWER_CUT, worlds(10)]),
     row(Bug::ReleaseBeforeTheCheckpointIsSynced, &[LOG, POWER_CUT, worlds(10)]),
+    row(Bug::ReuseReadContexts, &[core("replica::tests::calls", "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began")]),
+    row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log")]),
+    row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader")]),
     row(Bug::MoveBeforeTheRestIsDurable, &[LOG]),
     row(
         Bug::KeepTruncatedInTheCheckpoint,
