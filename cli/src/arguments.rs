@@ -223,6 +223,17 @@ pub enum Command {
         #[arg(long)]
         force: bool,
     },
+    /// Let a node start whose directory a member has marked as rolled back or copied
+    ///
+    /// If the directory does lack votes or entries, its groups can lose acknowledged writes. It is safe to empty it instead,
+    /// while its groups have a leader without it.
+    LiftMark {
+        #[command(flatten)]
+        target: StoppedTarget,
+        /// Lift it. Without this, the command only says what could be lost
+        #[arg(long)]
+        force: bool,
+    },
     /// Measure a disk, and say whether it is fit for a log
     #[command(after_help = "Example:\n  raftctl check-disk /var/lib/orders")]
     CheckDisk {

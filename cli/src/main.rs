@@ -70,6 +70,7 @@ fn run(command: Command) -> Outcome<ExitCode> {
         Command::Verify(target) => stopped::verify(&target),
         Command::Recover { target, group, yes } => stopped::recover(&target, group, yes),
         Command::ForgetGroup { target, group, force } => stopped::forget(&target, group, force),
+        Command::LiftMark { target, force } => stopped::lift_mark(&target, force),
         Command::CheckDisk { directory, json } => disk::check(&directory, json),
         Command::ClusterKey => {
             println!("{}", libraft::generate_cluster_key()?);

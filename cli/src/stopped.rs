@@ -17,17 +17,21 @@ fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
 pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
     let node = open(target)?;
     let (identity, groups) = (node.identity(), node.groups()?);
+    let mark = node.mark()?.map(|mark| mark.to_string());
     if target.json {
         let groups: Vec<Value> = groups.iter().map(json_of).collect();
         let incarnation = identity.incarnation.to_string();
         let (cluster, node_id) = (&identity.cluster, identity.node_id);
         println!(
             "{}",
-            json!({ "cluster": cluster, "node_id": node_id, "incarnation": incarnation, "groups": groups })
+            json!({ "cluster": cluster, "node_id": node_id, "incarnation": incarnation, "mark": mark, "groups": groups })
         );
     } else {
         println!("node {} of cluster '{}', stopped", identity.node_id, identity.cluster);
         print(&groups);
+        if let Some(mark) = mark {
+            println!("! the directory is marked, and the node does not start: {mark}");
+        }
     }
     Ok(node.close()?)
 }
@@ -152,13 +156,20 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
     say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those that came behind {position}."));
     say("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
+    if let Some(mark) = node.mark()? {
+        say(&format!("The directory is marked: {mark}. That member has seen more than this directory holds: prefer its directory."));
+    }
     if !yes && !confirm(&position)? {
         node.close()?;
         return Err("nothing was changed".into());
     }
     node.recover(group_id)?;
+    let next = match node.mark()? {
+        Some(_) => "the directory stays marked until its other groups are recovered too",
+        None => "start it, and add others with `raftctl add`",
+    };
     node.close()?;
-    say(&format!("node {node_id} is the only member of group {group_id}: start it, and add others with `raftctl add`"));
+    say(&format!("node {node_id} is the only member of group {group_id}: {next}"));
     if target.json {
         let (term, index) = (group.last_term, group.last_index);
         println!("{}", json!({ "group_id": group_id, "last_term": term, "last_index": index }));
@@ -173,6 +184,31 @@ pub fn forget(target: &StoppedTarget, group_id: u64, force: bool) -> Outcome<()>
     match target.json {
         true => println!("{}", json!({ "group_id": group_id })),
         false => println!("the node holds nothing of group {group_id} any more"),
+    }
+    Ok(())
+}
+
+pub fn lift_mark(target: &StoppedTarget, force: bool) -> Outcome<()> {
+    let mut node = open(target)?;
+    let mark = node.mark()?;
+    if let Some(mark) = mark {
+        let risk = "If that is true, the node has forgotten votes and entries, and its groups can lose acknowledged writes";
+        explain(target.json, &format!("the directory is marked: {mark}. {risk}."));
+        if !force {
+            node.close()?;
+            return Err("nothing was changed. If its groups have a leader without this node, empty the directory, which loses \
+                        nothing. Repeat this with --force only if the member was wrong"
+                .into());
+        }
+        node.lift_mark()?;
+    }
+    node.close()?;
+    match (target.json, mark) {
+        (true, _) => println!("{}", json!({ "lifted": mark.is_some() })),
+        (false, Some(_)) => {
+            println!("the mark is lifted; a member that remembers more of this node marks it again")
+        }
+        (false, None) => println!("the directory is not marked"),
     }
     Ok(())
 }

@@ -49,6 +49,10 @@ bugs! {
     // The directory and the snapshot store.
     /// A copy of a data directory takes the place of the original, although that is still running.
     LetACopyIn,
+    /// A node that a member has told that its directory is rolled back goes on voting.
+    VoteAfterARollback,
+    /// A node whose directory is marked as rolled back or copied starts again.
+    StartWithAMarkedDirectory,
     /// A node is believed to be whoever it says it is, whatever its certificate says.
     BelieveAnyClaim,
     /// The boot counter stays the same when a directory is opened again, so ids are used twice.

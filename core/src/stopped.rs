@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::directory::{Directory, Identity};
+use crate::directory::{Directory, Identity, Mark};
 use crate::disk::FileSystem;
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Term, Uuid};
@@ -81,6 +81,21 @@ impl StoppedNode {
         &self.identity
     }
 
+    /// The mark that keeps the node from starting, if a member has said that its directory is rolled back or copied.
+    pub fn mark(&self) -> Result<Option<Mark>> {
+        Mark::find(&self.data())
+    }
+
+    /// Lets a marked node start again. If it does lack votes or entries, its groups can lose acknowledged writes. A member that still
+    /// remembers more of it marks it again. Durable when this returns.
+    pub fn lift_mark(&mut self) -> Result<()> {
+        Mark::lift(&self.data())
+    }
+
+    fn data(&self) -> FileSystem {
+        FileSystem::new(self.directory.path().to_path_buf())
+    }
+
     pub fn groups(&self) -> Result<Vec<StoppedGroup>> {
         self.groups.iter().map(|group| self.describe(group)).collect()
     }
@@ -152,6 +167,9 @@ impl StoppedNode {
     /// Makes this node the only member of a group that has lost its majority for good. What the others had acknowledged, and this
     /// node does not have, is lost. Durable when this returns.
     ///
+    /// A [mark](StoppedNode::mark) is lifted with the last group that had other members: each of them may count on what the
+    /// directory lacks.
+    ///
     /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is no member.
     pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
         let group = self.group(group_id)?;
@@ -160,7 +178,16 @@ impl StoppedNode {
         for record in records {
             self.log.append(log_id, record, true);
         }
-        self.sync()
+        self.sync()?;
+        let mut is_shared = false;
+        for other in self.groups.iter().filter(|other| other.group_id != group_id) {
+            let members = HeldGroup::of(other)?.members;
+            is_shared |= members.iter().any(|member| member.node_id != self.identity.node_id);
+        }
+        match is_shared {
+            true => Ok(()),
+            false => self.lift_mark(),
+        }
     }
 
     /// Deletes what this node holds of a group. Durable when this returns.

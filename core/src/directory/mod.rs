@@ -25,9 +25,11 @@ use crate::ids::{NodeId, Uuid};
 mod identity;
 mod layout;
 mod lock;
+mod mark;
 
 pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX};
 pub use layout::{claim, Claim};
+pub use mark::Mark;
 
 use lock::DirectoryLock;
 

@@ -1,5 +1,6 @@
 //! Opens a node: directory, log, snapshots, sockets, threads. Starts its groups.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{mpsc, Arc};
 use std::thread::JoinHandle;
@@ -18,18 +19,20 @@ use super::system::sockets::{no_poll, Sockets, FIRST_TRANSPORT_TOKEN};
 use super::system::{Network, OperatingSystem, System, Wake};
 use super::threads::background::catch_panic;
 use super::threads::spawn::{refuse_in_forked_child, spawn, with_signals_blocked};
-use crate::directory::{Directory, Identity, Opening};
+use crate::deliberate::{is_on, Bug};
+use crate::directory::{Directory, Identity, Mark, Opening};
 use crate::disk::{Disk, FileSystem};
 use crate::error::{Code, Error, Result};
-use crate::ids::GroupId;
-use crate::log::{Log, LogOptions, RecoveredGroup};
+use crate::ids::{GroupId, NodeId};
+use crate::log::{Log, LogOptions, Record, RecoveredGroup};
 use crate::machine::RequestHandler;
 use crate::message::PeerIdentity;
 use crate::options::{GroupOptions, NodeOptions};
+use crate::replica::HeldGroup;
 use crate::security::Security;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::status::NodeStatus;
-use crate::transport::{Transport, TransportOptions};
+use crate::transport::{RollbackDetector, Transport, TransportOptions};
 
 /// The standby thread runs the event loop when a barrier takes longer than this, or than a tick if that is shorter.
 const STANDBY_AFTER: Duration = Duration::from_millis(20);
@@ -49,6 +52,7 @@ pub(crate) fn open(options: NodeOptions, serve: Serve) -> Result<Arc<NodeHandle>
         fresh_uuid()?,
     )?;
     let disks = Disks {
+        data: Arc::new(FileSystem::new(directory.path().to_path_buf())),
         log: Arc::new(FileSystem::new(directory.log_directory())),
         snapshots: Arc::new(FileSystem::new(directory.snapshot_directory())),
         sled: Some(directory.log_directory().join("sled")),
@@ -99,6 +103,8 @@ const OWN_RECORDS: GroupId = 0;
 
 /// The disks of a node.
 pub(super) struct Disks {
+    /// The root of the data directory.
+    pub(super) data: Arc<dyn Disk>,
     pub(super) log: Arc<dyn Disk>,
     pub(super) snapshots: Arc<dyn Disk>,
     /// The folder of sled. `None` in a simulator, which has a model of it.
@@ -107,6 +113,7 @@ pub(super) struct Disks {
 
 /// What a node has on its disks, and in the storage of its snapshots.
 pub(super) struct Storage {
+    data: Arc<dyn Disk>,
     log: Log,
     /// The records of the node itself.
     own: RecoveredGroup,
@@ -124,6 +131,10 @@ impl Storage {
         salt_seed: u64,
         program_storages: ProgramStorages,
     ) -> Result<Storage> {
+        let data = disks.data;
+        if let Some(mark) = Mark::find(&*data)?.filter(|_| !is_on(Bug::StartWithAMarkedDirectory)) {
+            return Err(mark.refusal(&*data));
+        }
         let log_options = LogOptions {
             segment_bytes: options.segment_bytes,
             segments_max: options.segments_max as usize,
@@ -133,10 +144,11 @@ impl Storage {
         };
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
         let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);
-        let own = match own {
+        let mut own = match own {
             Some(position) => recovered.swap_remove(position),
             None => RecoveredGroup::new(log.create_group(OWN_RECORDS), OWN_RECORDS),
         };
+        forget_former_peers(&mut log, &mut own, &recovered);
         let snapshots = match options.snapshot_storage.clone() {
             Some(storage) => {
                 let storage = program_storages.add(storage, prefix_of(identity));
@@ -150,12 +162,26 @@ impl Storage {
                 SnapshotStore::open(Arc::new(storage), &recovered, block_sizes)?
             }
         };
-        Ok(Storage { log, own, recovered, snapshots: Arc::new(snapshots), program_storages })
+        Ok(Storage { data, log, own, recovered, snapshots: Arc::new(snapshots), program_storages })
     }
 
     /// The opening of the data directory that begins now.
     pub(super) fn opening(&self, random: &mut Random) -> Opening {
-        Opening { number: random.next(), position: self.log.status().appended_lsn }
+        Opening { number: random.next(), position: self.log.status().durable_lsn }
+    }
+}
+
+/// Forgets the positions of the nodes that are in no group of this one any more. Nothing here relies on what they have promised.
+/// A node that was recovered from an older copy could otherwise never add this one again.
+fn forget_former_peers(log: &mut Log, own: &mut RecoveredGroup, groups: &[RecoveredGroup]) {
+    // A group whose records are damaged reports that when it starts. It may have any member.
+    let Ok(held) = groups.iter().map(HeldGroup::of).collect::<Result<Vec<_>>>() else { return };
+    let members = held.iter().flat_map(|group| &group.members);
+    let members: BTreeSet<NodeId> = members.map(|member| member.node_id).collect();
+    let memory = RollbackDetector::only_of(&own.meta, |node_id| members.contains(&node_id));
+    if memory.len() < own.meta.len() {
+        own.meta = memory.into();
+        log.append(own.log_id, Record::Meta(own.meta.clone()), false);
     }
 }
 
@@ -177,7 +203,7 @@ pub(super) fn make_event_loop(
     connected: Connected,
     random: Random,
 ) -> EventLoop {
-    let Storage { log, own, recovered, snapshots, program_storages } = storage;
+    let Storage { data, log, own, recovered, snapshots, program_storages } = storage;
     let Connected { address, mut network, waker, system, security } = connected;
     let node = Arc::new(NodeHandle::new(Parts {
         system,
@@ -192,7 +218,7 @@ pub(super) fn make_event_loop(
     }));
     network.recall(&own.meta);
     let own_records = own.log_id;
-    EventLoop::new(event_loop::Parts { node, network, log, own_records, recovered, random })
+    EventLoop::new(event_loop::Parts { node, network, data, log, own_records, recovered, random })
 }
 
 fn security(options: &NodeOptions) -> Result<Option<Arc<Security>>> {

@@ -40,7 +40,8 @@ use mio::event::Event;
 use mio::net::TcpListener;
 use mio::{Interest, Registry, Token};
 
-use crate::error::{Error, Result};
+use crate::directory::Mark;
+use crate::error::Result;
 use crate::ids::{NodeId, FEATURE_LEVEL};
 use crate::log::Lsn;
 use crate::message::{Envelope, PeerIdentity};
@@ -61,6 +62,7 @@ mod rival;
 mod rollback;
 mod round_trip;
 mod timers;
+mod verdict;
 
 #[cfg(test)]
 mod tests;
@@ -74,6 +76,8 @@ pub use outgoing::may_overtake;
 pub use rival::ConnectedOpening;
 #[doc(hidden)] // The simulator's transport uses it too.
 pub use rollback::RollbackDetector;
+#[doc(hidden)] // The simulator's transport uses it too.
+pub use verdict::Refuser;
 
 use connection::{Connection, Phase, Watch};
 use log_limit::LogLimit;
@@ -94,9 +98,9 @@ pub enum Inbound {
     Connected {
         peer: PeerIdentity,
     },
-    /// A listed peer says that another copy of this node's data directory is running. This node must stop.
-    Copied {
-        error: Error,
+    /// A member says that this node's data directory is rolled back, or that a copy of it is running. This node must stop.
+    Marked {
+        mark: Mark,
     },
     /// Envelopes to this peer can no longer be sent.
     Disconnected {

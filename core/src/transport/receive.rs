@@ -12,7 +12,7 @@ use super::connection::{Connection, Phase, Read};
 use super::dial::ENDS_HANDSHAKE;
 use super::peer::Advertised;
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
-use super::{Inbound, Intent, Transport};
+use super::{Inbound, Intent, Refuser, Transport};
 use crate::error::Code;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
@@ -347,13 +347,13 @@ impl Transport {
         let welcome = match answer {
             Ok(welcome) => welcome,
             Err(refuse) => {
-                // Any node can have itself dialed by connecting to us. It must not be able to stop this one.
-                let is_copied =
-                    refuse.code == Code::DirectoryInUse && peer.was_dialed_at_listed_address();
-                if is_copied {
-                    inbound.push(Inbound::Copied { error: refuse.clone().into() });
-                }
-                let is_news = refuse.code != Code::Busy && !is_copied;
+                let refuser = Refuser {
+                    node_id,
+                    is_at_listed_address: peer.was_dialed_at_listed_address(),
+                    is_proven: self.check_proof(connection, node_id).is_ok(),
+                };
+                inbound.extend(refuser.verdict(&refuse).map(|mark| Inbound::Marked { mark }));
+                let is_news = refuse.code != Code::Busy;
                 self.remember_proven(connection, node_id, refuse.incarnation);
                 let why = refuse.sentence;
                 if is_news && self.log_limit.allows(self.now_ms, &why) {
@@ -395,9 +395,11 @@ impl Transport {
         if let Some(peer) = self.peers.get_mut(&node_id) {
             peer.failures = 0;
             peer.trouble = None;
-            // Remember the opening only if the address is a listed one. Any node can claim this identity and
-            // advertise an address of its own, and a false opening would make us refuse the real peer.
-            if peer.was_dialed_at_listed_address() {
+            // With plain connections any node can claim this identity and advertise an address of its own, and a false
+            // opening would make us refuse the real peer. With TLS this is a member that has moved: if its directory was
+            // copied to the new host, the one that stayed behind is rolled back from now on.
+            let has_moved = self.options.security.is_some() && peer.lists(actual.incarnation);
+            if peer.was_dialed_at_listed_address() || has_moved {
                 self.rollback.met(&welcome.peer_info);
             }
         }

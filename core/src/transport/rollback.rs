@@ -9,7 +9,8 @@
 //! the remembered opening, or if the opening after that one began before the remembered position: it cannot
 //! be the same directory.
 //!
-//! A loss that no reachable peer has heard of cannot be detected.
+//! The refused node marks its directory and stops: see `verdict.rs`. A loss that no reachable peer has heard of cannot be
+//! detected.
 
 use std::collections::BTreeMap;
 
@@ -44,6 +45,13 @@ impl RollbackDetector {
             let opening = Opening { number: number(24), position: number(32) };
             self.known.insert((number(0), incarnation), opening);
         }
+    }
+
+    /// The part of `memory` that is about the nodes for which `is_member` is true.
+    pub fn only_of(memory: &[u8], is_member: impl Fn(NodeId) -> bool) -> Vec<u8> {
+        let is_kept =
+            |row: &&[u8]| row.first_chunk().is_some_and(|id| is_member(NodeId::from_le_bytes(*id)));
+        memory.chunks_exact(ROW_BYTES).filter(is_kept).flatten().copied().collect()
     }
 
     /// What must be remembered across restarts, if that has changed since the last call.
@@ -110,7 +118,7 @@ fn set_back(node_id: NodeId) -> Refuse {
          was written. {}",
         Error::REPLACE_NODE
     );
-    Refuse::new(Code::HandshakeRefused, sentence)
+    Refuse::new(Code::WrongIdentity, sentence)
 }
 
 #[cfg(test)]

@@ -8,9 +8,11 @@ use std::time::Duration;
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
     cluster, eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
-    propose_many, recorder, reopen, same_texts, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
+    propose_many, recorder, reopen, same_texts, status, take_snapshot, transfer, Behaviour, Folder,
+    TIMEOUT,
 };
-use libraft::{Change, GroupOptions, Node, NodeOptions};
+use libraft::stopped::StoppedNode;
+use libraft::{Change, Code, Error, Node, NodeOptions};
 
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
@@ -24,13 +26,75 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Waits until the members have refused connections a few times since `before`.
-fn wait_for_refusals(members: &[Member], before: u64) {
-    eventually("refusals", || (refusals(members) >= before + 3).then_some(()));
+/// Waits until a node is out of service.
+fn failure_of(node: &Node) -> Error {
+    eventually("the failure of the node", || node.status().unwrap().failure)
 }
 
-fn refusals(members: &[Member]) -> u64 {
-    members.iter().map(|member| member.node.status().unwrap().refused_connections).sum()
+/// Nodes 1 and 3 acknowledge an entry while node 2 is down. Then the directory of node 3 is replaced by a copy from before, and
+/// node 1 tells it so. Returns when all are closed.
+fn roll_back_node_3(folder: &Folder) {
+    let mut members = cluster(folder, 3, |_| Behaviour::default());
+    propose(&members[0].group, "old").unwrap();
+    same_texts(&members[2].probe, &members[0].probe);
+    if leader(&members) != 0 {
+        transfer(&members[leader(&members)].group, 1).unwrap();
+    }
+    members.pop().unwrap().node.close().unwrap();
+    let backup = folder.node(3).with_extension("backup");
+    copy(&folder.node(3), &backup);
+    let third = reopen(folder, 3, group_options(&[]), Behaviour::default());
+    third.group.wait_ready(TIMEOUT).unwrap();
+    members.pop().unwrap().node.close().unwrap();
+    propose(&members[0].group, "acknowledged").unwrap();
+    third.node.close().unwrap();
+
+    fs::remove_dir_all(folder.node(3)).unwrap();
+    fs::rename(&backup, folder.node(3)).unwrap();
+    let old = reopen(folder, 3, group_options(&[]), Behaviour::default());
+    let failure = failure_of(&old.node);
+    assert_eq!(failure.code, Code::WrongIdentity, "{failure}");
+    assert!(status(&old.group).failure.is_some(), "its replica goes on");
+    old.node.close().unwrap_err();
+    members[0].node.close().unwrap();
+}
+
+#[test]
+fn a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force() {
+    let folder = Folder::with_key();
+    roll_back_node_3(&folder);
+    // Together with node 2 it would elect a leader that lacks the entry.
+    let refused = Node::open(node_options(&folder, 3)).err().expect("the node starts");
+    assert_eq!(refused.code, Code::WrongIdentity);
+    for part in ["node 1 said that it was rolled back", "else delete nothing"] {
+        assert!(refused.message.contains(part), "{refused}");
+    }
+
+    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    stopped.lift_mark().unwrap();
+    stopped.close().unwrap();
+    let old = reopen(&folder, 3, group_options(&[]), Behaviour::default());
+    let _first = reopen(&folder, 1, group_options(&[]), Behaviour::default());
+    assert!(failure_of(&old.node).message.contains("node 1 said"), "it remembers after a restart");
+}
+
+#[test]
+fn a_marked_directory_can_be_recovered_and_then_takes_in_the_member_that_marked_it() {
+    let folder = Folder::with_key();
+    roll_back_node_3(&folder);
+    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    stopped.recover(1).unwrap();
+    stopped.close().unwrap();
+    let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
+    stopped.forget_group(1, true).unwrap();
+    stopped.close().unwrap();
+
+    let recovered = [reopen(&folder, 3, group_options(&[]), Behaviour::default())];
+    let first = reopen(&folder, 1, waiting(), Behaviour::default());
+    change_at_leader(&recovered, &[add_voter(&folder, 1)]);
+    propose(&recovered[0].group, "new").unwrap();
+    same_texts(&first.probe, &recovered[0].probe);
+    assert_eq!(first.probe.texts(), ["old", "new"]);
 }
 
 #[test]
@@ -48,13 +112,12 @@ fn a_directory_that_was_replaced_by_an_older_copy_is_refused_until_the_node_is_a
 
     fs::remove_dir_all(folder.node(3)).unwrap();
     fs::rename(&backup, folder.node(3)).unwrap();
-    let before = refusals(&members);
     let old = reopen(&folder, 3, group_options(&[]), Behaviour::default());
-    wait_for_refusals(&members, before);
+    failure_of(&old.node);
     let refused = old.group.wait_ready(Duration::from_millis(100));
     assert!(refused.is_err(), "it has forgotten what others count on, and takes part");
     propose(&members[leader(&members)].group, "the others go on").unwrap();
-    old.node.close().unwrap();
+    old.node.close().unwrap_err();
 
     // Do what the others' logs advise: empty the directory, and replace the node.
     fs::remove_dir_all(folder.node(3)).unwrap();
@@ -77,23 +140,26 @@ fn a_copy_of_a_directory_that_runs_beside_its_original_takes_no_part() {
     copy(&folder.node(3), &twin);
     let original = reopen(&folder, 3, group_options(&[]), Behaviour::default());
     original.group.wait_ready(TIMEOUT).unwrap();
+    eventually("connections to both peers", || {
+        (original.node.status().unwrap().connected_peers == 2).then_some(())
+    });
 
     let options = NodeOptions {
         directory: twin,
         listen_address: folder.address(4),
         ..node_options(&folder, 3)
     };
-    let before = refusals(&members);
-    let copied = Node::open(options).unwrap();
+    let copied = Node::open(options.clone()).unwrap();
     let (machine, _) = recorder(Behaviour::default());
-    let options = GroupOptions { initial_members: Vec::new(), ..group_options(&[]) };
-    let group = copied.start_group(options, machine).unwrap();
-    wait_for_refusals(&members, before);
+    let group = copied.start_group(group_options(&[]), machine).unwrap();
+    failure_of(&copied);
     let refused = group.wait_ready(Duration::from_millis(100));
     assert!(refused.is_err(), "the copy takes part beside its original");
     propose(&original.group, "the original goes on").unwrap();
-    copied.close().unwrap();
+    copied.close().unwrap_err();
     original.node.close().unwrap();
+    let refused = Node::open(options).err().expect("the copy starts once its original is away");
+    assert!(refused.message.contains("is marked"), "{refused}");
 }
 
 #[test]

@@ -149,6 +149,11 @@ impl World {
                 }
                 self.wipe(node);
             }
+            Code::WrongIdentity | Code::DirectoryInUse
+                if self.nodes[node].set_back || self.nodes[node].is_copy =>
+            {
+                self.hub.count("marked directories refused");
+            }
             Code::NoSpace => {
                 self.hub.count("opened without space");
                 self.nodes[node].disk.set_capacity(None);

@@ -50,7 +50,7 @@ impl World {
 
     /// Copies the directory of a node, and opens the copy at another address. Returns the number of the new
     /// node, and whether the copy is an older one. An older copy is refused like a directory that was put
-    /// back, and tries again for ever.
+    /// back.
     fn copy(&mut self, original: usize) -> (usize, bool) {
         let known = &self.nodes[original];
         let now = known.stores.iter().map(|(id, store)| (*id, store.after_crash(None))).collect();
@@ -92,10 +92,12 @@ impl World {
         is_known.then(|| format!("node {}, a copy of one that runs, is not told to stop", copy + 1))
     }
 
-    /// Whether a node was told that its directory is in use twice.
+    /// Whether a node was told that its directory is in use twice, or rolled back.
     pub fn is_told_to_stop(&self, node: usize) -> bool {
         let failure = self.status(node).and_then(|status| status.failure);
-        failure.is_some_and(|failure| failure.code == Code::DirectoryInUse)
+        failure.is_some_and(|failure| {
+            matches!(failure.code, Code::DirectoryInUse | Code::WrongIdentity)
+        })
     }
 
     fn status(&self, node: usize) -> Option<NodeStatus> {

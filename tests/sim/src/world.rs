@@ -414,7 +414,7 @@ impl World {
         if self.nodes[node].is_copy || is_poisoned {
             return;
         }
-        if self.is_told_to_stop(node) {
+        if self.is_told_to_stop(node) && !self.nodes[node].set_back {
             let what = format!("node {} is taken for a copy of itself: {failure}", node + 1);
             self.hub.break_rule(Violation { rule: "copy", what });
         }

@@ -2,6 +2,7 @@
 //! of the log.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::super::api::completions::Call;
@@ -10,7 +11,8 @@ use super::super::api::node_handle::Done;
 use super::super::threads::background::catch_panic;
 use super::groups::Stage;
 use super::EventLoop;
-use crate::error::Error;
+use crate::directory::Mark;
+use crate::error::{Code, Error};
 use crate::log::{Admission, Barrier, FinishedBarrier, Lsn, Record};
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::replica::{Event, Payload};
@@ -19,6 +21,10 @@ use crate::replica::{Event, Payload};
 const IDLE: Duration = Duration::from_secs(1);
 
 pub(super) struct Disk {
+    /// The root of the data directory.
+    data: Arc<dyn crate::disk::Disk>,
+    /// The tick at which the positions of the peers were last appended to the log.
+    remembered_at: Option<u64>,
     /// When the running barrier began.
     barrier_since: Option<Instant>,
     /// The log file says already that the disk hangs.
@@ -38,8 +44,10 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    pub(super) fn new(now: Instant) -> Disk {
+    pub(super) fn new(data: Arc<dyn crate::disk::Disk>, now: Instant) -> Disk {
         Disk {
+            data,
+            remembered_at: None,
             barrier_since: None,
             hang_is_reported: false,
             effects: VecDeque::new(),
@@ -231,14 +239,23 @@ impl EventLoop {
         if self.failure.is_some() || !self.log.wants_barrier() {
             return None;
         }
-        if let Some(memory) = self.network.take_memory() {
-            self.log.append(self.own_records, Record::Meta(memory.into()), false);
+        // Every acknowledgement changes the position of a peer. Once a tick keeps that off the path of a proposal.
+        if self.disk.remembered_at != Some(self.ticks.count()) {
+            self.remember_peers();
         }
         let now = self.now();
         let barrier = self.log.begin_barrier();
         self.disk.last_busy = now;
         self.disk.barrier_since = barrier.as_ref().map(|_| now);
         barrier
+    }
+
+    /// Appends the positions of the peers to the log, if they have changed. With them this node notices a peer that was rolled back.
+    pub(super) fn remember_peers(&mut self) {
+        if let Some(memory) = self.network.take_memory() {
+            self.log.append(self.own_records, Record::Meta(memory.into()), false);
+            self.disk.remembered_at = Some(self.ticks.count());
+        }
     }
 
     /// Takes the result of a barrier. Replies that waited for it leave at once. Everything else follows in the next turn,
@@ -255,6 +272,8 @@ impl EventLoop {
         self.disk.barrier_since = None;
         match self.log.finish_barrier(finished) {
             Ok(durable) => {
+                // The acknowledgements carry it: whoever counts them notices if this node comes back without their entries.
+                self.network.set_position(durable);
                 self.persisted(durable);
                 self.send_replies();
             }
@@ -278,6 +297,22 @@ impl EventLoop {
                 false => self.disk.await_start(position, key),
             }
         }
+    }
+
+    /// A member has said that the data directory must not vote. This blocks the loop for one sync, so that the mark is durable
+    /// before a program learns of the failure and starts the node again.
+    pub(super) fn mark_directory(&mut self, mark: Mark) {
+        let code = self.failure.as_ref().map(|failure| failure.code);
+        if matches!(code, Some(Code::WrongIdentity | Code::DirectoryInUse)) {
+            // Every member says it, at every dial.
+            return;
+        }
+        let mut error = mark.refusal(&*self.disk.data);
+        if let Err(failure) = mark.store(&*self.disk.data) {
+            error.message +=
+                &format!(". Do not start it again: the mark is not durable ({failure})");
+        }
+        self.storage_failed(error);
     }
 
     /// The disk failed, which is final: no replica of this node may vote or acknowledge any more.

@@ -103,7 +103,7 @@ impl EventLoop {
                     self.step(key, Event::ConnectionLost { node_id: peer });
                 }
             }
-            Inbound::Copied { error } => self.storage_failed(error),
+            Inbound::Marked { mark } => self.mark_directory(mark),
             Inbound::Snapshot { peer, stream } => self.receive_snapshot(peer, stream),
             Inbound::Control { stream } => control::serve(&self.node, stream, Origin::Peer),
         }

@@ -98,6 +98,7 @@ pub(super) struct EventLoop {
 pub(super) struct Parts {
     pub(super) node: Arc<NodeHandle>,
     pub(super) network: Box<dyn Network>,
+    pub(super) data: Arc<dyn crate::disk::Disk>,
     pub(super) log: Log,
     pub(super) own_records: LogId,
     pub(super) recovered: Vec<RecoveredGroup>,
@@ -106,7 +107,7 @@ pub(super) struct Parts {
 
 impl EventLoop {
     pub(super) fn new(parts: Parts) -> EventLoop {
-        let Parts { node, network, log, own_records, recovered, random } = parts;
+        let Parts { node, network, data, log, own_records, recovered, random } = parts;
         let now = node.system.now();
         let mut event_loop = EventLoop {
             node,
@@ -117,7 +118,7 @@ impl EventLoop {
             keys: BTreeMap::new(),
             stopped_groups: recovered.into_iter().map(StoppedGroup::of_log).collect(),
             dirty: Vec::new(),
-            disk: Disk::new(now),
+            disk: Disk::new(data, now),
             space: Space::default(),
             peers: Peers::default(),
             with_commit_updates: Vec::new(),

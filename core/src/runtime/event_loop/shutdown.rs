@@ -201,6 +201,7 @@ impl EventLoop {
             // Records in memory cannot become durable any more. Dropping the log closes its files.
             return Err(failure);
         }
+        self.remember_peers();
         if let Some(barrier) = self.log.begin_barrier() {
             let finished = barrier.run();
             self.log.finish_barrier(finished)?;

@@ -58,7 +58,8 @@ impl SteppedNode {
         let Environment { mut identity, data_disk, log_disk, snapshot_disk, .. } = environment;
         let block_sizes = environment.block_sizes;
         let Environment { network, address, waker, system, .. } = environment;
-        let disks = Disks { log: log_disk, snapshots: snapshot_disk, sled: None };
+        let data = data_disk.clone();
+        let disks = Disks { data, log: log_disk, snapshots: snapshot_disk, sled: None };
         let seed = random.next();
         let for_storages = system.clone();
         let storages = ProgramStorages::new(Box::new(move || for_storages.clone()));

@@ -2,7 +2,7 @@
 
 use super::hostile::answer_to;
 use super::*;
-use crate::directory::Opening;
+use crate::directory::{Mark, Opening};
 use crate::wire::Refuse;
 
 /// Node 1 dials node 2 until one end refuses. The closures change the options of either node.
@@ -26,15 +26,27 @@ fn refused_dial(
 
 /// The reason with which node `two` refuses a node that dials it as `own`.
 fn sentence(two: &mut Node, own: PeerInfo, expected_node_id: NodeId) -> String {
+    let error = refusal(two, own, expected_node_id);
+    assert_eq!(error.code, Code::HandshakeRefused);
+    error.message
+}
+
+fn refusal(two: &mut Node, own: PeerInfo, expected_node_id: NodeId) -> crate::Error {
     let address = two.address();
     let asker = std::thread::spawn(move || {
         dial_blocking(&own, None, &address, Intent::Messages, expected_node_id, TIMEOUT, |_| Ok(()))
             .unwrap_err()
     });
     drive(&mut [two], "the sentence", |_| asker.is_finished());
-    let error = asker.join().unwrap();
-    assert_eq!(error.code, Code::HandshakeRefused);
-    error.message
+    asker.join().unwrap()
+}
+
+/// The first mark that a node was told to put on its directory.
+pub(super) fn mark_of(node: &Node) -> Option<Mark> {
+    node.inbound.iter().find_map(|inbound| match inbound {
+        Inbound::Marked { mark } => Some(*mark),
+        _ => None,
+    })
 }
 
 #[test]
@@ -142,10 +154,14 @@ fn a_node_whose_data_directory_was_set_back_is_refused() {
     drop(one);
     drive(&mut [&mut two], "notice", |nodes| nodes[0].disconnected(1));
     own.openings = opened(&[5, 7]);
-    let why = sentence(&mut two, own, 2);
+    let why = refusal(&mut two, own, 2).message;
     assert!(why.contains("older copy") && why.contains("else delete nothing"), "{why}");
     // Removing it first would leave the group with fewer voters.
     assert!(why.contains("taken back") && !why.contains("remove the node"), "{why}");
+    let mut old = Node::with(1, |options| options.openings = opened(&[5, 7]));
+    old.knows(&[&two]);
+    drive(&mut [&mut two, &mut old], "tell it", |nodes| mark_of(nodes[1]).is_some());
+    assert_eq!((mark_of(&old), mark_of(&two)), (Some(Mark::RolledBack { told_by: 2 }), None));
 }
 
 #[test]
@@ -155,24 +171,22 @@ fn of_two_copies_of_a_directory_the_second_must_stop_and_the_first_goes_on() {
     drive(&mut [&mut two, &mut first], "connect", |nodes| nodes[1].connected_peers() == 1);
     let mut copy = Node::with(1, |options| options.openings = opened(&[5, 6, 7]));
     copy.knows(&[&two]);
-    let is_copied = |inbound: &Inbound| matches!(inbound, Inbound::Copied { .. });
     drive(&mut [&mut two, &mut first, &mut copy], "tell the copy", |nodes| {
         assert_eq!(nodes[2].connected_peers(), 0, "nobody takes it for the other one");
-        nodes[2].inbound.iter().any(is_copied)
+        mark_of(nodes[2]).is_some()
     });
-    let error = copy.inbound.iter().find_map(|inbound| match inbound {
-        Inbound::Copied { error } => Some(error.clone()),
-        _ => None,
-    });
-    let error = error.unwrap();
-    assert_eq!(error.code, Code::DirectoryInUse);
-    assert!(error.message.contains(&copy.address()), "{error}");
-    assert!(!first.disconnected(2) && !first.inbound.iter().any(is_copied));
+    assert_eq!(mark_of(&copy), Some(Mark::Copied { told_by: 2 }));
+    let (_, why) = &copy.transport.status().troubles[0];
+    assert!(why.contains(&copy.address()), "{why}");
+    assert!(!first.disconnected(2) && mark_of(&first).is_none());
 }
 
 #[test]
-fn nobody_can_stop_a_node_by_telling_it_at_an_unlisted_address_that_it_is_a_copy() {
-    for is_listed_elsewhere in [false, true] {
+fn nobody_can_stop_a_node_by_telling_it_at_an_unlisted_address_that_it_is_a_copy_or_rolled_back() {
+    let codes = [Code::DirectoryInUse, Code::WrongIdentity];
+    for (code, is_listed_elsewhere) in
+        codes.into_iter().flat_map(|code| [(code, false), (code, true)])
+    {
         let mut one = Node::new(1);
         if is_listed_elsewhere {
             one.transport.set_peers(&[(identity(2), "127.0.0.1:1".to_string())]);
@@ -186,7 +200,7 @@ fn nobody_can_stop_a_node_by_telling_it_at_an_unlisted_address_that_it_is_a_copy
                 dial_blocking(&liar, None, &address, Intent::Messages, 1, TIMEOUT, |_| Ok(()));
             let (mut dialed_back, _) = listener.accept().unwrap();
             let sentence = "two copies run".to_string();
-            let refuse = Refuse::new(Code::DirectoryInUse, sentence);
+            let refuse = Refuse::new(code, sentence);
             dialed_back.write_all(&refuse.encode()).unwrap();
             // The connections stay open until the node has read the lie.
             (dialed.unwrap(), dialed_back, listener)
@@ -195,7 +209,7 @@ fn nobody_can_stop_a_node_by_telling_it_at_an_unlisted_address_that_it_is_a_copy
             let trouble = nodes[0].transport.peers.get(&2).and_then(|peer| peer.trouble.clone());
             trouble.is_some_and(|why| why.contains("two copies run"))
         });
-        assert!(!one.inbound.iter().any(|inbound| matches!(inbound, Inbound::Copied { .. })));
+        assert_eq!(mark_of(&one), None);
         drop(lie.join().unwrap());
     }
 }

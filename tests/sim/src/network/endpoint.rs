@@ -15,7 +15,7 @@ use libraft::ids::{NodeId, Uuid, FEATURE_LEVEL};
 use libraft::log::Lsn;
 use libraft::replica::{Envelope, PeerIdentity, PeerMessage};
 use libraft::runtime::Network;
-use libraft::transport::{ConnectedOpening, Inbound, RollbackDetector, TransportStatus};
+use libraft::transport::{ConnectedOpening, Inbound, Refuser, RollbackDetector, TransportStatus};
 use libraft::wire::handshake::{check_proof, decode_answer, wrong_incarnation};
 use libraft::wire::{frame, message, Frame, FrameKind, Hello, Intent, PeerInfo, Refuse, WireError};
 
@@ -134,6 +134,10 @@ impl Endpoint {
                     self.core().close(connection, MS);
                     return Ok(());
                 };
+                if let Err(refuse) = &answer {
+                    let mark = self.refuser(node_id).verdict(refuse);
+                    inbound.extend(mark.map(|mark| Inbound::Marked { mark }));
+                }
                 let welcome = answer.and_then(|welcome| self.check(node_id, welcome));
                 self.answered(node_id, welcome, inbound);
             }
@@ -269,6 +273,16 @@ impl Endpoint {
         Ok(actual)
     }
 
+    /// Who has refused the hello that was sent to a node. The node at an address proves the id that belongs to the address.
+    fn refuser(&self, node_id: NodeId) -> Refuser {
+        let peer = &self.peers[&node_id];
+        Refuser {
+            node_id,
+            is_at_listed_address: peer.listed.iter().any(|(_, listed)| *listed == peer.dialed),
+            is_proven: peer.dialed == address(node_id as usize - 1),
+        }
+    }
+
     fn answered(
         &mut self,
         node_id: NodeId,
@@ -289,9 +303,6 @@ impl Endpoint {
                 self.life.hub.count("handshakes refused");
                 if !refuse.incarnation.is_nil() {
                     peer.met = Some((refuse.incarnation, peer.dialed.clone()));
-                }
-                if refuse.code == Code::DirectoryInUse && peer.unlisted().is_none() {
-                    inbound.push(Inbound::Copied { error: refuse.into() });
                 }
                 self.hang_up(node_id);
             }

@@ -156,6 +156,18 @@ pub const TABLE: &[Row] = &[
         ],
     ),
     row(
+        Bug::VoteAfterARollback,
+        &[core("transport::tests::refusals", "a_node_whose_data_directory_was_set_back_is_refused")],
+    ),
+    row(
+        Bug::StartWithAMarkedDirectory,
+        &[By::Test {
+            suite: Suite::Nodes,
+            module: "directories",
+            name: "a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force",
+        }],
+    ),
+    row(
         Bug::BelieveAnyClaim,
         &[
             core("transport::tests::secure", "who_is_not_the_node_that_it_says_it_is_is_refused"),

@@ -1,0 +1,143 @@
+//! The file `marked`: a member has said that this data directory must not vote. See `docs/format.md`.
+//!
+//! Only some members may know that a directory lacks votes and entries. Without the mark, the node could be started while they are
+//! away, and elect a leader that lacks acknowledged entries.
+
+use std::fmt;
+use std::io;
+use std::path::Path;
+
+use crate::disk::{Disk, OpenMode};
+use crate::error::{Code, Error, Result};
+use crate::ids::NodeId;
+
+const FILE: &str = "marked";
+/// More than this version writes.
+const FILE_BYTES_MAX: usize = 128;
+
+/// Why a data directory must not vote, and which member said so.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mark {
+    /// The member has seen this node with data that the directory lacks.
+    RolledBack { told_by: NodeId },
+    /// The member was connected to another process with a copy of this directory.
+    Copied { told_by: NodeId },
+    /// The file exists, but says neither: the disk was full, or the power failed while it was written.
+    Unreadable,
+}
+
+impl Mark {
+    /// Reads the mark of the data directory at the root of `data`; `None` if it has none.
+    pub fn find(data: &dyn Disk) -> Result<Option<Mark>> {
+        let path = Path::new(FILE);
+        let mut bytes = [0; FILE_BYTES_MAX];
+        match data.open(path, OpenMode::Read).and_then(|file| file.read_at(&mut bytes, 0)) {
+            Ok(count) => Ok(Some(Mark::decode(&bytes[..count]).unwrap_or(Mark::Unreadable))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(Error::from_io("read", data.display(path), &error)),
+        }
+    }
+
+    /// Marks the directory durably. An earlier mark stays as it is.
+    pub fn store(self, data: &dyn Disk) -> Result<()> {
+        let path = Path::new(FILE);
+        let failed = |error| Error::from_io("write", data.display(path), &error);
+        if !data.exists(path).map_err(failed)? {
+            let file = data.open(path, OpenMode::CreateNew).map_err(failed)?;
+            // The name alone is the mark, so that a directory on a full disk gets one too.
+            let _ = file.write_at(self.encode().as_bytes(), 0).and_then(|()| file.sync());
+        }
+        data.sync_dir(Path::new("")).map_err(failed)
+    }
+
+    /// Removes the mark durably, if there is one. The caller has locked the directory.
+    pub fn lift(data: &dyn Disk) -> Result<()> {
+        let path = Path::new(FILE);
+        let failed = |error| Error::from_io("delete", data.display(path), &error);
+        if data.exists(path).map_err(failed)? {
+            data.delete(path).map_err(failed)?;
+        }
+        data.sync_dir(Path::new("")).map_err(failed)
+    }
+
+    /// The error with which the node stops, and with which every later start fails.
+    pub fn refusal(self, data: &dyn Disk) -> Error {
+        let (code, advice) = match self {
+            Mark::Copied { .. } => {
+                (Code::DirectoryInUse, "Leave the other process running, and do not start this one. If the other one is gone, this \
+                 directory may lack what it acknowledged. ")
+            }
+            Mark::RolledBack { .. } | Mark::Unreadable => (Code::WrongIdentity, ""),
+        };
+        let message = format!(
+            "the data directory {} is marked, and must not vote: {self}. {advice}{}. If a majority is lost for good, \
+             `raftctl recover` accepts this directory",
+            data.display(Path::new("")),
+            Error::REPLACE_NODE
+        );
+        Error::rejected(code, message)
+    }
+
+    fn encode(self) -> String {
+        match self {
+            Mark::RolledBack { told_by } => format!("rolled-back {told_by}\n"),
+            Mark::Copied { told_by } => format!("copied {told_by}\n"),
+            Mark::Unreadable => String::new(),
+        }
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Mark> {
+        let text = std::str::from_utf8(bytes).ok()?;
+        let (cause, told_by) = text.strip_suffix('\n')?.split_once(' ')?;
+        let told_by = told_by.parse().ok()?;
+        match cause {
+            "rolled-back" => Some(Mark::RolledBack { told_by }),
+            "copied" => Some(Mark::Copied { told_by }),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Mark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Mark::RolledBack { told_by } => write!(
+                f,
+                "node {told_by} said that it was rolled back: it is an older copy, or its disk lost what was written"
+            ),
+            Mark::Copied { told_by } => {
+                write!(f, "node {told_by} said that another process runs with a copy of it")
+            }
+            Mark::Unreadable => f.write_str("a member said that it was rolled back or copied"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::MemoryDisk;
+
+    #[test]
+    fn a_mark_survives_a_power_cut_and_keeps_the_name_of_the_first_member() {
+        for first in [Mark::RolledBack { told_by: 3 }, Mark::Copied { told_by: u64::MAX }] {
+            for seed in 0..16 {
+                let disk = MemoryDisk::new();
+                first.store(&disk).unwrap();
+                let disk = disk.crash(seed);
+                Mark::RolledBack { told_by: 9 }.store(&disk).unwrap();
+                assert_eq!(Mark::find(&disk).unwrap(), Some(first));
+                Mark::lift(&disk).unwrap();
+                assert_eq!(Mark::find(&disk.crash(seed)).unwrap(), None);
+            }
+        }
+    }
+
+    #[test]
+    fn a_directory_on_a_full_disk_is_marked_too() {
+        let disk = MemoryDisk::new();
+        disk.set_capacity(Some(0));
+        Mark::RolledBack { told_by: 3 }.store(&disk).unwrap();
+        assert_eq!(Mark::find(&disk.crash(1)).unwrap(), Some(Mark::Unreadable));
+    }
+}

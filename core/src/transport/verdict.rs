@@ -1,0 +1,38 @@
+//! Decides whether a refusal of this node's hello marks its data directory, which stops the node.
+//!
+//! Any node can have itself dialed by connecting to this one, and an address can pass to another node. Neither may be able to stop
+//! this one. So only a member counts, at an address that its groups list, and only if it has proved which node it is.
+
+use crate::deliberate::{is_on, Bug};
+use crate::directory::Mark;
+use crate::error::Code;
+use crate::ids::NodeId;
+use crate::wire::Refuse;
+
+/// The node that answered a hello with a refusal.
+#[derive(Clone, Copy, Debug)]
+pub struct Refuser {
+    /// The node that was dialed.
+    pub node_id: NodeId,
+    /// Whether it is a member of a group of this node, and was dialed at an address that the group lists for it.
+    pub is_at_listed_address: bool,
+    /// Whether its certificate names `node_id`. With plain connections there is nothing to prove, and this is true.
+    pub is_proven: bool,
+}
+
+impl Refuser {
+    /// The mark that its refusal puts on this node's data directory, if any.
+    pub fn verdict(self, refuse: &Refuse) -> Option<Mark> {
+        if !self.is_at_listed_address || !self.is_proven {
+            return None;
+        }
+        let told_by = self.node_id;
+        match refuse.code {
+            Code::WrongIdentity if !is_on(Bug::VoteAfterARollback) => {
+                Some(Mark::RolledBack { told_by })
+            }
+            Code::DirectoryInUse => Some(Mark::Copied { told_by }),
+            _ => None,
+        }
+    }
+}
