@@ -113,8 +113,14 @@ bugs! {
     StayInTheJointConfiguration,
     /// The membership changes although most of the new voters are away, or lack the log.
     CountVotersThatAreAway,
+    /// A member counts as ready for a change of the voters although its state machine lacks the state.
+    PromoteAVoterWithoutState,
+    /// The timeout of a change does not run although no new voter makes progress.
+    ExtendTheTimeoutOfAnyChange,
     /// The old member of a node that was emptied is removed before the new one has its vote.
     RemoveBeforeTheReturn,
+    /// A voter gets no messages once its node has a newer member, although its own directory is back.
+    IgnoreTheOlderMemberOfANode,
     /// One node that was recovered by mistake stops the others.
     StopForAMistakenRecovery,
     /// A replica whose state machine has failed does not vote any more.

@@ -1,11 +1,12 @@
 //! Changes of the membership, and of leadership.
 
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
-use raft::{ProgressState, StateRole};
+use raft::StateRole;
 
 use super::conf_change::{name_members, plan, ConfChange, Plan};
 use super::core::{Phase, Replica};
 use super::membership::{same_configuration, ConfiguredRole, Member, Membership};
+use super::readiness::{Progress, Readiness};
 use super::removal::Removal;
 use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
@@ -22,8 +23,7 @@ pub struct ChangeCall<C> {
     completion: Option<C>,
     timeout_ticks: u64,
     deadline: u64,
-    /// The progress of the members that it waits for. Its deadline moves as long as this changes.
-    progress: u64,
+    readiness: Readiness,
     stage: Stage,
 }
 
@@ -31,7 +31,7 @@ pub struct ChangeCall<C> {
 enum Stage {
     /// No part of it has been proposed yet.
     Queued,
-    /// Waits until its new voters have caught up, and a majority of all future voters answers.
+    /// Waits until the members are ready: see `readiness.rs`.
     Waiting,
     /// An entry of it is in the log. `is_last` is false if that only adds its new voters as learners.
     Proposed { index: Index, term: Term, is_last: bool },
@@ -56,41 +56,53 @@ impl<C> Replica<C> {
         completion: C,
         timeout_ticks: u64,
     ) {
-        let deadline = self.now.saturating_add(timeout_ticks.max(1));
         let mut steps = steps;
         let checked = self.check_leading().and_then(|()| self.check_no_change());
         if let Err(error) = checked.and_then(|()| name_members(&self.membership, &mut steps)) {
             return self.out.completions.push((completion, Err(error)));
         }
-        let (completion, progress, stage) = (Some(completion), 0, Stage::Queued);
-        let call = ChangeCall { steps, completion, timeout_ticks, deadline, progress, stage };
-        self.changes.push(call);
+        self.begin_change(steps, Some(completion), timeout_ticks, Stage::Queued);
     }
 
-    /// Makes a change that nobody asked for, unless another one is in progress.
+    /// Makes a change that the leader has decided on itself. It blocks no other change while it waits.
     pub(super) fn change_members_itself(&mut self, steps: Vec<Change>) {
-        let is_own = |call: &ChangeCall<C>| call.completion.is_none();
-        if self.changes.iter().any(is_own) || self.check_no_change().is_err() {
+        if self.membership.is_joint() || self.changes.iter().any(|call| call.steps == steps) {
             return;
         }
         let timeout_ticks = CHANGE_ELECTIONS * self.options.node.election_ticks;
-        let deadline = self.now.saturating_add(timeout_ticks);
-        let (completion, progress, stage) = (None, 0, Stage::Queued);
-        let call = ChangeCall { steps, completion, timeout_ticks, deadline, progress, stage };
-        self.changes.push(call);
+        self.begin_change(steps, None, timeout_ticks, Stage::Waiting);
+    }
+
+    /// Whether a caller has asked for a change of this node that is not complete yet.
+    pub(super) fn is_being_changed(&self, node_id: NodeId) -> bool {
+        let asked = self.changes.iter().filter(|call| call.completion.is_some());
+        asked.flat_map(|call| &call.steps).any(|step| step.node_id == node_id)
     }
 
     /// A change of the configuration was proposed at this index and term. Its caller waits until the group has left the joint
     /// configuration.
     pub(super) fn await_change(&mut self, (index, term): (Index, Term), completion: C) {
         let timeout_ticks = CHANGE_ELECTIONS * self.options.node.election_ticks;
+        let stage = Stage::Proposed { index, term, is_last: true };
+        self.begin_change(Vec::new(), Some(completion), timeout_ticks, stage);
+    }
+
+    fn begin_change(
+        &mut self,
+        steps: Vec<Change>,
+        completion: Option<C>,
+        timeout_ticks: u64,
+        stage: Stage,
+    ) {
+        let (deadline, readiness) =
+            (self.now.saturating_add(timeout_ticks.max(1)), self.readiness());
         self.changes.push(ChangeCall {
-            steps: Vec::new(),
-            completion: Some(completion),
+            steps,
+            completion,
             timeout_ticks,
-            deadline: self.now.saturating_add(timeout_ticks),
-            progress: 0,
-            stage: Stage::Proposed { index, term, is_last: true },
+            deadline,
+            readiness,
+            stage,
         });
     }
 
@@ -180,15 +192,25 @@ impl<C> Replica<C> {
         if !matches!(call.stage, Stage::Queued | Stage::Waiting) {
             return false;
         }
+        if call.completion.is_none() && call.steps.iter().any(|step| self.takes_from_live(step)) {
+            self.changes.remove(position);
+            return false;
+        }
         let force = call.steps.iter().any(|step| step.force);
         let planned = plan(&self.membership, &call.steps);
         let (change, is_last) = match planned {
             Ok(Plan::AddLearners(change)) => (change, false),
-            Ok(Plan::All(change, next)) if force || self.missing_for(&next).is_none() => {
+            Ok(Plan::All(change, next))
+                if force || self.obstacle(&call.readiness, &next).is_none() =>
+            {
                 (change, true)
             }
             Ok(Plan::All(..)) => {
-                self.changes[position].stage = Stage::Waiting;
+                let before = std::mem::replace(&mut self.changes[position].stage, Stage::Waiting);
+                if let Some(raft) = self.raft.as_mut().filter(|_| before == Stage::Queued) {
+                    // The change need not wait for the next heartbeat to learn who is ready.
+                    raft.ping();
+                }
                 return false;
             }
             Err(error) => {
@@ -205,49 +227,12 @@ impl<C> Replica<C> {
         true
     }
 
-    /// Why a new membership is not safe yet, as text for people: a new voter has not caught up, or too few
-    /// voters answer. `None` if it is safe. It always is if the voters stay the same.
-    fn missing_for(&self, next: &Membership) -> Option<String> {
-        let votes_now = |raft_id| {
-            self.membership
-                .get(raft_id)
-                .is_some_and(|member| member.role() == ConfiguredRole::Voter)
-        };
-        if next.voters().map(|voter| voter.raft_id).eq(self.membership.voters().map(|v| v.raft_id))
-            || is_on(Bug::CountVotersThatAreAway)
-        {
-            return None;
-        }
-        let mut newcomers = next.voters().filter(|voter| !votes_now(voter.raft_id));
-        if let Some(newcomer) = newcomers.find(|newcomer| !self.is_in_step(newcomer.raft_id)) {
-            return Some(self.describe_lag(newcomer));
-        }
-        let (ready, away): (Vec<&Member>, Vec<&Member>) =
-            next.voters().partition(|voter| self.is_in_step(voter.raft_id));
-        let needed = next.voters().count() / 2 + 1;
-        if ready.len() >= needed {
-            return None;
-        }
-        let away: Vec<NodeId> = away.iter().map(|voter| voter.node_id).collect();
-        Some(format!(
-            "{needed} of the {} voters that the group would have must answer and be in step, and the nodes {away:?} are \
-             not: bring them back, remove one of them instead, or force the change",
-            next.voters().count()
-        ))
-    }
-
-    fn describe_lag(&self, member: &Member) -> String {
-        let (node_id, address) = (member.node_id, &member.address);
-        let raft = self.raft.as_ref().map(|raft| &raft.raft);
-        let matched = raft.and_then(|raft| raft.prs().get(member.raft_id)).map_or(0, |p| p.matched);
-        let last_index = raft.map_or(0, |raft| raft.raft_log.last_index());
-        if !self.answers(member.raft_id) {
-            return format!(
-                "node {node_id} does not answer at {address}: it must run, with this group started and without initial \
-                 members"
-            );
-        }
-        format!("node {node_id} has the log up to index {matched} of {last_index} only")
+    /// Whether a step removes or demotes a member that answers. The leader never does that unasked: the member may have come back
+    /// while the change waited.
+    fn takes_from_live(&self, step: &Change) -> bool {
+        let mut named = self.membership.of_node(step.node_id);
+        matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
+            && named.any(|m| m.incarnation() == step.incarnation && self.answers(m.raft_id))
     }
 
     /// The nodes that a change is to make voters, and that are only learners so far.
@@ -260,26 +245,10 @@ impl<C> Replica<C> {
         nodes.filter(learns).collect()
     }
 
-    /// The progress of the members that a change waits for. The number changes as long as they catch up. It may
-    /// drop when a snapshot has arrived.
-    fn progress_of(&self, steps: &[Change]) -> u64 {
-        let Some(raft) = self.raft.as_ref() else { return 0 };
-        let of_step = |step: &Change| {
-            let member = self.membership.of_node(step.node_id).next_back()?;
-            let progress = raft.raft.prs().get(member.raft_id)?;
-            match progress.state {
-                // A snapshot is being sent, which shows no progress but ends by itself. Let
-                // the time count as progress.
-                ProgressState::Snapshot if self.answers(member.raft_id) => Some(self.now),
-                _ => Some(progress.matched),
-            }
-        };
-        steps.iter().filter_map(of_step).sum()
-    }
-
     pub(super) fn propose_configuration(&mut self, change: &ConfChange) -> Option<(Index, Term)> {
         debug_assert!(Membership::from_bytes(change.membership()).is_ok(), "all members refuse it");
-        let raft = self.raft.as_mut()?;
+        // raft-rs would silently append an empty entry instead of a second configuration.
+        let raft = self.raft.as_mut().filter(|raft| !raft.raft.has_pending_conf())?;
         let entry = Entry {
             entry_type: EntryType::EntryConfChangeV2,
             data: change.to_bytes(),
@@ -360,6 +329,8 @@ impl<C> Replica<C> {
 
     /// The group has left its joint configuration. Completes the changes that led to it.
     fn joint_left(&mut self, index: Index, term: Term) {
+        // The leader decides anew what the new membership needs.
+        self.changes.retain(|call| call.completion.is_some() || call.stage != Stage::Waiting);
         for call in &mut self.changes {
             if call.stage == (Stage::Joint { is_last: false }) {
                 call.stage = Stage::Waiting;
@@ -437,7 +408,9 @@ impl<C> Replica<C> {
             let message = "another transfer of leadership is in progress; wait for its end";
             return Err(Error::rejected(Code::Busy, message));
         }
-        let member = self.membership.of_node(to).next_back().ok_or_else(|| {
+        // A node that is being taken back has two members.
+        let rank = |m: &&Member| (m.role() == ConfiguredRole::Voter, self.answers(m.raft_id));
+        let member = self.membership.of_node(to).max_by_key(rank).ok_or_else(|| {
             Error::rejected(Code::UnknownMember, format!("node {to} is not a member of the group"))
         })?;
         if member.role() != ConfiguredRole::Voter {
@@ -497,27 +470,27 @@ impl<C> Replica<C> {
     }
 
     fn expire_change(&mut self, position: usize) {
-        let now = self.now;
-        if self.changes[position].stage == Stage::Waiting {
-            let progress = self.progress_of(&self.changes[position].steps);
-            let call = &mut self.changes[position];
-            if progress != call.progress {
-                call.progress = progress;
-                call.deadline = now.saturating_add(call.timeout_ticks);
-            }
+        let ChangeCall { stage, mut readiness, timeout_ticks, mut deadline, .. } =
+            self.changes[position];
+        let next = match plan(&self.membership, &self.changes[position].steps) {
+            Ok(Plan::All(_, next)) if stage == Stage::Waiting => Some(next),
+            _ => None,
+        };
+        match next.as_ref().map(|next| self.progress(&mut readiness, next)) {
+            Some(Progress::Transferring) => deadline = deadline.saturating_add(1),
+            Some(Progress::Gained) => deadline = self.now.saturating_add(timeout_ticks.max(1)),
+            Some(Progress::None) | None => {}
         }
-        if self.changes[position].deadline > now {
+        let call = &mut self.changes[position];
+        (call.readiness, call.deadline) = (readiness, deadline);
+        if deadline > self.now {
             return;
         }
         let call = self.changes.remove(position);
         let error = match call.stage {
             Stage::Queued | Stage::Waiting => {
-                let planned = plan(&self.membership, &call.steps);
-                let missing = match &planned {
-                    Ok(Plan::All(_, next)) => self.missing_for(next),
-                    _ => None,
-                };
-                let why = missing.unwrap_or_else(|| "the leader has too much to do".to_string());
+                let obstacle = next.and_then(|next| self.obstacle(&readiness, &next));
+                let why = obstacle.unwrap_or_else(|| self.why_no_configuration().to_string());
                 let message = match self.added_as_learners(&call.steps) {
                     added if added.is_empty() => format!("the membership did not change: {why}"),
                     added => format!(
@@ -532,6 +505,15 @@ impl<C> Replica<C> {
             }
         };
         self.complete_change(call.completion, Err(error));
+    }
+
+    /// Why the leader appends no configuration entry, although the members are ready.
+    fn why_no_configuration(&self) -> &'static str {
+        match self.raft.as_ref().map(|raft| &raft.raft) {
+            Some(raft) if raft.lead_transferee.is_some() => "leadership is being transferred",
+            Some(raft) if raft.has_pending_conf() => "earlier entries are not committed yet",
+            _ => "too many entries wait for their commit",
+        }
     }
 
     pub(super) fn end_calls(&mut self, error: &Error) {

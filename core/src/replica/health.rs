@@ -11,7 +11,7 @@ use super::core::Replica;
 use crate::ids::{Index, RaftId};
 
 /// A member counts as caught up if it lacks at most this many entries of the leader's log.
-const CAUGHT_UP_ENTRIES: u64 = 1_000;
+pub const CAUGHT_UP_ENTRIES: u64 = 1_000;
 
 /// What a member reports about itself in each heartbeat response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,19 +61,29 @@ pub struct PeerHealth {
     pub is_disconnected: bool,
     /// Its last report about itself.
     pub reported: Health,
+    /// The number of that report among those of all members: see [`PeerHealths::reports`].
+    pub report: u64,
 }
 
 #[derive(Debug, Default)]
-pub struct PeerHealths(BTreeMap<RaftId, PeerHealth>);
+pub struct PeerHealths {
+    peers: BTreeMap<RaftId, PeerHealth>,
+    reports: u64,
+}
 
 impl PeerHealths {
     pub fn get(&self, raft_id: RaftId) -> Option<&PeerHealth> {
-        self.0.get(&raft_id)
+        self.peers.get(&raft_id)
+    }
+
+    /// How many heartbeat responses have arrived. Tells which reports are newer than a call in the same tick.
+    pub fn reports(&self) -> u64 {
+        self.reports
     }
 
     /// Whether some member has a higher priority than this.
     pub fn has_above(&self, priority: i64) -> bool {
-        self.0.values().any(|peer| peer.reported.priority > priority)
+        self.peers.values().any(|peer| peer.reported.priority > priority)
     }
 
     /// Takes note of a message that has passed the checks.
@@ -84,8 +94,9 @@ impl PeerHealths {
             answered_at: None,
             is_disconnected: false,
             reported: Health::default(),
+            report: 0,
         };
-        let peer = self.0.entry(from).or_insert(unknown);
+        let peer = self.peers.entry(from).or_insert(unknown);
         peer.heard_at = now;
         peer.is_disconnected = false;
         match message.get_msg_type() {
@@ -93,6 +104,8 @@ impl PeerHealths {
             MessageType::MsgHeartbeatResponse => {
                 peer.answered_at = Some(now);
                 peer.reported = Health::read(message);
+                self.reports += 1;
+                peer.report = self.reports;
             }
             // A leader reports only this.
             MessageType::MsgHeartbeat => {
@@ -104,14 +117,14 @@ impl PeerHealths {
 
     /// Takes note that the connection to a member's node has ended.
     pub fn disconnected(&mut self, raft_id: RaftId) {
-        if let Some(peer) = self.0.get_mut(&raft_id) {
+        if let Some(peer) = self.peers.get_mut(&raft_id) {
             peer.is_disconnected = true;
         }
     }
 
     /// Forgets replicas that are no longer members.
     pub fn retain(&mut self, is_member: impl Fn(RaftId) -> bool) {
-        self.0.retain(|raft_id, _| is_member(*raft_id));
+        self.peers.retain(|raft_id, _| is_member(*raft_id));
     }
 }
 

@@ -91,6 +91,7 @@ mod meta;
 mod observe;
 mod pending;
 mod propose;
+mod readiness;
 mod reads;
 mod ready;
 mod receive;

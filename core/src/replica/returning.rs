@@ -3,6 +3,9 @@
 //! Such a node has forgotten its votes, so it never goes on as the member that it was. The leader adds it as a new member, which
 //! is a learner. Once that has caught up, it takes the vote of the old one, in one change. So the group never has fewer working
 //! voters than before, and a leader that fails in between leaves nothing that the next one could not finish.
+//!
+//! Until then the old member keeps its vote and gets its messages. Its directory may come back: perhaps the node was only started
+//! without its volume.
 
 use super::conf_change::ConfChange;
 use super::core::Replica;
@@ -24,23 +27,17 @@ impl<C> Replica<C> {
     pub(super) fn node_returned(&mut self, peer: PeerIdentity, address: String) {
         let PeerIdentity { node_id, incarnation } = peer;
         let members: Vec<&Member> = self.membership.of_node(node_id).collect();
-        let known_at = members.iter().position(|member| member.incarnation() == incarnation);
-        // If the old one answers, two processes use this node id, and a person must stop one.
-        let is_back = members.iter().any(|member| self.answers(member.raft_id));
-        if self.options.group.refuse_emptied_nodes || !self.leads() || is_back {
+        let is_known = members.iter().any(|member| member.incarnation() == incarnation);
+        // If another one answers, two processes use this node id, and a person must stop one.
+        let answers = members.iter().any(|member| self.answers(member.raft_id));
+        if self.options.group.refuse_emptied_nodes || !self.leads() || is_known || answers {
             return;
         }
-        let step = match (&members[..], known_at) {
-            // The newer member is a directory that is gone: the node was last met with it, before the older one was added.
-            ([_, newest], Some(0))
-                if newest.role() == ConfiguredRole::Learner && self.changes.is_empty() =>
-            {
-                Change::remove(node_id).of(newest.incarnation())
-            }
-            ([], _) | (_, Some(_)) => return,
-            ([_], None) => Change::add_learner(node_id, address).of(incarnation),
+        let step = match &members[..] {
+            [] => return,
+            [_] => Change::add_learner(node_id, address).of(incarnation),
             // It was emptied again before it had taken the old one's place.
-            ([.., newest], None) => Change::remove(node_id).of(newest.incarnation()),
+            [.., newest] => Change::remove(node_id).of(newest.incarnation()),
         };
         if step.kind == ChangeKind::AddLearner {
             let group = self.options.group.group_id;
@@ -64,7 +61,12 @@ impl<C> Replica<C> {
         if !is_due {
             return;
         }
-        if let Some(steps) = self.return_to_complete().or_else(|| self.standby(since)) {
+        // A new leader cannot tell yet who is silent.
+        if now - since < self.options.node.election_ticks {
+            return;
+        }
+        let returns = self.membership.members.iter().filter_map(|member| self.succession(member));
+        for steps in returns.chain(self.standby(since)).collect::<Vec<_>>() {
             self.change_members_itself(steps);
         }
     }
@@ -121,22 +123,19 @@ impl<C> Replica<C> {
         }
     }
 
-    /// The change with which a node's new member takes the place of its old one, if that is due.
-    fn return_to_complete(&self) -> Option<Vec<Change>> {
-        if self.options.group.refuse_emptied_nodes {
+    /// If a node has two members and only `live` answers, the change with which that takes the place of the other one.
+    fn succession(&self, live: &Member) -> Option<Vec<Change>> {
+        let node_id = live.node_id;
+        let gone = self.membership.of_node(node_id).find(|other| other.raft_id != live.raft_id)?;
+        let is_left_to_a_person =
+            self.options.group.refuse_emptied_nodes || self.is_being_changed(node_id);
+        if is_left_to_a_person || self.answers(gone.raft_id) || !self.is_in_step(live.raft_id) {
             return None;
         }
-        let members = &self.membership.members;
-        let (old, new) = members.iter().find_map(|old| {
-            let newest = self.membership.of_node(old.node_id).next_back()?;
-            (newest.raft_id != old.raft_id).then_some((old, newest))
-        })?;
-        if self.answers(old.raft_id) || !self.is_in_step(new.raft_id) {
-            return None;
-        }
-        let remove = Change::remove(old.node_id).of(old.incarnation());
-        let promote = Change::promote(new.node_id).of(new.incarnation());
-        let takes_vote = old.role() == ConfiguredRole::Voter && new.role() != ConfiguredRole::Voter;
+        let remove = Change::remove(node_id).of(gone.incarnation());
+        let promote = Change::promote(node_id).of(live.incarnation());
+        let takes_vote =
+            gone.role() == ConfiguredRole::Voter && live.role() != ConfiguredRole::Voter;
         Some(match takes_vote {
             true if is_on(Bug::RemoveBeforeTheReturn) => vec![remove],
             true => vec![promote, remove],

@@ -192,6 +192,10 @@ impl<C> Snapshots<C> {
         self.last_index
     }
 
+    pub fn is_taking(&self) -> bool {
+        self.taking.is_some()
+    }
+
     /// Whether a snapshot is on its way to the disk.
     pub fn is_installing(&self) -> bool {
         self.installing.as_ref().is_some_and(|installing| !installing.durable)

@@ -9,6 +9,7 @@ mod handover;
 mod members;
 mod messages;
 mod random;
+mod readiness;
 mod recovery;
 mod removal;
 mod returning;

@@ -125,6 +125,9 @@ pub const TABLE: &[Row] = &[
     row(Bug::ReuseReadContexts, &[core("replica::tests::calls", "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began")]),
     row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log")]),
     row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader")]),
+    row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state")]),
+    row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens")]),
+    row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader")]),
     row(Bug::MoveBeforeTheRestIsDurable, &[LOG]),
     row(
         Bug::KeepTruncatedInTheCheckpoint,

@@ -1,0 +1,122 @@
+//! When a change of the voters begins, and when it gives up.
+
+use super::world::{learner, options, World};
+use crate::change::{Change, ChangeKind};
+use crate::error::{Code, Outcome};
+use crate::ids::NodeId;
+use crate::replica::Event;
+use crate::status::MemberRole;
+
+fn voters(world: &World) -> Vec<NodeId> {
+    let members = world.node(1).replica.as_ref().unwrap().members().into_iter();
+    members.filter(|member| member.role != MemberRole::Learner).map(|m| m.node_id).collect()
+}
+
+fn add_voter(node_id: NodeId) -> Change {
+    Change { kind: ChangeKind::AddVoter, ..learner(node_id) }
+}
+
+/// Lets ticks pass on all nodes while a client writes. `act` does what a node does, apart from syncing and receiving.
+fn run_with(world: &mut World, ticks: u64, mut act: impl FnMut(&mut World, NodeId)) {
+    let nodes: Vec<NodeId> = world.nodes.keys().copied().collect();
+    for _ in 0..ticks {
+        world.propose(1, "load");
+        nodes.iter().for_each(|node_id| world.tick(*node_id));
+        for _ in 0..8 {
+            for node_id in nodes.iter().copied() {
+                world.sync(node_id);
+                act(world, node_id);
+            }
+            while let Some(packet) = world.network.pop_front() {
+                world.deliver(packet);
+            }
+        }
+    }
+}
+
+fn work_and_transfer(world: &mut World, node_id: NodeId) {
+    while world.work(node_id) | world.read(node_id) | world.transfer(node_id) {}
+}
+
+/// The state machines of `slow` do none of their work.
+fn run_without_machines(world: &mut World, ticks: u64, slow: &[NodeId]) {
+    run_with(world, ticks, |world, node_id| {
+        if !slow.contains(&node_id) {
+            work_and_transfer(world, node_id);
+        }
+    });
+}
+
+#[test]
+fn a_change_of_voters_waits_until_the_new_voter_has_restored_the_state() {
+    let mut world = World::formed(3);
+    world.propose(1, "kept");
+    world.add(options(4, &[])).unwrap();
+    let replaced = world.change(1, vec![add_voter(4), Change::remove(3)]);
+    run_without_machines(&mut world, 30, &[4]);
+    assert_eq!(world.status(4).last_index, world.status(1).last_index, "it has the whole log");
+    assert!(!world.is_done(replaced), "{:?}", world.outcome(replaced));
+    assert_eq!(voters(&world), [1, 2, 3]);
+    run_without_machines(&mut world, 3, &[]);
+    assert!(world.has_succeeded(replaced));
+    assert_eq!(world.applied(4)[0], "kept");
+}
+
+#[test]
+fn a_voter_is_not_removed_while_most_of_the_others_lack_the_state() {
+    let mut world = World::formed(3);
+    run_without_machines(&mut world, 3, &[3]);
+    let removed = world.change(1, vec![Change::remove(2)]);
+    run_without_machines(&mut world, 55, &[3]);
+    assert_eq!(world.code(removed), (Code::Timeout, Outcome::Rejected));
+    let message = &world.outcome(removed).as_ref().unwrap_err().message;
+    assert!(message.contains("the state machine of node 3"), "{message}");
+    // The member without the state can go: the others are a majority.
+    let removed = world.change(1, vec![Change::remove(3)]);
+    run_without_machines(&mut world, 3, &[3]);
+    assert!(world.has_succeeded(removed));
+}
+
+#[test]
+fn a_refused_removal_ends_although_clients_write_and_never_happens() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    run_without_machines(&mut world, 20, &[]);
+    let removed = world.change(1, vec![Change::remove(2)]);
+    run_without_machines(&mut world, 50, &[]);
+    assert_eq!(world.code(removed), (Code::Timeout, Outcome::Rejected));
+    world.restart(3).unwrap();
+    run_without_machines(&mut world, 30, &[]);
+    assert_eq!(voters(&world), [1, 2, 3]);
+}
+
+#[test]
+fn a_member_that_has_just_died_does_not_count_as_ready() {
+    for is_noticed in [true, false] {
+        let mut world = World::formed(3);
+        world.settle();
+        world.crash(3);
+        if is_noticed {
+            world.step(1, Event::ConnectionLost { node_id: 3 });
+        }
+        let removed = world.change(1, vec![Change::remove(2)]);
+        run_without_machines(&mut world, 50, &[]);
+        assert_eq!(world.code(removed), (Code::Timeout, Outcome::Rejected));
+        assert_eq!(voters(&world), [1, 2, 3]);
+    }
+}
+
+#[test]
+fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    for _ in 0..80 {
+        // Each transfer takes a tick, and fails.
+        for send in std::mem::take(&mut world.node_mut(1).sends) {
+            world.step(1, Event::SnapshotSent { to: send.to, succeeded: false });
+        }
+        run_with(&mut world, 1, |world, node_id| while world.work(node_id) {});
+    }
+    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
+}
