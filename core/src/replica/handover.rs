@@ -298,7 +298,6 @@ impl<C> Replica<C> {
         let voters = self.membership.members.iter().filter(|member| {
             member.role() == ConfiguredRole::Voter
                 && member.raft_id != self.meta.raft_id
-                && !self.membership.is_superseded(member)
                 && self.is_in_step(member.raft_id)
         });
         let known = voters.filter_map(|member| {

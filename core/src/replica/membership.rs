@@ -219,11 +219,6 @@ impl Membership {
         self.members.iter().filter(move |member| member.node_id == node_id)
     }
 
-    /// Whether the member's node was wiped and added again. Nobody answers under the old raft id then.
-    pub fn is_superseded(&self, member: &Member) -> bool {
-        self.of_node(member.node_id).any(|other| other.raft_id > member.raft_id)
-    }
-
     /// The membership that follows when this joint one is left.
     pub fn after_joint(&self) -> Membership {
         let mut next = self.clone();
@@ -270,12 +265,12 @@ impl Membership {
         self.members.iter().map(member).collect()
     }
 
-    /// The nodes that a member must connect to. A node with two members appears once,
-    /// with its newest incarnation.
+    /// The nodes that a member must connect to. A node with two members appears twice, the newer one first.
     pub fn peers(&self, own_node_id: NodeId) -> Vec<(PeerIdentity, String)> {
-        let others = self.members.iter().filter(|member| member.node_id != own_node_id);
-        let live = others.filter(|member| !self.is_superseded(member));
-        live.map(|member| (member.identity(), member.address.clone())).collect()
+        let others = self.members.iter().rev().filter(|member| member.node_id != own_node_id);
+        let mut peers: Vec<_> = others.map(|m| (m.identity(), m.address.clone())).collect();
+        peers.sort_by_key(|(peer, _)| peer.node_id);
+        peers
     }
 }
 

@@ -73,18 +73,11 @@ impl<C> Replica<C> {
     /// Turns a replica that waits to be added into a member. It takes its raft id and the formation from
     /// the first message of a leader or a candidate that names its incarnation. Returns whether
     /// `envelope` was that message.
+    ///
+    /// A replica that is forming does the same: the sender's group is not the one that it would form, so its initial members are
+    /// a leftover from before its directory was emptied.
     fn try_adopt(&mut self, envelope: &Envelope) -> bool {
-        let is_initial = match &self.phase {
-            // The message is for an initial member: the others have formed the group. This replica has a raft
-            // id, and only needs their answer.
-            Phase::Forming(_) => envelope.to <= self.options.group.initial_members.len() as u64,
-            _ => false,
-        };
-        if !names_a_member(envelope)
-            || is_initial
-            || envelope.formation.is_nil()
-            || envelope.to == 0
-        {
+        if !names_a_member(envelope) || envelope.formation.is_nil() || envelope.to == 0 {
             return false;
         }
         self.meta.raft_id = envelope.to;
@@ -237,8 +230,11 @@ impl<C> Replica<C> {
             return None;
         }
         if let Some(member) = self.membership.get(raft_id) {
-            let live = !self.membership.is_superseded(member);
-            return live.then(|| (member.node_id, member.incarnation()));
+            let is_older = || self.membership.of_node(member.node_id).any(|m| m.raft_id > raft_id);
+            if is_older() && is_on(Bug::IgnoreTheOlderMemberOfANode) {
+                return None;
+            }
+            return Some((member.node_id, member.incarnation()));
         }
         let contact = self.contacts.iter().find(|(known, _)| *known == raft_id);
         contact.map(|(_, peer)| (peer.node_id, peer.incarnation))

@@ -80,8 +80,10 @@ impl Peer {
 
     /// Whether envelopes for this node may be sent to this incarnation of it.
     pub fn may_be(&self, incarnation: Uuid) -> bool {
-        match self.unlisted() {
-            Some(unlisted) => unlisted.incarnation == incarnation,
+        // Of several listed incarnations, the one that is connected to us is the one that runs.
+        let running = self.advertised.as_ref().filter(|_| self.incarnations.len() > 1);
+        match self.unlisted().or(running) {
+            Some(connected) => connected.incarnation == incarnation,
             None => self.lists(incarnation),
         }
     }

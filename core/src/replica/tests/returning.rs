@@ -243,3 +243,83 @@ fn a_new_member_is_reached_although_its_node_was_last_met_with_another_directory
     (0..10).for_each(|_| world.settle());
     assert_eq!(world.applied(2), ["kept"]);
 }
+
+/// Node 3 has started once without its volume, and the leader has added that incarnation as a learner. Then the volume is back.
+fn with_volume_back() -> World {
+    let mut world = World::formed(3);
+    world.crash(3);
+    let real = world.nodes.remove(&3).unwrap();
+    world.run(&[&[1, 2]], 12);
+    returned(&mut world, PeerIdentity { node_id: 3, incarnation: Uuid([33; 16]) });
+    world.propose(1, "a");
+    world.run(&[&[1, 2]], 2);
+    assert_eq!(roles(&world, 2).len(), 4);
+    world.nodes.insert(3, real);
+    world.restart(3).unwrap();
+    world
+}
+
+#[test]
+fn a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader() {
+    let mut world = with_volume_back();
+    world.crash(1);
+    let call = world.propose(2, "b");
+    world.run(&[&[2, 3]], 50);
+    assert!(world.has_succeeded(call));
+    assert_eq!(world.applied(3), ["a", "b"]);
+}
+
+#[test]
+fn the_learner_of_a_start_without_the_volume_is_removed_when_the_volume_is_back() {
+    let mut world = with_volume_back();
+    world.run(&[&[1, 2, 3]], 30);
+    let voters = [1, 2, 3].map(|id| (id, id, MemberRole::Voter));
+    assert_eq!(roles(&world, 3), voters);
+}
+
+#[test]
+fn a_return_completes_beside_another_one_that_is_stuck() {
+    for is_silent in [true, false] {
+        let mut world = World::formed(5);
+        for node_id in [4, 5] {
+            world.crash(node_id);
+        }
+        world.run(&[&[1, 2, 3]], 12);
+        for node_id in [4, 5] {
+            let incarnation = Uuid([node_id as u8 * 11; 16]);
+            world.add(ReplicaOptions { incarnation, ..options(node_id, &[]) }).unwrap();
+            let (peer, address) = (PeerIdentity { node_id, incarnation }, "host:2".to_string());
+            world.step(1, Event::NodeReturned { peer, address });
+            world.run(&[&[1, 2, 3]], 1);
+        }
+        assert_eq!(roles(&world, 1).len(), 7);
+        for _ in 0..30 {
+            // Node 4 is down again, or it answers and its state machine never restores the state.
+            if !is_silent {
+                world.tick(1);
+                for _ in 0..8 {
+                    (1..=5).for_each(|node_id| _ = world.sync(node_id));
+                    _ = world.work(1) | world.transfer(1);
+                    std::mem::take(&mut world.network).into_iter().for_each(|p| world.deliver(p));
+                }
+            }
+            world.run(&[&[1, 2, 3, 5]], 1);
+        }
+        let members = roles(&world, 1);
+        let waiting = [(4, 4, MemberRole::Voter), (6, 4, MemberRole::Learner)];
+        assert_eq!(members[3..], [waiting[0], waiting[1], (7, 5, MemberRole::Voter)]);
+    }
+}
+
+#[test]
+fn an_emptied_node_returns_although_its_list_of_initial_members_has_grown() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    let incarnation = Uuid([33; 16]);
+    world.add(ReplicaOptions { incarnation, ..options(3, &[1, 2, 3, 4, 5]) }).unwrap();
+    for _ in 0..20 {
+        returned(&mut world, PeerIdentity { node_id: 3, incarnation });
+        world.settle();
+    }
+    assert_eq!(roles(&world, 3).get(2), Some(&(4, 3, MemberRole::Voter)));
+}
