@@ -33,6 +33,20 @@ pub fn connect(directory: &Path) -> io::Result<UnixStream> {
     with_short_path(directory, |folder| UnixStream::connect(folder.join(FILE)))
 }
 
+/// The user id and the process id of the process that connected.
+pub fn client_of(stream: &UnixStream) -> io::Result<(u32, i32)> {
+    let mut client = libc::ucred { pid: 0, uid: 0, gid: 0 };
+    let mut bytes = size_of::<libc::ucred>() as libc::socklen_t;
+    let (socket, value) = (stream.as_raw_fd(), (&raw mut client).cast());
+    // SAFETY: the descriptor is open as long as `stream` is borrowed, and `value` is valid for writing `bytes` bytes.
+    match unsafe {
+        libc::getsockopt(socket, libc::SOL_SOCKET, libc::SO_PEERCRED, value, &mut bytes)
+    } {
+        0 => Ok((client.uid, client.pid)),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
 /// Calls `body` with a path of the folder that is short enough for a socket in it.
 fn with_short_path<T>(folder: &Path, body: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
     if folder.as_os_str().len() + 1 + FILE.len() <= PATH_BYTES_MAX {

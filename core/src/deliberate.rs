@@ -55,6 +55,14 @@ bugs! {
     StartWithAMarkedDirectory,
     /// A node is believed to be whoever it says it is, whatever its certificate says.
     BelieveAnyClaim,
+    /// A node that is no member of a group may change it with a control request.
+    ObeyAnyNode,
+    /// A node that claims a raft id that the group has not assigned may propose, read, and get the state.
+    ServeAnyRaftId,
+    /// Such a node may also displace a leader that is alive.
+    FollowAnyRaftId,
+    /// A connection whose handshake began before its key was revoked is accepted.
+    FinishAHandshakeWithARevokedKey,
     /// The boot counter stays the same when a directory is opened again, so ids are used twice.
     KeepTheBootCounter,
     /// A received snapshot is announced before its body is durable.

@@ -34,6 +34,8 @@ pub mod message;
 pub mod metrics;
 pub mod node;
 pub mod options;
+#[doc(hidden)] // raftctl uses it too.
+pub mod printable;
 pub mod replica;
 pub mod runtime;
 pub mod security;

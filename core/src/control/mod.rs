@@ -20,7 +20,8 @@
 //! | `metrics` | their text |
 //! | `events` NUMBER | the newest events after this one; with the word `follow` also those to come, one in a line |
 //!
-//! A node that does not lead the group passes `group`, `change`, `transfer` and `skip` on to the leader.
+//! A node that does not lead the group passes `group`, `change`, `transfer` and `skip` on to the leader. The leader takes them only
+//! from members of the group, and takes no other request from another node. Both log who asked for a change.
 
 use std::io;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -29,13 +30,15 @@ use std::time::Duration;
 
 use crate::backup::Backup;
 use crate::change::{Change, ChangeKind};
+use crate::deliberate::{is_on, Bug};
 use crate::disk::FileSystem;
 use crate::error::{Code, Error, Leader, Result};
 use crate::group::{Completer, Completion, Group};
 use crate::ids::GroupId;
+use crate::printable::printable;
 use crate::runtime::{Dial, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
-use crate::status::Role;
+use crate::status::{Member, Role};
 use crate::stream::Stream;
 use crate::wire::Intent;
 
@@ -47,6 +50,8 @@ use json::{object, snake_case, ToJson};
 
 /// The longest request in bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
+/// How much of a request is repeated in the log or in an error.
+const SHOWN_BYTES_MAX: usize = 512;
 /// How long a request, or a part of an answer, may be on its way.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a node says that it still works on the answer. This also tells it whether somebody waits.
@@ -149,6 +154,7 @@ impl Request<'_> {
     fn answer(&self, client: &mut Client) -> Result<()> {
         if let ["group" | "change" | "transfer" | "skip", group_id, ..] = self.words {
             let group = self.group(group_id)?;
+            self.authorize(&group)?;
             if let Some(leader) = self.leader_elsewhere(&group)? {
                 let passed = self.pass_on(&leader, client);
                 // What this node knows is better than nothing.
@@ -159,7 +165,7 @@ impl Request<'_> {
             let answer = self.of_group(&group, client)?;
             return client.line(&answer);
         }
-        if self.origin == Origin::Peer {
+        if self.origin.is_peer() {
             return Err(refuse("another node may not ask for this"));
         }
         match self.words {
@@ -195,10 +201,31 @@ impl Request<'_> {
         Ok(Group::new(self.node.clone(), handle))
     }
 
+    /// Refuses a node that is no member of the group, and logs who asks for a change of it.
+    fn authorize(&self, group: &Group) -> Result<()> {
+        let (group_id, asked_by) = (group.status()?.group_id, self.origin);
+        let request = printable(&self.words.join(" "), SHOWN_BYTES_MAX);
+        if let Origin::Peer(peer) = asked_by {
+            let is_peer = |member: &Member| {
+                member.node_id == peer.node_id && member.incarnation == peer.incarnation
+            };
+            if !group.members()?.iter().any(is_peer) && !is_on(Bug::ObeyAnyNode) {
+                tracing::warn!(group = group_id, %asked_by, request, "refused a request of a node that is no member");
+                let message =
+                    format!("{asked_by} is no member of group {group_id}: run raftctl on a member");
+                return Err(Error::rejected(Code::UnknownMember, message));
+            }
+        }
+        if self.words[0] != "group" {
+            tracing::info!(group = group_id, %asked_by, request, "raftctl asks for a change");
+        }
+        Ok(())
+    }
+
     /// The leader of the group, if this node knows one that is another node. A request that was passed on goes no further.
     fn leader_elsewhere(&self, group: &Group) -> Result<Option<Leader>> {
         let status = group.status()?;
-        let is_final = status.role == Role::Leader || self.origin == Origin::Peer;
+        let is_final = status.role == Role::Leader || self.origin.is_peer();
         Ok(status.leader.filter(|leader| !is_final && leader.node_id != self.node.identity.node_id))
     }
 

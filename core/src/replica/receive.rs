@@ -45,7 +45,11 @@ impl<C> Replica<C> {
             let stranger = member.is_some_and(|identity| identity != peer)
                 || matches!(self.phase, Phase::Active | Phase::Removed(_))
                     && envelope.formation != self.meta.formation;
-            if to != self.meta.raft_id || stranger {
+            // Anybody could say that this replica was removed. It sends only to nodes that it knows, so only those answer.
+            let is_known = self.membership.members.is_empty()
+                || self.membership.of_node(peer.node_id).next().is_some()
+                || self.contacts.iter().any(|(_, known)| *known == peer);
+            if to != self.meta.raft_id || stranger || !is_known {
                 return self.drop_message("a refusal by someone who is not a member");
             }
             return self.on_refused(peer, *code, message);
@@ -66,6 +70,12 @@ impl<C> Replica<C> {
         }
         if !self.knows_sender(peer, from) {
             return;
+        }
+        if is_for_members(&envelope.body)
+            && self.membership.get(from).is_none()
+            && !is_on(Bug::ServeAnyRaftId)
+        {
+            return self.drop_message("its sender is no member, as far as this replica knows");
         }
         self.on_body(from, envelope.body);
     }
@@ -97,7 +107,8 @@ impl<C> Replica<C> {
 
     /// Whether the raft id `from` belongs to the sender. A replica that lags may not know newer members
     /// yet. If its membership has never assigned the id, it remembers which peer used it first, and
-    /// accepts it from no other.
+    /// accepts it from no other. Any node of the cluster can claim such an id. So none is accepted while a known member leads:
+    /// this replica does not lag then, or learns of the new member from that leader.
     pub(super) fn knows_sender(&mut self, peer: PeerIdentity, from: RaftId) -> bool {
         if let Some(member) = self.membership.get(from) {
             let identity = member.identity();
@@ -116,6 +127,10 @@ impl<C> Replica<C> {
             self.confirm_removal(peer, from);
             return false;
         }
+        if self.follows_a_member() && !is_on(Bug::FollowAnyRaftId) {
+            self.drop_message("its sender is no member, and the group has a leader");
+            return false;
+        }
         match self.contacts.iter().find(|(raft_id, _)| *raft_id == from) {
             Some((_, known)) => *known == peer,
             None if self.contacts.len() < CONTACTS_MAX => {
@@ -124,6 +139,13 @@ impl<C> Replica<C> {
             }
             None => false,
         }
+    }
+
+    /// Whether this replica leads, or has heard within an election timeout from a leader that it knows as a member.
+    fn follows_a_member(&self) -> bool {
+        let Some(raft) = self.raft.as_ref().map(|raft| &raft.raft) else { return false };
+        self.membership.get(raft.leader_id).is_some()
+            && raft.election_elapsed < raft.election_timeout()
     }
 
     fn on_body(&mut self, from: RaftId, body: PeerMessage) {
@@ -284,6 +306,16 @@ pub(super) fn names_a_member(envelope: &Envelope) -> bool {
     use MessageType::{MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote};
     let kinds = [MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote];
     matches!(&envelope.body, PeerMessage::Raft(message) if kinds.contains(&message.get_msg_type()))
+}
+
+/// Whether a message changes or reveals the state. Its sender repeats it, or asks another member, so a replica that lags need not take it
+/// from a sender that it does not know.
+fn is_for_members(body: &PeerMessage) -> bool {
+    use PeerMessage::{Introduction, Propose, Read, StateHash, StateWanted};
+    matches!(
+        body,
+        Propose { .. } | Read { .. } | StateWanted { .. } | StateHash { .. } | Introduction { .. }
+    )
 }
 
 type Check = Result<(), &'static str>;

@@ -1,5 +1,6 @@
 //! Takes the questions and orders of `raftctl`: from the socket in the data directory, and from nodes that pass them on.
 
+use std::fmt;
 use std::io;
 use std::net::Shutdown;
 use std::os::unix::net::UnixListener;
@@ -13,6 +14,7 @@ use super::api::node_handle::NodeHandle;
 use crate::control_socket;
 use crate::error::Error;
 use crate::lock::Mutex;
+use crate::message::PeerIdentity;
 use crate::stream::Stream;
 
 /// Answers what is asked over a connection. It is called on a thread of its own.
@@ -22,9 +24,27 @@ pub(crate) type Serve = fn(&Arc<NodeHandle>, Box<dyn Stream>, Origin);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// From a process on this machine that may open the socket.
-    Socket,
+    Socket { user_id: u32, process_id: i32 },
     /// From another node, which is not the leader.
-    Peer,
+    Peer(PeerIdentity),
+}
+
+impl Origin {
+    pub(crate) fn is_peer(self) -> bool {
+        matches!(self, Origin::Peer(_))
+    }
+}
+
+/// Who asked, for the log.
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Origin::Socket { user_id, process_id } => {
+                write!(f, "user {user_id} (process {process_id})")
+            }
+            Origin::Peer(peer) => write!(f, "node {}", peer.node_id),
+        }
+    }
 }
 
 /// How long to wait when the system has no descriptors for another connection.
@@ -78,8 +98,13 @@ impl Control {
 /// Accepts connections until the listener is shut down.
 fn accept(node: &Arc<NodeHandle>, listener: &UnixListener) {
     loop {
-        match listener.accept() {
-            Ok((stream, _)) => serve(node, Box::new(stream), Origin::Socket),
+        let accepted = listener
+            .accept()
+            .and_then(|(stream, _)| Ok((control_socket::client_of(&stream)?, stream)));
+        match accepted {
+            Ok(((user_id, process_id), stream)) => {
+                serve(node, Box::new(stream), Origin::Socket { user_id, process_id })
+            }
             Err(_) if node.control.socket.lock().is_closed => return,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(_) => node.system.sleep(ACCEPT_AGAIN),

@@ -109,11 +109,29 @@ impl fmt::Debug for Credentials {
 pub struct Security {
     node_id: NodeId,
     names: NamePattern,
+    trust: Arc<Trust>,
+    /// When the log was last told that the certificate expires, in seconds since 1970.
+    warned_seconds: AtomicU64,
+}
+
+/// The credentials in force. Blocking connections share them, to check their other end again.
+struct Trust {
     /// Counts replacements, so that connections notice them without a lock.
     generation: AtomicU64,
     current: Mutex<Arc<Current>>,
-    /// When the log was last told that the certificate expires, in seconds since 1970.
-    warned_seconds: AtomicU64,
+}
+
+impl Trust {
+    fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
+    }
+
+    fn accepts(&self, session: &Session) -> std::result::Result<(), String> {
+        let verifier = self.current.lock().verifier.clone();
+        let verified =
+            verifier.verify(session.peer_certificates(), UnixTime::now(), KeyUsage::client_auth());
+        verified.map(drop).map_err(|refusal| refusal.0)
+    }
 }
 
 struct Current {
@@ -138,21 +156,21 @@ impl Security {
         let names = NamePattern::new(name, cluster)?;
         let current = Current::new(credentials, &names, node_id)?;
         let current = Mutex::new(Arc::new(current));
-        let (generation, warned_seconds) = (AtomicU64::new(0), AtomicU64::new(0));
-        Ok(Security { node_id, names, generation, current, warned_seconds })
+        let trust = Arc::new(Trust { generation: AtomicU64::new(0), current });
+        Ok(Security { node_id, names, trust, warned_seconds: AtomicU64::new(0) })
     }
 
     /// Replaces the credentials. Connections made from now on use the new ones. On an error nothing changes.
     pub fn replace(&self, credentials: &Credentials) -> Result<()> {
         let current = Current::new(credentials, &self.names, self.node_id)?;
-        *self.current.lock() = Arc::new(current);
-        self.generation.fetch_add(1, Ordering::Release);
+        *self.trust.current.lock() = Arc::new(current);
+        self.trust.generation.fetch_add(1, Ordering::Release);
         Ok(())
     }
 
     /// Changes whenever the credentials do.
     pub fn generation(&self) -> u64 {
-        self.generation.load(Ordering::Acquire)
+        self.trust.generation()
     }
 
     /// When the certificate of this node expires, in seconds since 1970; 0 if it never does.
@@ -183,7 +201,7 @@ impl Security {
             ),
             false => tracing::error!(
                 node,
-                "the certificate of this node has expired: other nodes refuse new connections"
+                "the certificate of this node has expired: other nodes end their connections to it"
             ),
         }
         true
@@ -220,16 +238,13 @@ impl Security {
         self.current().chain.iter().map(|der| der.to_vec()).collect()
     }
 
-    /// Whether the other end would be accepted with the present credentials too.
+    /// Whether the other end would be accepted now: with the present credentials, and at the present time.
     pub fn still_accepts(&self, session: &Session) -> std::result::Result<(), String> {
-        let chain = session.peer_certificates();
-        let verified =
-            self.current().verifier.verify(chain, UnixTime::now(), KeyUsage::client_auth());
-        verified.map(drop).map_err(|refusal| refusal.0)
+        self.trust.accepts(session)
     }
 
     fn current(&self) -> Arc<Current> {
-        self.current.lock().clone()
+        self.trust.current.lock().clone()
     }
 }
 

@@ -1,20 +1,42 @@
-//! A blocking connection with TLS, for snapshots.
+//! A blocking connection with TLS, for snapshots and control requests.
+//!
+//! It may last for hours, or wait for a thread while a key is revoked. So it checks the certificate of the other end again before it
+//! passes on bytes: whenever the credentials have changed, and from time to time, because certificates expire.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::{Shutdown, TcpStream};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::session::{Session, SessionError};
+use super::{Security, Trust};
 use crate::stream::Stream;
+
+const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 pub struct TlsStream {
     stream: TcpStream,
     session: Session,
+    trust: Arc<Trust>,
+    /// With which generation of the credentials, and when, the other end was last accepted.
+    accepted: Option<(u64, Instant)>,
 }
 
 impl TlsStream {
-    pub fn new(stream: TcpStream, session: Session) -> TlsStream {
-        TlsStream { stream, session }
+    pub fn new(stream: TcpStream, session: Session, security: &Security) -> TlsStream {
+        TlsStream { stream, session, trust: security.trust.clone(), accepted: None }
+    }
+
+    /// Fails if the other end would not be accepted any more.
+    fn check_again(&mut self) -> io::Result<()> {
+        let generation = self.trust.generation();
+        let is_fresh =
+            |(of, at): (u64, Instant)| of == generation && at.elapsed() < CHECK_AGAIN_AFTER;
+        if !self.accepted.is_some_and(is_fresh) {
+            self.trust.accepts(&self.session).map_err(|why| failed(SessionError(why)))?;
+            self.accepted = Some((generation, Instant::now()));
+        }
+        Ok(())
     }
 
     pub fn session(&self) -> &Session {
@@ -86,12 +108,13 @@ impl Stream for TlsStream {
         loop {
             let read = self.session.read(&mut room).map_err(failed)?;
             if read > 0 || wanted == 0 || self.session.is_closed() || self.receive(timeout)? == 0 {
-                return Ok(read);
+                return self.check_again().map(|()| read);
             }
         }
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
+        self.check_again()?;
         // Until this succeeds nothing of `bytes` is taken, so the caller may repeat the call.
         self.flush(timeout)?;
         let written = self.session.write(&[IoSlice::new(bytes)]).map_err(failed)?;

@@ -117,8 +117,10 @@ impl Transport {
         let mut connection =
             Connection::new(stream, remote, Phase::AwaitingHello, HANDSHAKE_BYTES_MAX);
         if let Some(security) = &self.options.security {
+            // In this order: if the credentials change in between, the session counts as old.
+            let generation = security.generation();
             match security.accepted() {
-                Ok(session) => connection.begin_session(session, security.generation()),
+                Ok(session) => connection.begin_session(session, generation),
                 Err(error) => return self.refused(remote, &error.to_string()),
             }
         }

@@ -77,7 +77,7 @@ fn secure(
         Error::rejected(Code::HandshakeRefused, message)
     };
     let session = security.dialed().map_err(|error| refused(&error))?;
-    let mut stream = TlsStream::new(stream, session);
+    let mut stream = TlsStream::new(stream, session, security);
     let left = time_left(deadline).unwrap_or_default();
     stream.shake_hands(left).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => refused(&error),

@@ -112,8 +112,9 @@ pub enum Inbound {
         peer: PeerIdentity,
         stream: Box<dyn Stream>,
     },
-    /// A peer passes on what `raftctl` asks. The stream is like that of a snapshot.
+    /// A listed peer passes on what `raftctl` asks. The stream is like that of a snapshot.
     Control {
+        peer: PeerIdentity,
         stream: Box<dyn Stream>,
     },
 }
@@ -331,6 +332,7 @@ impl Transport {
     /// Handles an event of the poll whose token is `first_token` or larger.
     pub fn handle(&mut self, event: &Event, inbound: &mut Vec<Inbound>) {
         let Some(offset) = event.token().0.checked_sub(self.first_token) else { return };
+        self.notice_new_credentials(inbound);
         let Some(slot) = offset.checked_sub(1) else {
             self.accept_more = true;
             self.accept_some();

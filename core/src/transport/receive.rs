@@ -13,6 +13,7 @@ use super::dial::ENDS_HANDSHAKE;
 use super::peer::Advertised;
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::{Inbound, Intent, Refuser, Transport};
+use crate::deliberate::{is_on, Bug};
 use crate::error::Code;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
@@ -133,6 +134,12 @@ impl Transport {
     fn check_proof(&self, connection: &Connection, claimed: NodeId) -> Result<(), Refuse> {
         match (&self.options.security, &connection.session) {
             (Some(security), Some(session)) => {
+                // The session verifies with the credentials of the time when it began.
+                let is_old = connection.generation != security.generation();
+                if is_old && !is_on(Bug::FinishAHandshakeWithARevokedKey) {
+                    let refuse = |why| Refuse::new(Code::HandshakeRefused, why);
+                    security.still_accepts(session).map_err(refuse)?;
+                }
                 handshake::check_proof(security.peer(session), claimed)
             }
             (None, None) => Ok(()),
@@ -295,6 +302,15 @@ impl Transport {
             }
         }
         self.rollback.check(&hello.peer_info)?;
+        let is_member =
+            self.peers.get(&node_id).is_some_and(|peer| peer.lists(identity.incarnation));
+        if hello.intent == Intent::Control && !is_member {
+            let sentence = format!(
+                "node {node_id} is no member of a group of node {}, and may not ask it anything: run raftctl on a member",
+                self.options.identity.node_id
+            );
+            return Err(Refuse::new(Code::UnknownMember, sentence));
+        }
         if hello.intent != Intent::Messages {
             return Ok(());
         }
@@ -440,12 +456,14 @@ impl Transport {
         let ready = Ok(());
         match ready.and_then(|()| stream.set_nonblocking(false)) {
             Ok(()) => {
-                let stream: Box<dyn Stream> = match connection.session {
-                    Some(session) => Box::new(TlsStream::new(stream, *session)),
-                    None => stream.into(),
+                let stream: Box<dyn Stream> = match (connection.session, &self.options.security) {
+                    (Some(session), Some(security)) => {
+                        Box::new(TlsStream::new(stream, *session, security))
+                    }
+                    _ => stream.into(),
                 };
                 inbound.push(match intent {
-                    Intent::Control => Inbound::Control { stream },
+                    Intent::Control => Inbound::Control { peer, stream },
                     _ => Inbound::Snapshot { peer, stream },
                 });
             }

@@ -4,6 +4,8 @@
 //! another, and no message is lost: the end that dialed says that it sends nothing more on the old connection, waits
 //! until the other end has read everything and closes it, and dials again. What is to be sent meanwhile is held. The
 //! end that accepted a connection asks the other one to do that, with an empty ping.
+//!
+//! Certificates also expire. So the connections are checked again in turn, one a second.
 
 use super::connection::{Connection, Phase};
 use super::{Inbound, Transport};
@@ -11,6 +13,8 @@ use crate::wire::frame::{self, FrameKind};
 
 /// How long to wait between two connections. Renewing one takes a few round trips.
 const INTERVAL_MS: u64 = 200;
+/// How long to wait between the checks of two certificates. One takes about 0.1 ms of the event loop.
+const CHECK_INTERVAL_MS: u64 = 1_000;
 
 /// The progress of the renewal.
 #[derive(Debug, Default)]
@@ -19,17 +23,33 @@ pub struct Renewal {
     generation: u64,
     /// When to renew the next connection; `None` if all are new.
     next_ms: Option<u64>,
+    /// When to check the next certificate, and from which slot on to look for it.
+    check_ms: u64,
+    check_slot: usize,
 }
 
 impl Transport {
-    /// Does what is due. Costs one atomic load if nothing is.
-    pub(super) fn renew_connections(&mut self, inbound: &mut Vec<Inbound>) {
+    /// Closes the connections that new credentials do not accept, before anything more is read from them. Costs one atomic load if
+    /// there are no new ones.
+    pub(super) fn notice_new_credentials(&mut self, inbound: &mut Vec<Inbound>) {
         let Some(security) = &self.options.security else { return };
         let generation = security.generation();
         if generation != self.renewal.generation {
-            self.renewal = Renewal { generation, next_ms: Some(self.now_ms) };
-            self.close_refused(inbound);
+            (self.renewal.generation, self.renewal.next_ms) = (generation, Some(self.now_ms));
+            (0..self.slots.len()).for_each(|slot| self.close_if_refused(slot, inbound));
         }
+    }
+
+    /// Does what is due.
+    pub(super) fn renew_connections(&mut self, inbound: &mut Vec<Inbound>) {
+        if self.options.security.is_none() {
+            return;
+        }
+        self.notice_new_credentials(inbound);
+        if self.renewal.check_ms <= self.now_ms {
+            self.check_next_certificate(inbound);
+        }
+        let generation = self.renewal.generation;
         if self.renewal.next_ms.is_none_or(|next_ms| next_ms > self.now_ms) {
             return;
         }
@@ -50,17 +70,30 @@ impl Transport {
         self.status.bytes_out += connection.write().unwrap_or(0) as u64;
     }
 
-    fn close_refused(&mut self, inbound: &mut Vec<Inbound>) {
-        let Some(security) = self.options.security.clone() else { return };
-        for slot in 0..self.slots.len() {
-            let Some(connection) = &self.slots[slot] else { continue };
-            let Some(session) = connection.session.as_ref().filter(|s| s.is_established()) else {
-                continue;
-            };
-            if let Err(why) = security.still_accepts(session) {
-                self.refused(connection.remote, &why);
-                self.close(slot, &why, inbound);
-            }
+    fn check_next_certificate(&mut self, inbound: &mut Vec<Inbound>) {
+        self.renewal.check_ms = self.now_ms + CHECK_INTERVAL_MS;
+        // A handshake that began with earlier credentials may have ended after the renewal did.
+        self.renewal.next_ms.get_or_insert(self.now_ms);
+        let count = self.slots.len();
+        let mut in_turn = (0..count).map(|offset| (self.renewal.check_slot + offset) % count);
+        let is_in_use = |slot: &usize| {
+            self.slots[*slot].as_ref().is_some_and(|connection| !connection.phase.is_handshake())
+        };
+        let Some(slot) = in_turn.find(is_in_use) else { return };
+        self.renewal.check_slot = slot + 1;
+        self.close_if_refused(slot, inbound);
+    }
+
+    fn close_if_refused(&mut self, slot: usize, inbound: &mut Vec<Inbound>) {
+        let (Some(security), Some(connection)) = (&self.options.security, &self.slots[slot]) else {
+            return;
+        };
+        let Some(session) = connection.session.as_ref().filter(|s| s.is_established()) else {
+            return;
+        };
+        if let Err(why) = security.still_accepts(session) {
+            self.refused(connection.remote, &why);
+            self.close(slot, &why, inbound);
         }
     }
 

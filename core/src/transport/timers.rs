@@ -217,8 +217,10 @@ impl Transport {
         let hello = Hello::new(own, Intent::Messages, expected);
         connection.phase = Phase::AwaitingAnswer { node_id };
         if let Some(security) = &self.options.security {
+            // In this order: if the credentials change in between, the session counts as old.
+            let generation = security.generation();
             match security.dialed() {
-                Ok(session) => connection.begin_session(session, security.generation()),
+                Ok(session) => connection.begin_session(session, generation),
                 Err(error) => return self.close(slot, &error.to_string(), inbound),
             }
         }

@@ -17,6 +17,7 @@ mod large_entries;
 mod membership;
 mod on_disk;
 mod options;
+mod outsiders;
 mod pending;
 mod progress;
 mod removal;

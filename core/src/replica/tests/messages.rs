@@ -322,3 +322,45 @@ fn the_answer_to_a_read_of_an_earlier_boot_answers_none_of_this_one() {
     }
     assert!(world.outcome(read).as_ref().unwrap().index >= newer);
 }
+
+/// A message of node 9, which is no member, and claims a raft id that the group has not assigned.
+fn from_stranger(world: &mut World, to: NodeId, body: PeerMessage) {
+    let (formation, to_incarnation) = (world.status(to).formation, identity(to).incarnation);
+    let envelope = Envelope { group_id: GROUP, formation, from: 9, to, to_incarnation, body };
+    world.step(to, Event::Message { peer: identity(9), envelope });
+}
+
+#[test]
+fn a_node_that_is_no_member_cannot_displace_a_leader_that_is_alive() {
+    let mut world = group();
+    for to in 1..=3 {
+        let heartbeat = Message { to, ..message(MessageType::MsgHeartbeat, 9, 3) };
+        from_stranger(&mut world, to, PeerMessage::Raft(heartbeat));
+        assert_eq!(world.status(to).term, 2, "node {to} follows it");
+    }
+    serves(world);
+}
+
+#[test]
+fn a_node_that_is_no_member_gets_no_answer_and_no_state_from_a_replica_without_a_leader() {
+    let mut world = group();
+    world.crash(2);
+    world.restart(2).unwrap();
+    world.network.clear();
+    let requests =
+        [PeerMessage::StateWanted { index: 0 }, PeerMessage::Read { boot: 1, sequence: 1 }];
+    for (request, count) in requests.into_iter().zip(1..) {
+        from_stranger(&mut world, 2, request);
+        assert!(world.network.is_empty(), "it is answered");
+        assert_eq!(world.node(2).replica.as_ref().unwrap().refused_messages, count);
+    }
+}
+
+#[test]
+fn a_node_that_is_no_member_cannot_tell_a_replica_that_it_is_out() {
+    for code in [crate::Code::Removed, crate::Code::WrongIdentity] {
+        let mut world = group();
+        from_stranger(&mut world, 2, PeerMessage::Refused { code, message: "go".to_string() });
+        serves(world);
+    }
+}

@@ -105,7 +105,9 @@ impl EventLoop {
             }
             Inbound::Marked { mark } => self.mark_directory(mark),
             Inbound::Snapshot { peer, stream } => self.receive_snapshot(peer, stream),
-            Inbound::Control { stream } => control::serve(&self.node, stream, Origin::Peer),
+            Inbound::Control { peer, stream } => {
+                control::serve(&self.node, stream, Origin::Peer(peer))
+            }
         }
     }
 

@@ -116,6 +116,13 @@ impl EventLoop {
 
     /// Receives a snapshot over a connection that a peer opened for it.
     pub(super) fn receive_snapshot(&mut self, peer: PeerIdentity, stream: Box<dyn Stream>) {
+        // A stranger that said nothing would hold one of the few threads until the timeout.
+        if !self.groups.values().any(|hosted| receive::may_send(&hosted.group, peer)) {
+            return tracing::debug!(
+                peer = peer.node_id,
+                "refused a snapshot of a node that is no member"
+            );
+        }
         let timeout_ms = |hosted: &HostedGroup| hosted.group.options.snapshot_transfer_timeout_ms;
         let timeout_ms = self.groups.values().map(timeout_ms).max().unwrap_or(0);
         let stall_max = Duration::from_millis(timeout_ms);

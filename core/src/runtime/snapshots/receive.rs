@@ -13,6 +13,7 @@ use crate::error::{Code, Error, Result};
 use crate::message::PeerIdentity;
 use crate::replica::{Event, SnapshotMeta};
 use crate::snapshot::{receive_snapshot, Begin, Manifest, SnapshotPoint};
+use crate::status::Member;
 use crate::stream::Stream;
 
 /// The largest snapshot, in bytes, that is accepted from a peer. In practice the disk sets the limit.
@@ -46,7 +47,7 @@ fn receive_over(
     progress: &Progress,
 ) -> Result<()> {
     let accept = |begin: &Begin| {
-        let group = accept(node, begin)?;
+        let group = accept(node, peer, begin)?;
         // The sender waits meanwhile.
         save_old_state(node, &group, stall_max / 2);
         progress.begin(group, begin.point.index, begin.stream_bytes);
@@ -63,7 +64,7 @@ fn receive_over(
 }
 
 /// Checks whether an announced snapshot can be of use here. The sender gets the error.
-fn accept(node: &NodeHandle, begin: &Begin) -> Result<Arc<GroupHandle>> {
+fn accept(node: &NodeHandle, peer: PeerIdentity, begin: &Begin) -> Result<Arc<GroupHandle>> {
     let group_id = begin.point.group_id;
     let Some(group) = node.group(group_id) else {
         return Err(Error::rejected(
@@ -71,6 +72,10 @@ fn accept(node: &NodeHandle, begin: &Begin) -> Result<Arc<GroupHandle>> {
             format!("group {group_id} does not run on node {}", node.identity.node_id),
         ));
     };
+    if !may_send(&group, peer) {
+        let message = format!("node {} is no member of group {group_id}", peer.node_id);
+        return Err(Error::rejected(Code::UnknownMember, message));
+    }
     // A machine that fails at an entry does so after every start. If the group has gone on, only a snapshot gets it past that entry.
     if let Some(error) = group.check_in_service().err().filter(|e| e.code != Code::ApplyFailed) {
         return Err(error);
@@ -83,6 +88,14 @@ fn accept(node: &NodeHandle, begin: &Begin) -> Result<Arc<GroupHandle>> {
         ));
     }
     Ok(group)
+}
+
+/// Whether a peer may send a snapshot of a group. A replica that is new, or lags, may not know its leader as a member yet. Its status
+/// names no leader then.
+pub(in crate::runtime) fn may_send(group: &GroupHandle, peer: PeerIdentity) -> bool {
+    let is_peer =
+        |member: &Member| member.node_id == peer.node_id && member.incarnation == peer.incarnation;
+    group.members().iter().any(is_peer) || group.status().leader.is_none()
 }
 
 fn received<C>(peer: PeerIdentity, begin: &Begin, manifest: &Manifest) -> Event<C> {

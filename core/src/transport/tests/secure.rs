@@ -1,8 +1,8 @@
 //! Transports with TLS.
 
-use super::refusals::opened;
+use super::refusals::{mark_of, opened};
 use super::*;
-use crate::security::{generate_cluster_key, Credentials, Security};
+use crate::security::{generate_cluster_key, Credentials, Security, TlsStream};
 
 fn security(key: &str, node_id: NodeId) -> Arc<Security> {
     let credentials = Credentials::ClusterKey(key.to_string());
@@ -207,10 +207,6 @@ const IN_FLIGHT_MAX: u64 = 16;
 fn new_credentials_renew_connections_without_losing_a_message() {
     let (mut one, mut two, old) = pair();
     let new = generate_cluster_key().unwrap();
-    let replace = |node: &Node, keys: &str| {
-        let security = node.transport.options.security.as_ref().unwrap();
-        security.replace(&Credentials::ClusterKey(keys.to_string())).unwrap();
-    };
     let is_renewed = |node: &Node| {
         let generation = node.transport.options.security.as_ref().unwrap().generation();
         let is_in_use =
@@ -223,8 +219,8 @@ fn new_credentials_renew_connections_without_losing_a_message() {
     let (mut sent, mut received) = (0, 0);
     for step in [format!("{old} {new}"), format!("{new} {old}"), new.clone()] {
         let connections = [&one, &two].map(|node| node.transport.serial);
-        replace(&one, &step);
-        replace(&two, &step);
+        replace_keys(&one, &step);
+        replace_keys(&two, &step);
         drive(&mut [&mut one, &mut two], "renew", |nodes| {
             // A queue that is full takes no more, and renewing may take long on a busy machine.
             if sent < received + IN_FLIGHT_MAX {
@@ -240,11 +236,11 @@ fn new_credentials_renew_connections_without_losing_a_message() {
         });
         assert!(one.transport.serial > connections[0] && two.transport.serial > connections[1]);
     }
-    replace(&two, &old);
+    replace_keys(&two, &old);
     drive(&mut [&mut one, &mut two], "refuse the other key", |nodes| {
         nodes.iter().all(|node| node.connected_peers() == 0)
     });
-    replace(&one, &old);
+    replace_keys(&one, &old);
     drive(&mut [&mut one, &mut two], "connect with the same key", |nodes| {
         nodes.iter().all(|node| node.connected_peers() == 1)
     });
@@ -274,4 +270,67 @@ fn a_signal_does_not_end_the_handshake_of_a_blocking_dial() {
     }
     let error = dialing.join().unwrap();
     assert!(!error.message.contains("Interrupted"), "{error}");
+}
+
+fn replace_keys(node: &Node, keys: &str) {
+    let security = node.transport.options.security.as_ref().unwrap();
+    security.replace(&Credentials::ClusterKey(keys.to_string())).unwrap();
+}
+
+#[test]
+fn a_handshake_that_spans_the_revocation_of_its_key_is_refused() {
+    let (old, new) = (generate_cluster_key().unwrap(), generate_cluster_key().unwrap());
+    let mut two = node(&format!("{old} {new}"), 2);
+    let socket = TcpStream::connect(two.address()).unwrap();
+    drive(&mut [&mut two], "accept", |nodes| {
+        nodes[0].transport.slots.iter().flatten().count() == 1
+    });
+    replace_keys(&two, &new);
+    two.turn();
+    let hello = Hello::new(Node::new(1).transport.peer_info(), Intent::Messages, identity(2));
+    let thief = std::thread::spawn(move || {
+        let security = security(&old, 1);
+        let mut stream = TlsStream::new(socket, security.dialed().unwrap(), &security);
+        stream.shake_hands(TIMEOUT).unwrap();
+        stream.write(&hello.encode(), TIMEOUT).unwrap();
+        let mut answer = [0; 4];
+        stream.read(&mut answer, TIMEOUT).unwrap();
+        answer[3]
+    });
+    drive(&mut [&mut two], "the answer", |_| thief.is_finished());
+    assert_eq!(thief.join().unwrap(), FrameKind::Refuse as u8);
+}
+
+#[test]
+fn a_snapshot_connection_neither_reads_nor_writes_once_its_key_is_revoked() {
+    let (old, new) = (generate_cluster_key().unwrap(), generate_cluster_key().unwrap());
+    let mut two = node(&old, 2);
+    let (own, address) = (Node::new(1).transport.peer_info(), two.address());
+    let thief = std::thread::spawn(move || {
+        let (security, intent) = (security(&old, 1), Intent::Snapshot);
+        dial_blocking(&own, Some(&security), &address, intent, 2, TIMEOUT, |_| Ok(())).unwrap().0
+    });
+    drive(&mut [&mut two], "hand over", |nodes| !nodes[0].inbound.is_empty());
+    let Some(Inbound::Snapshot { mut stream, .. }) = two.inbound.pop() else { panic!() };
+    let mut thief = thief.join().unwrap();
+    thief.write(b"ab", TIMEOUT).unwrap();
+    assert_eq!(stream.read(&mut [0], TIMEOUT).unwrap(), 1);
+    replace_keys(&two, &new);
+    for result in [stream.read(&mut [0], TIMEOUT), stream.write(b"state", TIMEOUT)] {
+        assert!(result.unwrap_err().to_string().contains("another authority"));
+    }
+}
+
+#[test]
+fn another_node_at_the_address_of_a_member_cannot_mark_a_directory() {
+    let key = generate_cluster_key().unwrap();
+    // It says that it is node 2, and remembers more of node 1, but has the certificate of node 3.
+    let mut liar = Node::with(2, |options| options.security = Some(security(&key, 3)));
+    let mut one = node(&key, 1);
+    liar.transport.rollback.met(&PeerInfo { openings: opened(&[5]), ..one.transport.peer_info() });
+    one.knows(&[&liar]);
+    drive(&mut [&mut one, &mut liar], "hear the lie", |nodes| {
+        nodes[0].transport.status().troubles.iter().any(|(_, why)| why.contains("older copy"))
+    });
+    assert_eq!(mark_of(&one), None);
 }

@@ -289,3 +289,33 @@ fn a_private_key_that_cannot_be_read_is_not_shown_in_the_error() {
     let missing = authority.path("missing.key");
     assert!(refusal(missing.clone()).contains(&missing), "a path is no secret");
 }
+
+#[test]
+fn a_connection_ends_when_the_certificate_of_its_other_end_expires() {
+    let authority = Authority::new("expiry");
+    authority.issue("two", "URI:libraft://orchard/node/2", LATER);
+    let security = Arc::new(authority.security("two", 2).unwrap());
+    let mut two = Node::with(2, |options| options.security = Some(security));
+    // On a busy machine a certificate may expire before it has connected. Then one that lasts longer is tried.
+    for seconds in [3, 12, 48] {
+        let date = Command::new("date")
+            .args(["-ud", &format!("+{seconds} sec"), "+%Y%m%d%H%M%SZ"])
+            .output();
+        authority.issue("one", NODE_1, String::from_utf8(date.unwrap().stdout).unwrap().trim());
+        let Ok(security) = authority.security("one", 1) else { continue };
+        let mut one = Node::with(1, |options| options.security = Some(Arc::new(security)));
+        one.knows(&[&two]);
+        let mut has_connected = false;
+        two.transport.refusals.clear();
+        drive(&mut [&mut one, &mut two], "the expiry", |nodes| {
+            has_connected |= nodes[0].connected_peers() == 1;
+            let has_expired =
+                nodes[1].transport.refusals.iter().any(|why| why.contains("has expired"));
+            has_expired && nodes.iter().all(|node| node.connected_peers() == 0)
+        });
+        if has_connected {
+            return;
+        }
+    }
+    panic!("the nodes never connected");
+}

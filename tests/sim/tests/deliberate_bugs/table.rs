@@ -171,6 +171,29 @@ pub const TABLE: &[Row] = &[
         }],
     ),
     row(
+        Bug::ObeyAnyNode,
+        &[By::Test {
+            suite: Suite::Nodes,
+            module: "outsiders",
+            name: "only_members_of_a_group_may_ask_about_it_or_change_it",
+        }],
+    ),
+    row(
+        Bug::ServeAnyRaftId,
+        &[core(
+            "replica::tests::messages",
+            "a_node_that_is_no_member_gets_no_answer_and_no_state_from_a_replica_without_a_leader",
+        )],
+    ),
+    row(
+        Bug::FollowAnyRaftId,
+        &[core("replica::tests::messages", "a_node_that_is_no_member_cannot_displace_a_leader_that_is_alive")],
+    ),
+    row(
+        Bug::FinishAHandshakeWithARevokedKey,
+        &[core("transport::tests::secure", "a_handshake_that_spans_the_revocation_of_its_key_is_refused")],
+    ),
+    row(
         Bug::BelieveAnyClaim,
         &[
             core("transport::tests::secure", "who_is_not_the_node_that_it_says_it_is_is_refused"),

@@ -1,0 +1,55 @@
+//! Makes text from a peer or an archive fit for a log or a terminal.
+
+/// Ends a text that was cut.
+const CUT: &str = "...";
+
+/// Returns `text` in one line of at most `bytes_max` bytes. Characters that move the cursor, begin a command of a terminal, or
+/// reorder the line are escaped as in Rust: `\n`, `\u{1b}`. Backslashes are not, so that a second call changes nothing.
+pub fn printable(text: &str, bytes_max: usize) -> String {
+    let mut shown = String::with_capacity(text.len().min(bytes_max));
+    // Where to cut if the whole does not fit.
+    let mut fitting = 0;
+    for character in text.chars() {
+        match is_unprintable(character) {
+            true => shown.extend(character.escape_default()),
+            false => shown.push(character),
+        }
+        if shown.len() > bytes_max {
+            shown.truncate(fitting);
+            shown.push_str(&CUT[..CUT.len().min(bytes_max)]);
+            break;
+        }
+        if shown.len() + CUT.len() <= bytes_max {
+            fitting = shown.len();
+        }
+    }
+    shown
+}
+
+/// Control characters, the separators of lines and paragraphs, and the marks that change the direction of writing.
+pub(crate) fn is_unprintable(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_could_forge_a_line_or_command_a_terminal_is_escaped_once() {
+        let shown = printable("gr\u{fc}n\n\u{1b}[2J\u{9b}\u{202e}\\", 100);
+        assert_eq!(shown, "gr\u{fc}n\\n\\u{1b}[2J\\u{9b}\\u{202e}\\");
+        assert_eq!(printable(&shown, 100), shown);
+    }
+
+    #[test]
+    fn a_long_text_is_cut_between_characters_and_says_so() {
+        assert_eq!(printable("abcdefgh", 8), "abcdefgh");
+        assert_eq!(printable("abcdefghi", 8), "abcde...");
+        for bytes_max in 0..20 {
+            let shown = printable(&"\u{e4}\u{1b}".repeat(1000), bytes_max);
+            assert!(shown.len() <= bytes_max, "{shown}");
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Tests of nodes that have a certificate of the cluster, but are no members of a group.
+
+use libraft::ids::{Uuid, FEATURE_LEVEL};
+use libraft::message::PeerIdentity;
+use libraft::security::Security;
+use libraft::stream::Stream;
+use libraft::transport::{dial_blocking, Intent};
+use libraft::wire::PeerInfo;
+use libraft::{Code, Credentials, Error, GroupOptions, Node};
+
+use crate::support::membership::roles;
+use crate::support::{
+    cluster, group_options, leader, members_of, node_options, start, Behaviour, Folder, TIMEOUT,
+};
+
+/// Dials node `to` as `own`, with a valid certificate.
+fn dial(
+    folder: &Folder,
+    own: PeerIdentity,
+    to: u64,
+    intent: Intent,
+) -> Result<Box<dyn Stream>, Error> {
+    let options = node_options(folder, own.node_id);
+    let credentials = Credentials::ClusterKey(options.cluster_key);
+    let security = Security::new(&credentials, "", &options.cluster, own.node_id).unwrap();
+    let identity = libraft::disk::FileSystem::new(options.directory);
+    let identity = libraft::directory::Identity::find(&identity).unwrap();
+    let own = PeerInfo {
+        cluster: options.cluster,
+        identity: own,
+        openings: identity.map(|identity| identity.openings).unwrap_or_default(),
+        feature_level: FEATURE_LEVEL,
+        advertised_address: String::new(),
+        frame_bytes_max: 1 << 20,
+    };
+    let dialed =
+        dial_blocking(&own, Some(&security), &folder.address(to), intent, to, TIMEOUT, |_| Ok(()));
+    dialed.map(|(stream, ..)| stream)
+}
+
+/// Sends a control request, and returns the answer.
+fn ask(mut stream: Box<dyn Stream>, words: &[&str]) -> String {
+    stream.write(format!("{}\0\0", words.join("\0")).as_bytes(), TIMEOUT).unwrap();
+    let (mut answer, mut buffer) = (Vec::new(), [0; 4096]);
+    while let Ok(count @ 1..) = stream.read(&mut buffer, TIMEOUT) {
+        answer.extend(&buffer[..count]);
+    }
+    String::from_utf8(answer).unwrap()
+}
+
+fn identity_of(node: &Node) -> PeerIdentity {
+    let status = node.status().unwrap();
+    PeerIdentity { node_id: status.node_id, incarnation: status.incarnation }
+}
+
+#[test]
+fn only_members_of_a_group_may_ask_about_it_or_change_it() {
+    let folder = Folder::with_key();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    let at = leader(&members);
+    let (leading, follower) = (&members[at], identity_of(&members[(at + 1) % 3].node));
+    let to = at as u64 + 1;
+    let outsider = Node::open(node_options(&folder, 4)).unwrap();
+    let emptied = PeerIdentity { incarnation: Uuid([7; 16]), ..follower };
+    for own in [identity_of(&outsider), emptied] {
+        dial(&folder, own, to, Intent::Control).expect_err("it may ask");
+    }
+
+    // It becomes a member of another group of the same node.
+    let both = [leading.node.clone(), outsider.clone()];
+    let options = GroupOptions { group_id: 2, ..group_options(&members_of(&both)) };
+    let others = both.map(|node| start(node, options.clone(), Behaviour::default()));
+    others.iter().for_each(|member| member.group.wait_ready(TIMEOUT).unwrap());
+    let (before, victim) = (roles(&leading.group), follower.node_id.to_string());
+    let remove = ["change", "1", "remove", &victim, "", "", "force"];
+    for words in [&remove[..], &["group", "1"], &["transfer", "1", &victim], &["skip", "1", "2"]] {
+        let answer =
+            ask(dial(&folder, identity_of(&outsider), to, Intent::Control).unwrap(), words);
+        assert!(answer.contains("node 4 is no member of group 1"), "{words:?}: {answer}");
+    }
+    assert_eq!(roles(&leading.group), before);
+    let answer = ask(dial(&folder, follower, to, Intent::Control).unwrap(), &["group", "1"]);
+    assert!(answer.contains("\"members\""), "{answer}");
+}
+
+#[test]
+fn a_node_that_is_no_member_cannot_occupy_the_threads_that_receive_snapshots() {
+    let folder = Folder::with_key();
+    let _members = cluster(&folder, 3, |_| Behaviour::default());
+    let outsider = PeerIdentity { node_id: 4, incarnation: Uuid([4; 16]) };
+    let mut stream = dial(&folder, outsider, 1, Intent::Snapshot).unwrap();
+    assert_eq!(stream.read(&mut [0], TIMEOUT).ok(), Some(0), "the node waits for its snapshot");
+    let refused = dial(&folder, outsider, 1, Intent::Control).unwrap_err();
+    assert_eq!(refused.code, Code::UnknownMember);
+}
