@@ -101,6 +101,10 @@ bugs! {
     CommitWithoutAQuorum,
     /// A leader stays although its disk hangs or is full, or its machine applies nothing.
     KeepASickLeader,
+    /// Leadership is offered to a member whatever it reports, and however often it has not taken over.
+    OfferLeadershipBlindly,
+    /// A member whose state machine has failed never compacts its log.
+    KeepTheLogOfAFailedMachine,
     /// For every heartbeat response, a lagging member is sent all the entries that it lacks.
     HeedEveryAnswer,
     /// The commit index of a heartbeat is trusted, even if it is beyond the end of the log.

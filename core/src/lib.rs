@@ -62,5 +62,5 @@ pub use machine::StateMachine;
 pub use node::Node;
 pub use options::{GroupOptions, InitialMember, NodeOptions};
 pub use security::{generate_cluster_key, Credentials};
-pub use status::{GroupStatus, Member, MemberRole, NodeStatus, Role};
+pub use status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
 pub use storage::Storage;

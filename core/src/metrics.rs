@@ -50,8 +50,6 @@ pub struct GroupMetrics {
     /// By the number of the error code.
     failures: Mutex<BTreeMap<i32, u64>>,
     pub leader_changes: AtomicU64,
-    /// As of the last tick.
-    pub failures_tolerated: AtomicU64,
     snapshot_index: AtomicU64,
     /// When there was a new snapshot, in seconds since the beginning of 1970.
     snapshot_at_seconds: AtomicU64,
@@ -112,12 +110,19 @@ pub struct NodeTimes<'a> {
 /// Writes everything in the text format of Prometheus, version 0.0.4.
 pub fn text(
     node: &NodeStatus,
+    healthy: bool,
     now_seconds: u64,
     times: &NodeTimes<'_>,
     groups: &[GroupView<'_>],
 ) -> String {
     let mut text = Text::default();
     node_metrics(&mut text, node, times);
+    text.family(
+        "libraft_healthy",
+        "gauge",
+        "1 if the node and all its groups serve. `raftctl health` says why not.",
+    );
+    text.sample("", "", u64::from(healthy));
     snapshot_ages(&mut text, now_seconds, groups);
     group_metrics(&mut text, groups);
     leader_metrics(&mut text, groups);
@@ -219,7 +224,10 @@ fn snapshot_ages(text: &mut Text, now_seconds: u64, groups: &[GroupView<'_>]) {
 
 fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     type Value = fn(&GroupView<'_>) -> u64;
-    let values: [(&str, &str, &str, Value); 14] = [
+    let values: [(&str, &str, &str, Value); 15] = [
+        ("healthy", "gauge", "1 if the replica serves. `raftctl health` says why not.", |g| {
+            u64::from(g.status.healthy)
+        }),
         ("leader", "gauge", "The node that leads the group; 0 if this node knows of none.", |g| {
             g.status.leader.as_ref().map_or(0, |leader| leader.node_id)
         }),
@@ -321,7 +329,7 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         "How many more voters may fail before the group stops. Only the leader knows it.",
     );
     for group in led() {
-        text.sample("", &labels(group), group.metrics.failures_tolerated.load(Ordering::Relaxed));
+        text.sample("", &labels(group), group.status.failures_tolerated);
     }
     text.family("libraft_group_voters", "gauge", "Members that vote. Only the leader knows it.");
     for group in led() {
@@ -448,17 +456,19 @@ mod tests {
             text: String::new(),
             machine_version: 0,
             feature_level: 0,
+            problem: String::new(),
         }
     }
 
     #[test]
     fn only_a_leader_says_how_many_voters_may_still_fail() {
-        let metrics = GroupMetrics { failures_tolerated: 2.into(), ..Default::default() };
+        let metrics = GroupMetrics::default();
         for role in [Role::Leader, Role::Follower] {
-            let status = GroupStatus { group_id: 7, role, ..Default::default() };
+            let status =
+                GroupStatus { group_id: 7, role, failures_tolerated: 2, ..Default::default() };
             let group = GroupView { status, members: Vec::new(), metrics: &metrics };
             let times = NodeTimes { sync: &Histogram::default(), round_trips: &BTreeMap::new() };
-            let text = text(&NodeStatus::default(), 0, &times, &[group]);
+            let text = text(&NodeStatus::default(), true, 0, &times, &[group]);
             let says_it = text.contains("libraft_group_failures_tolerated{group=\"7\"} 2\n");
             assert_eq!(says_it, role == Role::Leader, "{text}");
         }
@@ -473,7 +483,7 @@ mod tests {
             GroupStatus { group_id: 7, last_index: 100, role: Role::Leader, ..Default::default() };
         let group = GroupView { status, members, metrics: &Default::default() };
         let times = NodeTimes { sync: &Histogram::default(), round_trips: &BTreeMap::new() };
-        let text = text(&NodeStatus::default(), 0, &times, &[group]);
+        let text = text(&NodeStatus::default(), true, 0, &times, &[group]);
         assert_eq!(text.matches("peer=\"3\"").count(), 4, "{text}");
         assert!(text.contains("libraft_member_lag_entries{group=\"7\",peer=\"3\"} 70\n"), "{text}");
     }
@@ -493,7 +503,7 @@ mod tests {
         metrics.note_snapshot(40, || 1_900);
         let status = GroupStatus { group_id: 7, snapshot_index: 40, ..Default::default() };
         let group = GroupView { status, members: Vec::new(), metrics: &metrics };
-        let text = text(&node, 2_000, &times, &[group]);
+        let text = text(&node, true, 2_000, &times, &[group]);
         for line in [
             "libraft_disk_sync_seconds_bucket{le=\"0.0001\"} 1",
             "libraft_disk_sync_seconds_bucket{le=\"0.00025\"} 3",

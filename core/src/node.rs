@@ -9,7 +9,7 @@ use crate::machine::{RequestHandler, StateMachine};
 use crate::options::{GroupOptions, NodeOptions};
 use crate::runtime::{refuse_on_library_thread, NodeHandle, SteppedNode};
 use crate::security::Credentials;
-use crate::status::NodeStatus;
+use crate::status::{Health, NodeStatus};
 
 /// An open node. All clones refer to the same node. When the last clone is dropped, the node begins to close;
 /// the drop does not block.
@@ -105,6 +105,18 @@ impl Node {
     pub fn metrics(&self) -> Result<String> {
         self.inner.handle.check_process()?;
         Ok(self.inner.handle.metrics())
+    }
+
+    /// Whether the node serves, why not, and whether its groups go on without it. Answer a readiness probe with it.
+    ///
+    /// A node is not healthy while no group runs on it, or while one of its replicas waits to be added, has no
+    /// working leader, restores, lags, has not got its vote back after the node was emptied, has a warning, or has
+    /// failed. Nor is it if its disk is full or hangs, its snapshot storage hangs, or its certificate has expired.
+    ///
+    /// **Threads**: any thread; never blocks. Also works after the node was closed.
+    pub fn health(&self) -> Result<Health> {
+        self.inner.handle.check_process()?;
+        Ok(self.inner.handle.health())
     }
 
     /// The status of the node. Also works after the node was closed.

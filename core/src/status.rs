@@ -7,6 +7,17 @@
 use crate::error::{Error, Leader};
 use crate::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
+/// Whether a node serves, and why not. `raftctl health` gives the same answer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Health {
+    /// Whether the node and all of its groups serve. Then it can take the place of another one in a rolling restart.
+    pub healthy: bool,
+    /// Whether every group of the node goes on if the node stops now.
+    pub can_stop: bool,
+    /// Why the node is not healthy: one sentence for each cause, for people.
+    pub problems: Vec<String>,
+}
+
 /// The status of a node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeStatus {
@@ -99,6 +110,16 @@ pub struct GroupStatus {
     /// Which additions to the log and to the messages between members the group uses. It rises when the group first
     /// needs a newer one, and the libraft of every member understands it.
     pub feature_level: u64,
+    /// How many more voters may fail before the group stops, as the leader last said. 0 if there is no leader.
+    pub failures_tolerated: u64,
+    /// Whether this replica serves: it is a member, has a working leader, has caught up, and has no warning. The
+    /// health of the node says why not.
+    pub healthy: bool,
+    /// Whether the group goes on if this replica stops now. Not for a voter that knows no leader.
+    pub can_stop: bool,
+    /// The membership changes that this node was asked for or has decided on, and what they wait for, as text for
+    /// people. Empty if there are none. Only a leader has any.
+    pub pending_change: String,
 }
 
 /// The role of a replica in its group.
@@ -160,6 +181,9 @@ pub struct Member {
     /// The highest feature level that the member's libraft understands, as the member last reported. Only the
     /// leader knows it; on other members it is 0.
     pub feature_level: u64,
+    /// What is wrong with the member, as words for people that follow its name: "has a full disk". Empty if nothing
+    /// is. Only the leader knows it; on other members it is empty.
+    pub problem: String,
 }
 
 /// Whether a member votes.

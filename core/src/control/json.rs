@@ -6,7 +6,7 @@ use crate::backup::Backup;
 use crate::error::{Code, Error, Leader, Outcome};
 use crate::event::GroupEvent;
 use crate::ids::Uuid;
-use crate::status::{GroupStatus, Member, MemberRole, NodeStatus, Role};
+use crate::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
 
 pub trait ToJson {
     /// Appends the value to `out`.
@@ -40,12 +40,14 @@ objects! {
     GroupStatus {
         group_id, raft_id, formation, term, first_index, last_index, commit_index, applied_index, snapshot_index,
         pending_proposals, pending_bytes, leader, role, failure, warning, received_snapshot_bytes,
-        received_snapshot_total_bytes, compared_index, machine_version, feature_level,
+        received_snapshot_total_bytes, compared_index, machine_version, feature_level, failures_tolerated, healthy,
+        can_stop, pending_change,
     }
     Member {
         raft_id, node_id, incarnation, address, role, match_index, applied_index, last_contact_ms, sent_snapshot_bytes,
-        sent_snapshot_total_bytes, different_at_index, text, machine_version, feature_level,
+        sent_snapshot_total_bytes, different_at_index, text, machine_version, feature_level, problem,
     }
+    Health { healthy, can_stop, problems }
     Leader { node_id, address }
     Error { code, outcome, message, leader }
     Backup { group_id, index, term, bytes, written_bytes }

@@ -10,7 +10,7 @@
 //!
 //! | request | answer |
 //! |---|---|
-//! | `status` | the node, and all its groups with their members |
+//! | `status` | the node, its health, and all its groups with their members |
 //! | `group` GROUP | one group, as its leader sees it, if that can be reached |
 //! | `change` GROUP, then five words for each step: kind, node, address, incarnation, `force` | the index of the change |
 //! | `transfer` GROUP NODE | `{}` once that node leads |
@@ -287,7 +287,8 @@ impl Request<'_> {
             groups.push(Json(described(&Group::new(self.node.clone(), handle))?));
         }
         let mut line = String::new();
-        object(&mut line, &[("node", &self.node.status()), ("groups", &groups)]);
+        let (node, health) = (self.node.status(), self.node.health());
+        object(&mut line, &[("node", &node), ("health", &health), ("groups", &groups)]);
         Ok(line)
     }
 

@@ -47,6 +47,8 @@ pub struct TransferCall<C> {
     to: NodeId,
     completion: C,
     deadline: u64,
+    /// The member, until it can take over. The group takes proposals meanwhile.
+    waits_for: Option<RaftId>,
 }
 
 impl<C> Replica<C> {
@@ -395,11 +397,18 @@ impl<C> Replica<C> {
                 self.out.completions.push((completion, Ok(Completion::default())));
             }
             Ok(target) => {
-                self.transfer = Some(TransferCall { to, completion, deadline });
-                if let Some(raft) = self.raft.as_mut() {
-                    raft.transfer_leader(target);
-                }
+                let waits_for = Some(target);
+                self.transfer = Some(TransferCall { to, completion, deadline, waits_for });
             }
+        }
+    }
+
+    /// Begins the transfer that was asked for, once its member can lead.
+    pub(super) fn start_transfer_if_ready(&mut self) {
+        let Some(target) = self.transfer.as_ref().and_then(|call| call.waits_for) else { return };
+        if self.leads() && self.can_take_over(target) {
+            self.transfer.iter_mut().for_each(|call| call.waits_for = None);
+            self.raft.iter_mut().for_each(|raft| raft.transfer_leader(target));
         }
     }
 
@@ -427,7 +436,11 @@ impl<C> Replica<C> {
         }
         if leader != 0 && leader != self.meta.raft_id {
             if let Some(call) = self.transfer.take() {
-                self.out.completions.push((call.completion, Ok(Completion::default())));
+                let result = match call.waits_for {
+                    Some(target) if target != leader => Err(self.leadership_moved()),
+                    _ => Ok(Completion::default()),
+                };
+                self.out.completions.push((call.completion, result));
             }
         }
         if leader != self.meta.raft_id {
@@ -461,11 +474,26 @@ impl<C> Replica<C> {
         let given_up = self.raft.as_ref().is_some_and(|raft| {
             raft.raft.state == StateRole::Leader && raft.raft.lead_transferee.is_none()
         });
-        if let Some(call) = self.transfer.take_if(|call| call.deadline <= now || given_up) {
-            let message = format!("node {} did not take over in time; it still may", call.to);
-            self.out
-                .completions
-                .push((call.completion, Err(Error::unknown(Code::Timeout, message))));
+        let is_over = |call: &mut TransferCall<C>| {
+            call.deadline <= now || given_up && call.waits_for.is_none()
+        };
+        if let Some(TransferCall { to, completion, waits_for, .. }) = self.transfer.take_if(is_over)
+        {
+            let error = match waits_for {
+                Some(target) => {
+                    let problem =
+                        self.problem_of(target).unwrap_or_else(|| "is behind".to_string());
+                    Error::rejected(
+                        Code::Timeout,
+                        format!("node {to} cannot lead now: it {problem}"),
+                    )
+                }
+                None => Error::unknown(
+                    Code::Timeout,
+                    format!("node {to} did not take over in time; it still may"),
+                ),
+            };
+            self.out.completions.push((completion, Err(error)));
         }
     }
 

@@ -143,8 +143,6 @@ pub struct Replica<C> {
     pub(super) skip_recorded_with: u64,
     /// The state machine has failed, and gets nothing more. The replica only votes and acknowledges.
     pub(super) only_votes: bool,
-    /// A problem that the user should see, although the replica keeps running.
-    pub(super) warning: Option<Error>,
 }
 
 impl<C> Replica<C> {
@@ -223,7 +221,6 @@ impl<C> Replica<C> {
             failure: None,
             skip_recorded_with: 0,
             only_votes: false,
-            warning: None,
             options,
         }
     }
@@ -333,11 +330,13 @@ impl<C> Replica<C> {
             Event::Unreachable { node_id } => self.unreachable(node_id),
             Event::ConnectionLost { node_id } => {
                 for member in self.membership.of_node(node_id) {
-                    self.peer_health.disconnected(member.raft_id);
+                    self.peer_health.disconnected(member.raft_id, self.now);
                 }
                 self.unreachable(node_id);
                 self.proposals_may_be_lost(node_id);
+                self.hand_over_if_needed();
             }
+            Event::DialFailures { failures } => self.peer_health.set_dial_failures(failures),
             Event::NotSent { envelope } => self.not_sent(envelope),
             Event::HandOver => self.hand_over(),
             Event::Space { admission, of_refused, is_scarce } => {

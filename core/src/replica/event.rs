@@ -5,6 +5,7 @@ use raft::eraftpb::{Snapshot, SnapshotMetadata};
 
 use super::comparison::StateHash;
 use super::entry::Payload;
+use super::health::DialFailures;
 use super::membership::Membership;
 use super::propose::Wanted;
 use crate::change::Change;
@@ -147,6 +148,10 @@ pub enum Event<C> {
     /// The connection to a node was lost, perhaps with messages that were on their way.
     ConnectionLost {
         node_id: NodeId,
+    },
+    /// The nodes that cannot be reached have changed, or the reasons.
+    DialFailures {
+        failures: DialFailures,
     },
     /// A message was dropped before any part of it was sent, because there was no connection or no room.
     NotSent {

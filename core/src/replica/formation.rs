@@ -41,6 +41,8 @@ pub struct Forming {
     /// The other members that have stored the incarnations of all.
     complete: BTreeSet<RaftId>,
     next_round: u64,
+    /// Why another initial member has refused this one.
+    pub refusal: Option<Error>,
 }
 
 impl Forming {
@@ -53,6 +55,15 @@ impl Forming {
     pub fn missing(&self, own: RaftId) -> Vec<NodeId> {
         let is_missing = |raft_id: &RaftId| !self.complete.contains(raft_id);
         self.others(own).filter(is_missing).filter_map(|raft_id| self.node_of(raft_id)).collect()
+    }
+
+    /// The initial members whose incarnations are not among the `stored` ones.
+    pub fn unmet<'a>(
+        &'a self,
+        stored: &'a BTreeMap<RaftId, Uuid>,
+    ) -> impl Iterator<Item = &'a InitialMember> {
+        let members = (1..).zip(&self.members);
+        members.filter(|(raft_id, _)| !stored.contains_key(raft_id)).map(|(_, member)| member)
     }
 
     fn others(&self, own: RaftId) -> impl Iterator<Item = RaftId> {
@@ -166,6 +177,7 @@ fn enter<C>(
         writing: None,
         complete: BTreeSet::new(),
         next_round: 0,
+        refusal: None,
     });
 }
 
@@ -235,7 +247,6 @@ impl<C> Replica<C> {
         }
         let membership = forming.membership();
         self.meta.formation = formation_id(self.meta.members, &forming.durable);
-        self.warning = None;
         if let Err(error) = start::begin_group(self, membership) {
             self.fail(error);
         }
@@ -353,12 +364,12 @@ impl<C> Replica<C> {
     /// A peer says that the group will never accept this replica.
     pub(super) fn on_refused(&mut self, peer: PeerIdentity, code: Code, message: &str) {
         let message: String = message.chars().take(512).collect();
-        match (&self.phase, code) {
-            (Phase::Forming(_), Code::InitialMembersConflict) => {
-                if self.warning.is_none() {
+        match (&mut self.phase, code) {
+            (Phase::Forming(forming), Code::InitialMembersConflict) => {
+                if forming.refusal.is_none() {
                     let message = format!("node {} refuses this member: {message}", peer.node_id);
                     tracing::warn!(group = self.options.group.group_id, "{message}");
-                    self.warning = Some(Error::rejected(code, message));
+                    forming.refusal = Some(Error::rejected(code, message));
                 }
             }
             (Phase::Active, Code::WrongIdentity) => self.recovered_without(peer, &message),

@@ -5,15 +5,21 @@
 //! would lead for ever, and its group would stop with it. If no other voter is healthy, the leader stays:
 //! an election would not help.
 //!
+//! A group takes no proposals during a transfer. So leadership is offered only to a member that reports that it can lead. If it
+//! does not take over all the same, the others get their turn, and the pause before the next offer to it doubles.
+//!
 //! A leader that removes or demotes itself cannot transfer anything: raft-rs ignores the request until the change is
-//! applied, and afterwards it comes from no voter. So the first voter campaigns unasked when it applies the change.
+//! applied, and afterwards it comes from no voter. So it names a voter in its heartbeats, which campaigns when it applies the change.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use raft::eraftpb::{Message, MessageType};
 use raft::StateRole;
 
 use super::core::Replica;
-use super::health::PeerHealth;
-use super::membership::ConfiguredRole;
+use super::membership::{ConfiguredRole, Member};
+use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error};
 use crate::event::GroupEvent;
@@ -23,6 +29,9 @@ use crate::log::Admission;
 /// A replica in trouble, or without its state, campaigns only after this many election timeouts without a
 /// leader. No other member has won by then, and this one may have the only complete log.
 const LAST_RESORT_ELECTIONS: u64 = 3;
+/// The longest pause between two offers to a member, in election timeouts: of a leader that cannot serve, and of one that can.
+const URGENT_PAUSE_ELECTIONS_MAX: u64 = 4;
+const PAUSE_ELECTIONS_MAX: u64 = 256;
 
 /// What keeps this replica from serving, and since which tick.
 #[derive(Debug, Default)]
@@ -41,17 +50,35 @@ pub struct Trouble {
     pub second_group: Option<(u64, Error)>,
     /// The tick at which a leader was last known.
     led_at: u64,
-    /// No transfer starts before this tick.
-    not_before: u64,
+    /// Since which tick this leader has lacked a majority, or has committed none of its entries; and its commit index.
+    stalled_since: Option<u64>,
+    committed: Index,
+    /// The group is about to stop on this node.
+    pub is_stopping: bool,
+    /// The members to which leadership was offered, and which were not seen to lead since.
+    offers: BTreeMap<RaftId, Offers>,
     /// The member to which the last transfer went.
     successor: RaftId,
+    /// The term in which this leader has told the members that it gives up its vote.
+    leaving_in: Term,
     /// A term that has no leader. This replica campaigns as soon as it may, unless that term is over.
     pub leaderless_term: Option<Term>,
     /// The code of the last warning that the listener was sent.
     reported: Option<Code>,
 }
 
+#[derive(Clone, Copy, Debug, Default)]
+struct Offers {
+    count: u32,
+    /// The tick of the last one.
+    last_at: u64,
+}
+
 impl Trouble {
+    pub fn admission(&self) -> Admission {
+        self.admission
+    }
+
     pub fn refuses_entries(&self) -> bool {
         self.full_since.is_some()
     }
@@ -72,12 +99,6 @@ impl Trouble {
         self.refused_snapshot = Some((index, Error::rejected(error.code, message)));
     }
 
-    /// The warning about a snapshot that had no space. It lasts until the replica has caught up with it.
-    fn snapshot_warning(&self, applied: Index) -> Option<Error> {
-        let (index, warning) = self.refused_snapshot.as_ref()?;
-        (applied < *index).then(|| warning.clone())
-    }
-
     fn look_at_machine(&mut self, applied: Index, has_work: bool, now: u64) {
         if applied != self.applied || !has_work {
             self.machine_since = None;
@@ -90,12 +111,15 @@ impl Trouble {
 }
 
 /// Why a leader transfers leadership.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Reason {
     /// The disk has not answered since this tick.
     Disk(u64),
     Full,
     /// The machine does not apply.
     Machine,
+    /// The leader stops, or gives up its vote.
+    Leaving,
     /// Another voter has a higher priority.
     Preferred,
 }
@@ -107,11 +131,37 @@ impl<C> Replica<C> {
         if self.leader_id() != 0 {
             self.trouble.led_at = self.now;
         }
+        self.check_commits();
+        self.check_log_of_failed_machine();
         self.tell_leadership(self.trouble.led_at);
         self.tell_warning();
-        if self.leads() && self.now >= self.trouble.not_before {
-            self.hand_over_if_needed();
-        }
+        self.hand_over_if_needed();
+    }
+
+    fn check_commits(&mut self) {
+        let Some(log) = self.raft.as_ref().map(|raft| &raft.raft.raft_log) else { return };
+        let has_moved =
+            std::mem::replace(&mut self.trouble.committed, log.committed) != log.committed;
+        let is_stalled = self.leads()
+            && !has_moved
+            && (log.committed < log.last_index()
+                || self.voters_beyond_majority(0).is_none()
+                || self.overload().is_some());
+        self.trouble.stalled_since =
+            self.trouble.stalled_since.or(Some(self.now)).filter(|_| is_stalled);
+    }
+
+    /// Whether this leader has been unable to commit for an election timeout.
+    pub(super) fn is_stalled(&self) -> bool {
+        let committed = self.raft.as_ref().map_or(0, |raft| raft.raft.raft_log.committed);
+        committed == self.trouble.committed
+            && self.trouble.stalled_since.is_some_and(|since| self.is_long(since))
+    }
+
+    /// The warning about a snapshot that had no space. It lasts until the replica has caught up with it.
+    pub(super) fn refused_snapshot(&self) -> Option<&Error> {
+        let (index, warning) = self.trouble.refused_snapshot.as_ref()?;
+        (self.apply.applied() < *index).then_some(warning)
     }
 
     fn machine_has_work(&self) -> bool {
@@ -119,63 +169,21 @@ impl<C> Replica<C> {
     }
 
     /// The tick at which the machine got stuck with work to do, if that was at least an election timeout ago.
-    fn machine_stuck_since(&self) -> Option<u64> {
+    pub(super) fn machine_stuck_since(&self) -> Option<u64> {
         let is_stuck = self.machine_has_work() && self.apply.applied() == self.trouble.applied;
         self.trouble.machine_since.filter(|since| is_stuck && self.is_long(*since))
     }
 
     /// The tick at which the log began to refuse entries, if that was at least an election timeout ago.
-    fn full_since(&self) -> Option<u64> {
+    pub(super) fn full_since(&self) -> Option<u64> {
         self.trouble.full_since.filter(|since| self.is_long(*since))
     }
 
     /// The tick at which the replica began to wait for the disk, if that was at
     /// least an election timeout ago.
-    fn disk_hangs_since(&self) -> Option<u64> {
+    pub(super) fn disk_hangs_since(&self) -> Option<u64> {
         let since = self.persist.waits_since()?;
         self.is_long(since).then_some(since)
-    }
-
-    /// What keeps this replica from serving, as a warning for people.
-    pub(super) fn present_warning(&self) -> Option<Error> {
-        if self.warning.is_some() || self.raft.is_none() {
-            return self.warning.clone();
-        }
-        if let Some((_, warning)) =
-            self.trouble.second_group.as_ref().filter(|(until, _)| self.now < *until)
-        {
-            return Some(warning.clone());
-        }
-        if self.snapshots.restore_delay.is_some() {
-            return self.snapshots.restore_delay.clone();
-        }
-        // Entries also wait for a disk that is full. That needs another repair than one that hangs.
-        if self.trouble.admission == Admission::Full && self.full_since().is_some() {
-            return self.trouble.admission.refusal();
-        }
-        let (code, message) = if let Some(since) = self.disk_hangs_since() {
-            let message = format!(
-                "the disk of this node has not answered for {:.1} s",
-                self.seconds_since(since)
-            );
-            (Code::Timeout, message)
-        } else if self.full_since().is_some() {
-            return self.trouble.admission.refusal();
-        } else if let Some(since) = self.machine_stuck_since() {
-            let what = if self.apply.is_open { "has applied nothing" } else { "has been opening" };
-            (
-                Code::Busy,
-                format!(
-                    "the state machine of this node {what} for {:.1} s",
-                    self.seconds_since(since)
-                ),
-            )
-        } else {
-            return self
-                .state_warning()
-                .or_else(|| self.trouble.snapshot_warning(self.apply.applied()));
-        };
-        Some(Error::rejected(code, message))
     }
 
     /// Tells the listener when a warning comes or goes.
@@ -186,7 +194,7 @@ impl<C> Replica<C> {
         }
     }
 
-    fn is_long(&self, since: u64) -> bool {
+    pub(super) fn is_long(&self, since: u64) -> bool {
         self.now - since >= self.options.node.election_ticks
     }
 
@@ -196,54 +204,100 @@ impl<C> Replica<C> {
         if self.disk_hangs_since().is_some() {
             return false;
         }
-        let is_unwell = self.full_since().is_some() || self.machine_stuck_since().is_some();
+        let is_unwell = self.full_since().is_some()
+            || self.machine_stuck_since().is_some()
+            || self.only_votes
+            || self.trouble.is_stopping;
         let patience = LAST_RESORT_ELECTIONS * self.options.node.election_ticks;
         !(is_unwell || self.snapshots.needs_state) || self.now - self.trouble.led_at >= patience
     }
 
-    fn hand_over_if_needed(&mut self) {
-        let reason = if let Some(since) = self.disk_hangs_since() {
+    /// Begins a transfer if there is a reason for one, and ends one that cannot succeed.
+    pub(super) fn hand_over_if_needed(&mut self) {
+        let leader = self.leader_id();
+        self.trouble.offers.retain(|to, _| *to != leader && self.membership.get(*to).is_some());
+        if !self.leads() {
+            return;
+        }
+        self.abort_hopeless_transfer();
+        let reason = if self.is_transferring() {
+            return;
+        } else if self.trouble.is_stopping {
+            Reason::Leaving
+        } else if let Some(since) = self.disk_hangs_since() {
             Reason::Disk(since)
         } else if self.full_since().is_some() {
             Reason::Full
-        } else if self.machine_stuck_since().is_some() {
+        } else if self.only_votes || self.machine_stuck_since().is_some() {
             Reason::Machine
         } else if self.peer_health.has_above(self.options.group.priority) {
             Reason::Preferred
         } else {
             return;
         };
-        let Some(successor) = self.successor(&reason) else { return };
-        if is_on(Bug::KeepASickLeader) {
+        let Some(successor) = self.successor(reason) else { return };
+        if reason != Reason::Leaving && is_on(Bug::KeepASickLeader) {
             return;
         }
-        let (group, node) = (self.options.group.group_id, self.node_of(successor));
-        match self.present_warning().filter(|_| !matches!(reason, Reason::Preferred)) {
-            Some(why) => {
-                tracing::warn!(group, node, "another node takes the leadership over: {why}")
-            }
-            None => tracing::info!(
-                group,
-                node,
-                "another node takes the leadership over: it has a higher priority"
-            ),
-        }
-        self.transfer_to(successor);
-    }
-
-    /// Transfers leadership to another member, if one is ready.
-    pub(super) fn hand_over(&mut self) {
-        if let Some(successor) = self.successor(&Reason::Full).filter(|_| self.leads()) {
-            self.transfer_to(successor);
-        }
-    }
-
-    fn transfer_to(&mut self, successor: RaftId) {
-        self.trouble.not_before = self.now + 2 * self.options.node.election_ticks;
+        self.log_transfer(successor, reason);
+        let offers = self.trouble.offers.entry(successor).or_default();
+        *offers = Offers { count: offers.count.saturating_add(1), last_at: self.now };
         self.trouble.successor = successor;
         if let Some(raft) = self.raft.as_mut() {
             raft.transfer_leader(successor);
         }
+    }
+
+    fn log_transfer(&self, successor: RaftId, reason: Reason) {
+        let (group, node) = (self.options.group.group_id, self.node_of(successor));
+        match (reason, self.failure.clone().or_else(|| self.present_warning())) {
+            (Reason::Leaving, _) => {}
+            (Reason::Preferred, _) | (_, None) => tracing::info!(
+                group,
+                node,
+                "another node takes the leadership over: it has a higher priority"
+            ),
+            (_, Some(why)) => {
+                tracing::warn!(group, node, "another node takes the leadership over: {why}")
+            }
+        }
+    }
+
+    /// The group is about to stop on this node. Transfers leadership to another member, if one is ready.
+    pub(super) fn hand_over(&mut self) {
+        self.trouble.is_stopping = true;
+        self.hand_over_if_needed();
+    }
+
+    pub(super) fn is_transferring(&self) -> bool {
+        self.raft.as_ref().is_some_and(|raft| raft.raft.lead_transferee.is_some())
+    }
+
+    /// Takes proposals again at once if the successor has gone, or has become unable to lead.
+    fn abort_hopeless_transfer(&mut self) {
+        let Some(to) = self.raft.as_ref().and_then(|raft| raft.raft.lead_transferee) else {
+            return;
+        };
+        if !self.can_take_over(to) {
+            self.raft.iter_mut().for_each(|raft| raft.raft.abort_leader_transfer());
+        }
+    }
+
+    /// Whether a voter is connected, has caught up, and has reported nothing that keeps it from leading.
+    pub(super) fn can_take_over(&self, voter: RaftId) -> bool {
+        let is_connected = self.peer_health.get(voter).is_some_and(|peer| !peer.is_disconnected);
+        let is_fit = self.report_of(voter).is_none_or(|report| {
+            !report.refuses_entries
+                && (report.ailment.is_none_or(Ailment::is_mild)
+                    || is_on(Bug::OfferLeadershipBlindly))
+        });
+        is_connected && is_fit && self.is_in_step(voter)
+    }
+
+    /// The voter that is to follow this leader, if the change in progress takes its vote.
+    pub(super) fn successor_of_leaving_leader(&self) -> Option<RaftId> {
+        let own = self.membership.get(self.meta.raft_id)?;
+        (own.role() != ConfiguredRole::Voter).then(|| self.successor(Reason::Leaving))?
     }
 
     /// The leader of `term` has changed the membership. Notes whether this replica has to take its place.
@@ -251,8 +305,24 @@ impl<C> Replica<C> {
         let leader = self.leader_id();
         let voters = || self.membership.voters().map(|member| member.raft_id);
         let has_no_vote = leader != 0 && voters().all(|voter| voter != leader);
-        if has_no_vote && voters().min() == Some(self.meta.raft_id) {
+        let named = self.peer_health.successor_named_in(term);
+        let successor = voters().find(|voter| *voter == named).or_else(|| voters().min());
+        if has_no_vote && successor == Some(self.meta.raft_id) {
             self.trouble.leaderless_term = Some(term);
+        }
+    }
+
+    /// Sends heartbeats at once if this leader is about to lose its vote. The next regular ones would come too late.
+    pub(super) fn name_successor_if_due(&mut self) {
+        if !self.membership.is_joint()
+            || !self.leads()
+            || self.successor_of_leaving_leader().is_none()
+        {
+            return;
+        }
+        let Some(raft) = self.raft.as_mut() else { return };
+        if std::mem::replace(&mut self.trouble.leaving_in, raft.raft.term) != raft.raft.term {
+            raft.ping();
         }
     }
 
@@ -272,7 +342,7 @@ impl<C> Replica<C> {
     /// new leader, or loses the connection to the successor.
     pub(crate) fn is_handing_over(&self) -> bool {
         let successor = self.peer_health.get(self.trouble.successor);
-        self.now < self.trouble.not_before
+        self.trouble.offers.contains_key(&self.trouble.successor)
             && successor.is_some_and(|peer| !peer.is_disconnected)
             && self.raft.as_ref().is_some_and(|raft| match raft.raft.state {
                 StateRole::Leader => raft.raft.lead_transferee.is_some(),
@@ -280,31 +350,48 @@ impl<C> Replica<C> {
             })
     }
 
-    /// The voter that can take over. It must be connected, must have caught up, and must not have the trouble
-    /// that is the `reason`. The highest priority wins, and then the longest log.
-    fn successor(&self, reason: &Reason) -> Option<RaftId> {
+    /// The best voter that can take over, and does not have the trouble that is the `reason`. One that has ignored fewer offers comes
+    /// first, then one that is known to be well, then the highest priority, and then the longest log.
+    fn successor(&self, reason: Reason) -> Option<RaftId> {
         let raft = self.raft.as_ref()?;
-        let applied = self.apply.applied();
-        let suits = |peer: &PeerHealth| {
-            !peer.is_disconnected
-                && !peer.reported.refuses_entries
-                && match reason {
-                    Reason::Disk(since) => peer.acknowledged_at.is_some_and(|at| at >= *since),
-                    Reason::Full => true,
-                    Reason::Machine => peer.reported.applied_index > applied,
-                    Reason::Preferred => peer.reported.priority > self.options.group.priority,
+        let rank = |voter: &Member| {
+            let id = voter.raft_id;
+            let peer = self.peer_health.get(id).filter(|_| self.can_take_over(id))?;
+            let is_blind = || is_on(Bug::OfferLeadershipBlindly);
+            let is_well =
+                self.report_of(id).is_some_and(|report| report.ailment.is_none() || is_blind());
+            let suits = match reason {
+                Reason::Disk(since) => peer.acknowledged_at.is_some_and(|at| at >= since),
+                Reason::Full | Reason::Leaving => true,
+                Reason::Machine if self.only_votes && is_well => true,
+                Reason::Machine => peer.reported.applied_index > self.apply.applied(),
+                Reason::Preferred => {
+                    is_well && peer.reported.priority > self.options.group.priority
                 }
+            };
+            let offers = self.trouble.offers.get(&id).filter(|_| !is_blind()).copied();
+            let is_due = offers.is_none_or(|offers| self.now >= self.next_offer_at(offers, reason));
+            let ignored = offers.map_or(0, |offers| offers.count);
+            let matched = raft.raft.prs().get(id)?.matched;
+            (suits && is_due).then_some((
+                Reverse(ignored),
+                is_well,
+                peer.reported.priority,
+                matched,
+                id,
+            ))
         };
-        let voters = self.membership.members.iter().filter(|member| {
-            member.role() == ConfiguredRole::Voter
-                && member.raft_id != self.meta.raft_id
-                && self.is_in_step(member.raft_id)
-        });
-        let known = voters.filter_map(|member| {
-            let peer = self.peer_health.get(member.raft_id).filter(|peer| suits(peer))?;
-            let matched = raft.raft.prs().get(member.raft_id)?.matched;
-            Some(((peer.reported.priority, matched), member.raft_id))
-        });
-        known.max().map(|(_, raft_id)| raft_id)
+        let others = self.membership.voters().filter(|voter| voter.raft_id != self.meta.raft_id);
+        others.filter_map(rank).max().map(|(.., raft_id)| raft_id)
+    }
+
+    fn next_offer_at(&self, offers: Offers, reason: Reason) -> u64 {
+        let elections_max = match reason {
+            Reason::Leaving => 0,
+            Reason::Preferred => PAUSE_ELECTIONS_MAX,
+            _ => URGENT_PAUSE_ELECTIONS_MAX,
+        };
+        let elections = 2u64.saturating_pow(offers.count).min(elections_max);
+        offers.last_at + elections * self.options.node.election_ticks
     }
 }

@@ -1,52 +1,25 @@
 //! The health of the other members: when each was last heard from, and what it reports about itself.
 //!
-//! The leader needs it to decide which changes of the membership are safe, and who could take over.
+//! The leader needs it to decide which changes of the membership are safe, and who could take over. The other members learn from
+//! its heartbeats how the group is.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use raft::eraftpb::{Message, MessageType};
 use raft::ProgressState;
 
-use super::core::Replica;
-use crate::ids::{Index, RaftId};
+use super::core::{Phase, Replica};
+use super::membership::{ConfiguredRole, Member};
+use super::removal::Removal;
+use super::report::{Ailment, LeaderReport, MemberReport};
+use crate::ids::{Index, NodeId, RaftId, Term};
+
+/// Why the last attempt to connect has failed, for each node that cannot be reached.
+pub type DialFailures = Arc<[(NodeId, String)]>;
 
 /// A member counts as caught up if it lacks at most this many entries of the leader's log.
 pub const CAUGHT_UP_ENTRIES: u64 = 1_000;
-
-/// What a member reports about itself in each heartbeat response.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Health {
-    /// Its state machine has applied everything up to here.
-    pub applied_index: Index,
-    /// Its log takes no entries now: the disk is full, or far behind.
-    pub refuses_entries: bool,
-    pub priority: i64,
-    /// The feature level that it supports: see [`crate::ids::FEATURE_LEVEL`].
-    pub feature_level: u32,
-    /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
-    pub failed_index: Index,
-}
-
-impl Health {
-    /// Writes the report into a heartbeat response, in fields that Raft does not use there.
-    pub fn write(self, answer: &mut Message) {
-        answer.index = self.applied_index;
-        answer.reject = self.refuses_entries;
-        answer.priority = self.priority;
-        answer.log_term = u64::from(self.feature_level);
-        answer.reject_hint = self.failed_index;
-    }
-
-    fn read(answer: &Message) -> Health {
-        Health {
-            applied_index: answer.index,
-            refuses_entries: answer.reject,
-            priority: answer.priority,
-            feature_level: u32::try_from(answer.log_term).unwrap_or(0),
-            failed_index: answer.reject_hint,
-        }
-    }
-}
 
 /// What is known of another member. The times are ticks of this replica.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +33,9 @@ pub struct PeerHealth {
     /// The connection to its node has ended, and no message has arrived since.
     pub is_disconnected: bool,
     /// Its last report about itself.
-    pub reported: Health,
+    pub reported: MemberReport,
+    /// The term of that report; 0 if the member may have restarted since.
+    reported_in: Term,
     /// The number of that report among those of all members: see [`PeerHealths::reports`].
     pub report: u64,
 }
@@ -69,6 +44,11 @@ pub struct PeerHealth {
 pub struct PeerHealths {
     peers: BTreeMap<RaftId, PeerHealth>,
     reports: u64,
+    /// The last report of a leader, with its term and the tick of its arrival.
+    of_leader: Option<(Term, u64, LeaderReport)>,
+    dial_failures: Option<DialFailures>,
+    /// How often the connection to a member has ended, and at which tick it last did.
+    losses: (u64, Option<u64>),
 }
 
 impl PeerHealths {
@@ -93,7 +73,8 @@ impl PeerHealths {
             acknowledged_at: None,
             answered_at: None,
             is_disconnected: false,
-            reported: Health::default(),
+            reported: MemberReport::default(),
+            reported_in: 0,
             report: 0,
         };
         let peer = self.peers.entry(from).or_insert(unknown);
@@ -103,23 +84,41 @@ impl PeerHealths {
             MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),
             MessageType::MsgHeartbeatResponse => {
                 peer.answered_at = Some(now);
-                peer.reported = Health::read(message);
+                (peer.reported, peer.reported_in) = (MemberReport::read(message), message.term);
                 self.reports += 1;
                 peer.report = self.reports;
             }
-            // A leader reports only this.
             MessageType::MsgHeartbeat => {
-                peer.reported.feature_level = Health::read(message).feature_level
+                peer.reported.feature_level = LeaderReport::read(message).feature_level
             }
             _ => {}
         }
     }
 
     /// Takes note that the connection to a member's node has ended.
-    pub fn disconnected(&mut self, raft_id: RaftId) {
+    pub fn disconnected(&mut self, raft_id: RaftId, now: u64) {
+        self.losses = (self.losses.0 + 1, Some(now));
         if let Some(peer) = self.peers.get_mut(&raft_id) {
-            peer.is_disconnected = true;
+            (peer.is_disconnected, peer.reported_in) = (true, 0);
         }
+    }
+
+    /// The voter that the leader of `term` has asked to campaign when it has left; 0 if there is none.
+    pub fn successor_named_in(&self, term: Term) -> RaftId {
+        self.of_leader.filter(|(of, ..)| *of == term).map_or(0, |(.., report)| report.successor)
+    }
+
+    pub fn connections_lost(&self) -> u64 {
+        self.losses.0
+    }
+
+    pub fn set_dial_failures(&mut self, failures: DialFailures) {
+        self.dial_failures = Some(failures);
+    }
+
+    pub fn dial_failure(&self, node_id: NodeId) -> Option<&str> {
+        let mut failures = self.dial_failures.as_deref()?.iter();
+        failures.find(|(node, _)| *node == node_id).map(|(_, why)| why.as_str())
     }
 
     /// Forgets replicas that are no longer members.
@@ -131,56 +130,229 @@ impl PeerHealths {
 /// The commit index of a while ago. A healthy member has that much, however fast the log grows.
 #[derive(Debug, Default)]
 pub struct PastCommit {
-    /// One to two election timeouts old.
+    /// Up to two election timeouts old.
     index: Index,
     next_index: Index,
+    /// The highest commit index that a leader has named, and the tick at which one last did.
+    newest: Index,
+    heard_at: Option<u64>,
+}
+
+impl PastCommit {
+    /// A leader has this commit index. After a start or a partition, the replica has to reach it before it counts as in step.
+    fn follow(&mut self, commit_index: Index, now: u64, election_ticks: u64) {
+        self.newest = self.newest.max(commit_index);
+        if self.heard_at.replace(now).is_none_or(|at| now - at > election_ticks) {
+            (self.index, self.next_index) = (self.newest, self.newest);
+        }
+    }
 }
 
 impl<C> Replica<C> {
     /// Called at every tick.
     pub(super) fn sample_commit_index(&mut self) {
-        if self.now % self.options.node.election_ticks == 0 {
-            let next_index = self.raft.as_ref().map_or(0, |raft| raft.raft.raft_log.committed);
-            self.past_commit = PastCommit { index: self.past_commit.next_index, next_index };
+        let (committed, ticks) = (self.known_commit_index(), self.options.node.election_ticks);
+        if self.leads() {
+            self.past_commit.follow(committed, self.now, ticks);
+        }
+        if self.now % ticks == 0 {
+            let past = &mut self.past_commit;
+            (past.index, past.next_index) = (past.next_index, committed);
         }
     }
 
-    /// How many more voters may fail before the group stops committing. 0 if this replica does not lead.
-    pub fn failures_tolerated(&self) -> u64 {
-        if !self.leads() {
-            return 0;
+    /// Takes note of what a leader says in an append or a heartbeat that has passed the checks.
+    pub(super) fn heard_leader(&mut self, message: &Message) {
+        if self.raft.as_ref().is_none_or(|raft| message.term < raft.raft.term) {
+            return;
         }
-        let beyond_majority = |voters: &Vec<RaftId>| {
-            let storing = voters.iter().filter(|raft_id| self.stores_entries(**raft_id));
-            storing.count().saturating_sub(voters.len() / 2 + 1) as u64
+        let commit_index = match message.get_msg_type() {
+            MessageType::MsgAppend => message.commit,
+            MessageType::MsgHeartbeat => {
+                let report = LeaderReport::read(message);
+                self.peer_health.of_leader = Some((message.term, self.now, report));
+                self.drop_released_log(report.released_index);
+                report.commit_index
+            }
+            _ => return,
         };
-        // A joint configuration needs both majorities.
-        let halves = self.voters();
-        halves.iter().filter(|voters| !voters.is_empty()).map(beyond_majority).min().unwrap_or(0)
+        self.past_commit.follow(commit_index, self.now, self.options.node.election_ticks);
+    }
+
+    /// The group's commit index, as far as this replica has heard. Its own log may be shorter.
+    pub(super) fn known_commit_index(&self) -> Index {
+        let own = self.raft.as_ref().map_or(0, |raft| raft.raft.raft_log.committed);
+        own.max(self.past_commit.newest)
+    }
+
+    /// Whether the state machine lacks entries that a healthy member has by now.
+    pub(super) fn lags(&self) -> bool {
+        let Some(raft) = self.raft.as_ref().map(|raft| &raft.raft) else { return false };
+        let expected = match self.past_commit.heard_at {
+            Some(_) => self.past_commit.index,
+            None => raft.raft_log.committed,
+        };
+        self.apply.applied() < expected
+            || self.membership.get(self.meta.raft_id).is_none()
+            || self.leads() && !raft.commit_to_current_term()
+    }
+
+    /// Whether this replica leads, or has heard from its leader within an election timeout. raft-rs forgets a leader only when it
+    /// campaigns, which a learner never does.
+    pub(super) fn hears_leader(&self) -> bool {
+        self.leader_id() != 0 && self.answers(self.leader_id())
+    }
+
+    /// The last report of the leader that this replica follows.
+    pub(super) fn leader_report(&self) -> Option<&LeaderReport> {
+        let (term, _, report) = self.peer_health.of_leader.as_ref()?;
+        let is_current = self.raft.as_ref()?.raft.term == *term && self.hears_leader();
+        is_current.then_some(report)
+    }
+
+    /// What this leader tells a member.
+    pub(super) fn report_for(&self, member: RaftId) -> LeaderReport {
+        let has_led_for_long = self.leads_since.is_some_and(|since| self.is_long(since));
+        LeaderReport {
+            feature_level: self.options.feature_level,
+            commit_index: self.known_commit_index(),
+            failures_tolerated: self.failures_tolerated(),
+            can_stop: self.survives_without(member),
+            is_unheard: has_led_for_long && !self.answers(member),
+            is_stalled: self.is_stalled(),
+            is_left_behind: self.has_left_behind(member),
+            successor: self.successor_of_leaving_leader().unwrap_or(0),
+            released_index: self.released_index(member),
+        }
+    }
+
+    /// How many more voters may fail before the group stops committing. 0 if there is no leader.
+    pub fn failures_tolerated(&self) -> u64 {
+        match self.leads() {
+            true => self.voters_beyond_majority(0).unwrap_or(0),
+            false => self.leader_report().map_or(0, |report| report.failures_tolerated),
+        }
+    }
+
+    /// How many voters besides `without` store entries, beyond the majority that is needed. `None` if they are no majority.
+    pub(super) fn voters_beyond_majority(&self, without: RaftId) -> Option<u64> {
+        let beyond = |votes: fn(&Member) -> bool| {
+            let voters = self.membership.members.iter().filter(|member| votes(member));
+            let stores =
+                |voter: &&Member| voter.raft_id != without && self.stores_entries(voter.raft_id);
+            voters.clone().filter(stores).count().checked_sub(voters.count() / 2 + 1)
+        };
+        let mut spare = beyond(|member| member.role() == ConfiguredRole::Voter)?;
+        if self.membership.is_joint() {
+            spare = spare.min(beyond(|member| member.outgoing)?);
+        }
+        Some(spare as u64)
+    }
+
+    /// Whether the group goes on if this replica stops.
+    pub(super) fn can_stop(&self) -> bool {
+        let own = self.membership.get(self.meta.raft_id);
+        let is_learner =
+            own.is_none_or(|own| own.role() == ConfiguredRole::Learner && !own.outgoing);
+        // A report from before the loss of a connection may count a member that has just stopped.
+        let lost_at = self.peer_health.losses.1;
+        let is_recent =
+            |(_, at, _): (Term, u64, LeaderReport)| lost_at.is_none_or(|lost| at > lost + 1);
+        match self.phase {
+            Phase::Active if self.leads() => self.survives_without(self.meta.raft_id),
+            Phase::Active if is_learner && self.leader_report().is_none() => true,
+            Phase::Active => {
+                self.leader_report().is_some_and(|report| report.can_stop)
+                    && (is_learner || self.peer_health.of_leader.is_some_and(is_recent))
+            }
+            Phase::Removed(removal) => removal == Removal::Confirmed,
+            _ => true,
+        }
+    }
+
+    /// Whether the other voters are a majority that stores entries, and one of them can lead.
+    fn survives_without(&self, member: RaftId) -> bool {
+        let can_lead = |voter: &Member| {
+            voter.raft_id != member
+                && self.stores_entries(voter.raft_id)
+                && self.ailment_of(voter.raft_id).is_none_or(Ailment::is_mild)
+        };
+        let votes = |member: &Member| member.role() == ConfiguredRole::Voter || member.outgoing;
+        !self.membership.get(member).is_some_and(votes)
+            || self.voters_beyond_majority(member).is_some()
+                && self.membership.voters().any(can_lead)
     }
 
     /// Whether a member helps to commit. One that answers may still have a disk that is full or hangs, or wait for a snapshot.
-    fn stores_entries(&self, raft_id: RaftId) -> bool {
+    pub(super) fn stores_entries(&self, raft_id: RaftId) -> bool {
         let takes_entries = if raft_id == self.meta.raft_id {
-            !self.trouble.refuses_entries()
+            !self.trouble.refuses_entries() && self.disk_hangs_since().is_none()
         } else {
-            let peer = self.peer_health.get(raft_id);
-            peer.is_some_and(|peer| !peer.is_disconnected && !peer.reported.refuses_entries)
+            self.peer_health.get(raft_id).is_some_and(|peer| {
+                let is_out =
+                    matches!(peer.reported.ailment, Some(Ailment::DiskHangs | Ailment::Stopping));
+                !peer.is_disconnected && !peer.reported.refuses_entries && !is_out
+            })
         };
         let progress = self.raft.as_ref().and_then(|raft| raft.raft.prs().get(raft_id));
-        let keeps_up = progress.is_some_and(|progress| progress.matched >= self.past_commit.index);
+        let keeps_up =
+            progress.is_some_and(|progress| progress.matched >= self.past_commit.index.max(1));
         self.answers(raft_id) && takes_entries && keeps_up
     }
 
     /// What this replica reports about itself.
-    pub(super) fn health(&self) -> Health {
-        Health {
+    pub(super) fn own_report(&self) -> MemberReport {
+        MemberReport {
             applied_index: self.apply.applied(),
             refuses_entries: self.trouble.refuses_entries(),
             priority: self.options.group.priority,
             feature_level: self.options.feature_level,
             failed_index: self.failed_entry().unwrap_or(0),
+            ailment: self.ailment(),
         }
+    }
+
+    /// What a member has reported to this leader, if that is still valid.
+    pub(super) fn report_of(&self, raft_id: RaftId) -> Option<MemberReport> {
+        if raft_id == self.meta.raft_id {
+            return Some(self.own_report());
+        }
+        let (peer, term) = (self.peer_health.get(raft_id)?, self.raft.as_ref()?.raft.term);
+        (peer.reported_in == term && self.answers(raft_id)).then_some(peer.reported)
+    }
+
+    /// Why a member should not lead, as it has reported to this leader.
+    pub(super) fn ailment_of(&self, raft_id: RaftId) -> Option<Ailment> {
+        self.report_of(raft_id)?.ailment
+    }
+
+    /// What this leader knows to be wrong with a member, as the words that follow "node 3".
+    pub(super) fn problem_of(&self, raft_id: RaftId) -> Option<String> {
+        let member = self.membership.get(raft_id)?;
+        let is_disconnected =
+            self.peer_health.get(raft_id).is_some_and(|peer| peer.is_disconnected);
+        if !self.answers(raft_id) || is_disconnected {
+            return Some(format!("does not answer{}", self.dial_failure(member.node_id)));
+        }
+        let words = match self.ailment_of(raft_id) {
+            Some(ailment) => ailment.words(),
+            None if self.report_of(raft_id).is_some_and(|report| report.refuses_entries) => {
+                "takes no entries"
+            }
+            None if !self.stores_entries(raft_id) => Ailment::Lags.words(),
+            None => return None,
+        };
+        Some(words.to_string())
+    }
+
+    pub(super) fn describe_silence(&self, member: &Member) -> String {
+        let Member { node_id, address, .. } = member;
+        format!("node {node_id} at {address} does not answer{}", self.dial_failure(*node_id))
+    }
+
+    /// Why a node cannot be dialed, in parentheses; nothing if it can.
+    pub(super) fn dial_failure(&self, node_id: NodeId) -> String {
+        self.peer_health.dial_failure(node_id).map_or_else(String::new, |why| format!(" ({why})"))
     }
 
     /// Whether a message of a member has arrived within an election timeout.

@@ -237,10 +237,7 @@ impl<C> Replica<C> {
                 raft.mut_store().set_snapshot(snapshot);
             }
         }
-        if self.snapshots.needs_state {
-            self.snapshots.needs_state = false;
-            self.warning = None;
-        }
+        self.snapshots.needs_state = false;
         self.apply.restored();
         self.apply.set_last_user_index(self.meta.last_user_index.unwrap_or(0));
         self.out.group_events.push(GroupEvent::SnapshotInstalled { index });

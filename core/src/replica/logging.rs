@@ -11,7 +11,6 @@ use slog::{Drain, Key, Level, Logger, OwnedKVList, Record, Serializer, KV};
 use tracing::{debug, enabled, error, trace, warn};
 
 use super::core::Replica;
-use super::membership::ConfiguredRole;
 use crate::ids::{GroupId, NodeId, RaftId};
 
 /// What was logged last.
@@ -31,11 +30,7 @@ impl<C> Replica<C> {
             let is_lost = self.now - led_at > 2 * self.options.node.election_ticks;
             if self.raft.is_some() && is_lost && self.reported_leadership.lost_since.is_none() {
                 self.reported_leadership.lost_since = Some(led_at);
-                let (silent, advice) = (self.silent_voters(), self.advice_if_alone());
-                tracing::warn!(
-                    group,
-                    "the group has no leader, and takes no proposals{silent}{advice}"
-                );
+                tracing::warn!(group, "{}", self.describe_missing_leader());
             }
             return;
         };
@@ -48,31 +43,6 @@ impl<C> Replica<C> {
             tracing::info!(group, node, "this node leads the group");
         } else if is_new {
             tracing::info!(group, node, "the group has a new leader");
-        }
-    }
-
-    /// Names the voters that do not answer, as the end of a sentence.
-    pub(super) fn silent_voters(&self) -> String {
-        let members = self.membership.members.iter();
-        let silent = members
-            .filter(|member| {
-                member.role() != ConfiguredRole::Learner && !self.answers(member.raft_id)
-            })
-            .map(|member| format!("node {} at {}", member.node_id, member.address));
-        match silent.collect::<Vec<_>>().join(", ") {
-            silent if silent.is_empty() => silent,
-            silent => format!("; no answer from {silent}"),
-        }
-    }
-
-    /// Advice for operators if no other member answers: all nodes may have moved at once.
-    fn advice_if_alone(&self) -> &'static str {
-        let own = self.meta.raft_id;
-        let mut others = self.membership.members.iter().filter(|member| member.raft_id != own);
-        match others.any(|member| self.answers(member.raft_id)) || self.membership.members.len() < 2
-        {
-            true => "",
-            false => ". If all nodes have new addresses, start each with them in `initial_members`",
         }
     }
 

@@ -261,6 +261,7 @@ impl Membership {
             text: member.text.clone(),
             machine_version: member.machine_version,
             feature_level: 0,
+            problem: String::new(),
         };
         self.members.iter().map(member).collect()
     }

@@ -46,46 +46,9 @@ impl<C> Replica<C> {
         peers
     }
 
-    /// What calls are waiting for, as text for people.
-    pub(super) fn what_is_missing(&self) -> String {
-        let waits_for = match &self.phase {
-            Phase::Waiting => "this node waits to be added to it by the group's leader".to_string(),
-            Phase::Forming(forming) => format!(
-                "it is still forming, and node {:?} has not been met; each of them must run, with \
-                 the same initial members{}",
-                forming.missing(self.meta.raft_id),
-                self.misplaced().unwrap_or_default()
-            ),
-            _ if self.snapshots.needs_state || self.snapshots.installing.is_some() => {
-                "this replica waits for a snapshot".to_string()
-            }
-            _ if !self.apply.is_open => {
-                "the state machine of this node is still opening, or being restored".to_string()
-            }
-            _ if self.leads() => {
-                "this replica leads it, and its disk lags behind, or most voters do not answer"
-                    .into()
-            }
-            _ => match self.leader() {
-                Some(leader) => format!(
-                    "node {} leads it, and did not answer, or this replica lags behind",
-                    leader.node_id
-                ),
-                None => format!(
-                    "it has no leader; most of its voters must run and reach each other{}",
-                    self.silent_voters()
-                ),
-            },
-        };
-        match self.warning.as_ref().or(self.snapshots.restore_delay.as_ref()) {
-            Some(warning) => format!("{waits_for}; {}", warning.message),
-            None => waits_for,
-        }
-    }
-
     /// Explains the usual reason why initial members do not meet: this node listens at another
     /// address than the list says.
-    fn misplaced(&self) -> Option<String> {
+    pub(super) fn misplaced(&self) -> Option<String> {
         let NodeOptions { node_id, advertised_address, .. } = &self.options.node;
         let initial_members = &self.options.group.initial_members;
         let own = initial_members.iter().find(|member| member.node_id == *node_id)?;
@@ -94,9 +57,25 @@ impl<C> Replica<C> {
         let is_elsewhere = port(&own.address) != port(advertised_address);
         (is_elsewhere && !advertised_address.is_empty()).then(|| {
             format!(
-                "; `initial_members` says that node {node_id} is at {}, but it is at {advertised_address}: set \
+                "`initial_members` says that node {node_id} is at {}, but it is at {advertised_address}: set \
                  `listen_address`, or `advertised_address`",
                 own.address
+            )
+        })
+    }
+
+    /// Explains why no member may find this node: it is not where the membership says.
+    pub(super) fn moved(&self) -> Option<String> {
+        let (listed, actual) = (
+            &self.membership.get(self.meta.raft_id)?.address,
+            &self.options.node.advertised_address,
+        );
+        let mut others =
+            self.membership.members.iter().filter(|member| member.raft_id != self.meta.raft_id);
+        let is_alone = others.all(|member| !self.answers(member.raft_id));
+        (is_alone && listed != actual && !actual.is_empty()).then(|| {
+            format!(
+                "this node has moved from {listed} to {actual}: give it the present addresses of the others in `initial_members`"
             )
         })
     }
@@ -116,6 +95,7 @@ impl<C> Replica<C> {
             let told_index = heard.map_or(0, |peer| peer.reported.applied_index);
             let level = self.feature_level_of(member.raft_id);
             member.feature_level = raft.map_or(0, |_| level.into());
+            member.problem = raft.and_then(|_| self.problem_of(member.raft_id)).unwrap_or_default();
             (member.match_index, member.applied_index, member.last_contact_ms) = match raft {
                 None => (0, 0, 0),
                 Some(raft) if member.raft_id == raft.id => {

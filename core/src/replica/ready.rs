@@ -37,6 +37,8 @@ impl<C> Replica<C> {
             self.ask_reads();
             self.handle_readies();
             self.campaign_if_due();
+            self.name_successor_if_due();
+            self.start_transfer_if_ready();
             let changes = self.drive_change();
             let has_ready = self.raft.as_ref().is_some_and(|raft| raft.has_ready());
             if !changes && !has_ready && !self.can_propose() {
@@ -185,8 +187,8 @@ impl<C> Replica<C> {
                     self.send_snapshot(message);
                     continue;
                 }
-                MessageType::MsgHeartbeat => message.log_term = self.options.feature_level.into(),
-                MessageType::MsgHeartbeatResponse => self.health().write(&mut message),
+                MessageType::MsgHeartbeat => self.report_for(message.to).write(&mut message),
+                MessageType::MsgHeartbeatResponse => self.own_report().write(&mut message),
                 _ => {}
             }
             self.post(message.to, PeerMessage::Raft(message));

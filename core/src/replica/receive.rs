@@ -95,7 +95,6 @@ impl<C> Replica<C> {
         self.meta.formation = envelope.formation;
         self.meta.initial_nodes.clear();
         self.meta.stored.clear();
-        self.warning = None;
         match start::adopt(self) {
             Ok(()) => true,
             Err(error) => {
@@ -190,6 +189,7 @@ impl<C> Replica<C> {
         let is_superfluous =
             kind == MessageType::MsgHeartbeatResponse && self.is_superfluous(from, &message);
         self.peer_health.heard(from, &message, self.now);
+        self.heard_leader(&message);
         if is_superfluous {
             return;
         }

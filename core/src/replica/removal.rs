@@ -133,7 +133,6 @@ impl<C> Replica<C> {
         self.persist.requires_sync();
         self.phase = Phase::Active;
         self.failure = None;
-        self.warning = None;
         tracing::info!(group = self.options.group.group_id, raft_id, "added to the group again");
         self.out.peers = Some(self.peers());
         let applying = self.apply.applying();

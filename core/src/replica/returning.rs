@@ -163,15 +163,16 @@ impl<C> Replica<C> {
             .iter()
             .filter(|member| member.role() == ConfiguredRole::Learner);
         let mut ready = learners.filter(|learner| {
-            self.is_in_step(learner.raft_id) && !replaces_itself(learner.node_id)
+            let is_well =
+                self.report_of(learner.raft_id).is_some_and(|report| report.ailment.is_none());
+            is_well && self.can_take_over(learner.raft_id) && !replaces_itself(learner.node_id)
         });
         let next = ready.next()?;
-        let (from, to) = (away.node_id, next.node_id);
         tracing::info!(
             group = group.group_id,
-            from,
-            to,
-            "a learner takes the vote of a node that is away"
+            "node {}, a learner, takes the vote of node {}, which is away",
+            next.node_id,
+            away.node_id
         );
         let demote = Change::demote(away.node_id).of(away.incarnation());
         Some(vec![Change::promote(next.node_id).of(next.incarnation()), demote])

@@ -38,11 +38,12 @@ impl<C> Replica<C> {
         Error { message: format!("{what}: {}", error.message), ..error }
     }
 
-    /// The one entry at which `apply` has failed. `None` also if a snapshot waits to replace the state from before that entry.
+    /// The one entry at which `apply` has failed. `None` also if the state from before that entry is replaced or given up.
     pub(super) fn failed_entry(&self) -> Option<Index> {
         self.failure.as_ref().filter(|failure| failure.code == Code::ApplyFailed)?;
         let (first, last) = self.apply.current()?;
-        (first == last && self.snapshots.installing.is_none()).then_some(first)
+        let can_rebuild = self.snapshots.installing.is_none() && !self.snapshots.is_state_given_up;
+        (first == last && can_rebuild).then_some(first)
     }
 
     /// Has the group commit that nobody applies the entry at `index`.
@@ -55,7 +56,7 @@ impl<C> Replica<C> {
             return self.out.completions.push((completion, Err(error)));
         }
         if let Some(raft) = self.raft.as_mut() {
-            // A leader without a machine keeps offering its place to others that have none, and takes no entry meanwhile.
+            // A leader without a state machine may be offering its place to another, and takes no entry meanwhile.
             raft.raft.abort_leader_transfer();
         }
         let change = ConfChange::skip(&self.membership, index);
@@ -97,12 +98,20 @@ impl<C> Replica<C> {
         }
         // Such a member can build the state without the entry. Without one, all would wait for the state of another.
         let has_failed_at_it = |member: &Member| {
-            let (peer, progress) =
-                (self.peer_health.get(member.raft_id), raft.raft.prs().get(member.raft_id));
-            peer.is_some_and(|peer| peer.reported.failed_index == index)
+            let progress = raft.raft.prs().get(member.raft_id);
+            self.report_of(member.raft_id).is_some_and(|report| report.failed_index == index)
                 && progress.is_some_and(|p| p.matched >= raft.store().compacted_index())
         };
         if self.failed_entry() != Some(index) && !answering().any(has_failed_at_it) {
+            if let Some(left) =
+                answering().find(|member| self.released_index(member.raft_id) >= index)
+            {
+                return refuse(format!(
+                    "entry {index} cannot be skipped: a majority has applied and compacted it. Start the program again on node {}, \
+                     which then gets their state",
+                    left.node_id
+                ));
+            }
             return refuse(format!(
                 "no running member has failed at entry {index}: `raftctl status` names the entry. If it names several, start the \
                  program again on one node"

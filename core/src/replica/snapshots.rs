@@ -44,6 +44,8 @@ pub struct Snapshots<C> {
     /// Bytes of log since then, and in total.
     bytes_since: u64,
     bytes_total: u64,
+    /// Bytes of log that the snapshot that is being taken covers.
+    bytes_taken: u64,
     not_before: u64,
     /// The tick of the last snapshot, and that at which the one that is being taken was begun.
     last_at: u64,
@@ -75,6 +77,12 @@ pub struct Snapshots<C> {
     pub membership_written: Index,
     /// The machine's state ends before the log begins, so it needs the snapshot of another member.
     pub needs_state: bool,
+    /// The machine has failed, and its log may be dropped without a snapshot: see `released_log.rs`.
+    pub is_state_given_up: bool,
+    /// Why the last snapshot that was due has failed. It is repeated until it succeeds.
+    pub failure: Option<Error>,
+    /// The snapshot that is being taken was due, and not only asked for.
+    is_taking_due: bool,
     /// Why the snapshot that the machine is being restored from cannot be read now.
     pub restore_delay: Option<Error>,
     /// An on-disk machine has taken over the state of a received snapshot. One with only metadata replaces it, which frees the
@@ -88,7 +96,10 @@ pub struct Snapshots<C> {
 #[derive(Default)]
 struct Rest {
     until: u64,
+    /// The length of the pause after a failed transfer.
     ticks: u64,
+    /// The member has asked for the state since, and was sent to another.
+    is_told: bool,
 }
 
 /// Keeps the log that a peer needs after its snapshot, from the start of the transfer
@@ -144,6 +155,7 @@ impl<C> Snapshots<C> {
             last_index: 0,
             bytes_since: 0,
             bytes_total: 0,
+            bytes_taken: 0,
             not_before: 0,
             last_at: 0,
             begun_at: 0,
@@ -161,6 +173,9 @@ impl<C> Snapshots<C> {
             not_before_durable: 0,
             membership_written: 0,
             needs_state: false,
+            is_state_given_up: false,
+            failure: None,
+            is_taking_due: false,
             restore_delay: None,
             has_superfluous_state: false,
             unrestored: None,
@@ -194,6 +209,16 @@ impl<C> Snapshots<C> {
 
     pub fn is_taking(&self) -> bool {
         self.taking.is_some()
+    }
+
+    pub fn bytes_since(&self) -> u64 {
+        self.bytes_since
+    }
+
+    /// Whether the last transfer to a member has failed. True once for each failure.
+    pub fn take_failed_transfer(&mut self, to: RaftId) -> bool {
+        let failed = self.rests.get_mut(&to).filter(|rest| rest.ticks > 0);
+        failed.is_some_and(|rest| !std::mem::replace(&mut rest.is_told, true))
     }
 
     /// Whether a snapshot is on its way to the disk.
@@ -255,14 +280,16 @@ impl<C> Replica<C> {
         if !self.persist.is_durable(self.snapshots.not_before_durable) {
             return;
         }
-        if !self.is_snapshot_due(self.apply.submitted()) {
+        let is_due = self.is_snapshot_due(self.apply.submitted());
+        if !is_due && self.snapshots.calls.is_empty() {
             return;
         }
         let Some((index, term, membership)) = self.point_of_machine() else { return };
         let snapshot = self.next_snapshot_id();
         let snapshots = &mut self.snapshots;
         snapshots.wanted = None;
-        snapshots.bytes_since = 0;
+        snapshots.is_taking_due = is_due;
+        snapshots.bytes_taken = std::mem::take(&mut snapshots.bytes_since);
         snapshots.begun_at = self.now;
         debug_assert!(snapshots.answers.is_empty(), "one snapshot is taken at a time");
         snapshots.answers.append(&mut snapshots.calls);
@@ -340,14 +367,11 @@ impl<C> Replica<C> {
 
     fn is_snapshot_due(&self, index: Index) -> bool {
         let (options, snapshots) = (&self.options, &self.snapshots);
-        if !snapshots.calls.is_empty() {
-            return true;
-        }
         if self.now < snapshots.not_before {
             return false;
         }
-        if snapshots.has_superfluous_state || snapshots.wanted.is_some_and(|wanted| wanted <= index)
-        {
+        let is_wanted = snapshots.wanted.is_some_and(|wanted| wanted <= index);
+        if snapshots.has_superfluous_state || is_wanted || snapshots.failure.is_some() {
             return true;
         }
         let entries = index.saturating_sub(snapshots.last_index);
@@ -378,12 +402,19 @@ impl<C> Replica<C> {
         let answers = std::mem::take(&mut self.snapshots.answers);
         let outcome = match result {
             Ok(taken) => {
+                self.snapshots.failure = None;
                 self.snapshot_is_there(taking, taken.bytes);
                 Ok(Completion { index: taken.index, ..Completion::default() })
             }
             Err(error) => {
                 let group = self.options.group.group_id;
                 tracing::warn!(group, "a snapshot could not be taken: {error}");
+                self.snapshots.bytes_since += self.snapshots.bytes_taken;
+                if self.snapshots.is_taking_due {
+                    let message =
+                        format!("snapshots fail, so the log is not compacted: {}", error.message);
+                    self.snapshots.failure = Some(Error::rejected(error.code, message));
+                }
                 let wait = RETRY_ELECTIONS * self.options.node.election_ticks;
                 self.snapshots.not_before = self.now + wait;
                 // The log that is kept for peers may take the space that it needs.
@@ -557,7 +588,7 @@ impl<C> Replica<C> {
             if self.options.machine_kind == MachineKind::OnDisk {
                 // The member refuses entries until its replica hears of the snapshot. That must not stream the state again.
                 let until = self.now + self.options.node.election_ticks;
-                self.snapshots.rests.insert(to, Rest { until, ticks: 0 });
+                self.snapshots.rests.insert(to, Rest { until, ..Rest::default() });
             }
             let pins = self.snapshots.pins.iter_mut();
             pins.filter(|pin| pin.peer == to).for_each(|pin| pin.moved_at = self.now);
@@ -567,7 +598,7 @@ impl<C> Replica<C> {
             let (least, most) = (node.heartbeat_ticks, RETRY_ELECTIONS * node.election_ticks);
             let rest = self.snapshots.rests.entry(to).or_default();
             rest.ticks = (2 * rest.ticks).clamp(least, most);
-            rest.until = self.now + rest.ticks;
+            (rest.until, rest.is_told) = (self.now + rest.ticks, false);
         }
         self.report_snapshot(to, succeeded);
     }

@@ -110,6 +110,8 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     storage.recover(group);
     let hard_state = remembered(group);
     let unrestored = group.unrestored.filter(|(snapshot, _)| !snapshot.is_nil());
+    // The log of a failed state machine may have been compacted beyond the snapshot.
+    let unrestored = unrestored.filter(|(_, index)| *index >= group.compacted_index);
     // A snapshot contains committed entries only. A power cut can lose the newest commit index, and keep the
     // record that names the snapshot.
     let restored_to = unrestored.map_or(0, |(_, index)| index);
@@ -233,7 +235,7 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
             false => "the state machine has applied an entry that the group skips",
         };
         let message = format!("{why}; the replica waits for a snapshot of another member");
-        replica.warning = Some(Error::rejected(Code::RestoreFailed, message));
+        replica.snapshots.search.cause = Some(Error::rejected(Code::RestoreFailed, message));
     }
     if has_skipped {
         // A read may have waited for the machine. In a quiet group no entry follows that would complete it.

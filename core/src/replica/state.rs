@@ -10,6 +10,7 @@ use super::core::Replica;
 use super::event::SnapshotMeta;
 use super::install::Installing;
 use super::membership::Membership;
+use super::report::Ailment;
 use super::start;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error};
@@ -18,11 +19,22 @@ use crate::log::Record;
 use crate::machine::MachineKind;
 use crate::message::PeerMessage;
 
+/// A member that says nothing may be sending. The next one is asked after so many election timeouts, and after twice as many the next
+/// time, so that a long transfer is not doubled again and again.
+const PATIENCE_ELECTIONS: u64 = 5;
+
 /// The search for a member that has the state.
 #[derive(Debug, Default)]
 pub struct StateSearch {
-    /// The member that was asked last.
+    /// Why the state is needed, while it is.
+    pub cause: Option<Error>,
+    /// The member that was asked last, and the tick since which it is asked.
     asked: RaftId,
+    asked_since: u64,
+    /// That member has said that it has no state to give.
+    is_refused: bool,
+    /// How many members were given up because they said nothing.
+    silent_count: u32,
     /// The tick at which to ask again.
     ask_at: u64,
     /// A snapshot that has arrived, and waits until the log is known to be committed up to it.
@@ -45,17 +57,41 @@ impl<C> Replica<C> {
         {
             return;
         }
-        let others = self.membership.members.iter().map(|member| member.raft_id);
-        let answering: Vec<RaftId> =
-            others.filter(|id| *id != self.meta.raft_id && self.answers(*id)).collect();
-        let last = search.asked;
-        let next = answering.iter().find(|id| **id > last).or(answering.first());
-        let Some(to) = answering.iter().find(|id| **id == last).or(next).copied() else { return };
+        let Some(to) = self.source_of_state() else { return };
         let Some(raft) = self.raft.as_ref() else { return };
         let index = raft.store().compacted_index().max(self.meta.repaired_index);
-        self.snapshots.search.asked = to;
         self.snapshots.search.ask_at = self.now + self.options.node.election_ticks;
         self.post(to, PeerMessage::StateWanted { index });
+    }
+
+    /// Chooses the member to ask. Followers do not hear from each other, so one that is silent may be well.
+    fn source_of_state(&mut self) -> Option<RaftId> {
+        let StateSearch { asked, asked_since, is_refused, silent_count, .. } =
+            self.snapshots.search;
+        let elections = PATIENCE_ELECTIONS << silent_count.min(10);
+        let is_patient = self.now - asked_since < elections * self.options.node.election_ticks;
+        let others = self.membership.members.iter().filter(|member| {
+            let is_reachable = self.peer_health.dial_failure(member.node_id).is_none();
+            member.raft_id != self.meta.raft_id && (is_reachable || self.answers(member.raft_id))
+        });
+        let others: Vec<RaftId> = others.map(|member| member.raft_id).collect();
+        let is_candidate = others.contains(&asked) && !is_refused;
+        if is_candidate && (self.answers(asked) || is_patient) {
+            return Some(asked);
+        }
+        let in_turn = others.iter().filter(|id| **id > asked).chain(&others);
+        let mut in_turn = in_turn.copied().filter(|id| *id != asked || others.len() == 1);
+        let next = match is_refused {
+            true => in_turn.next(),
+            false => in_turn
+                .clone()
+                .find(|id| self.answers(*id))
+                .or(in_turn.next().filter(|_| asked != 0)),
+        }?;
+        let search = &mut self.snapshots.search;
+        (search.asked, search.asked_since, search.is_refused) = (next, self.now, false);
+        search.silent_count += u32::from(is_candidate);
+        Some(next)
     }
 
     /// The snapshot that holds the machine's state is damaged. Another member can send its own.
@@ -89,7 +125,7 @@ impl<C> Replica<C> {
         self.apply.waits_for_restore = true;
         let message =
             format!("the replica waits for a snapshot of another member: {}", error.message);
-        self.warning = Some(Error::rejected(Code::RestoreFailed, message));
+        self.snapshots.search.cause = Some(Error::rejected(Code::RestoreFailed, message));
     }
 
     /// The storage of the snapshots is out of order for the moment.
@@ -106,7 +142,8 @@ impl<C> Replica<C> {
         if self.snapshots.sending.contains(&from) {
             return;
         }
-        if !self.apply.is_open || self.apply.waits_for_restore {
+        let has_failed_before = self.snapshots.take_failed_transfer(from);
+        if self.ailment().is_some_and(Ailment::lacks_state) || has_failed_before {
             return self.post(from, PeerMessage::NoState);
         }
         let Some(raft) = self.raft.as_ref() else { return };
@@ -117,8 +154,13 @@ impl<C> Replica<C> {
         });
         match suits.and_then(|snapshot| Uuid::from_slice(snapshot.data.get(..16)?)) {
             Some(snapshot) => self.send_state(from, term, snapshot),
-            // Take a new snapshot. It will be there when the member asks again.
-            None => self.snapshots.wanted = self.snapshots.wanted.max(Some(index)),
+            None => {
+                // Take a new snapshot. It will be there when the member asks again.
+                self.snapshots.wanted = self.snapshots.wanted.max(Some(index));
+                if self.snapshots.failure.is_some() || self.machine_stuck_since().is_some() {
+                    self.post(from, PeerMessage::NoState);
+                }
+            }
         }
     }
 
@@ -126,9 +168,7 @@ impl<C> Replica<C> {
     pub(super) fn on_no_state(&mut self, from: RaftId) {
         let search = &mut self.snapshots.search;
         if search.asked == from {
-            let others = self.membership.members.iter().map(|member| member.raft_id);
-            let next = others.clone().filter(|id| *id != self.meta.raft_id).find(|id| *id > from);
-            search.asked = next.unwrap_or(0);
+            search.is_refused = true;
             search.ask_at = self.now + 1;
         }
     }
@@ -172,6 +212,7 @@ impl<C> Replica<C> {
             return;
         }
         let SnapshotMeta { snapshot, index, term, .. } = offer;
+        self.snapshots.search.silent_count = 0;
         if index < self.meta.repaired_index {
             // It may have the effect of an entry that the group skips. The member is asked again.
             return;

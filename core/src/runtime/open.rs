@@ -14,6 +14,7 @@ use super::event_loop::lock::LoopLock;
 use super::event_loop::{self, EventLoop};
 use super::machine::queue::MachineQueue;
 use super::snapshots::program_storage::{prefix_of, ProgramStorages};
+use super::snapshots::watched_storage::{StorageCalls, WatchedStorage};
 use super::system::random::{fresh_uuid, Random};
 use super::system::sockets::{no_poll, Sockets, FIRST_TRANSPORT_TOKEN};
 use super::system::{Network, OperatingSystem, System, Wake};
@@ -120,6 +121,7 @@ pub(super) struct Storage {
     recovered: Vec<RecoveredGroup>,
     snapshots: Arc<SnapshotStore>,
     program_storages: ProgramStorages,
+    storage_calls: Arc<StorageCalls>,
 }
 
 impl Storage {
@@ -149,20 +151,33 @@ impl Storage {
             None => RecoveredGroup::new(log.create_group(OWN_RECORDS), OWN_RECORDS),
         };
         forget_former_peers(&mut log, &mut own, &recovered);
+        let storage_calls = Arc::<StorageCalls>::default();
+        let watched = |storage| {
+            let (calls, system) = (storage_calls.clone(), program_storages.new_system());
+            Arc::new(WatchedStorage { storage, calls, system })
+        };
         let snapshots = match options.snapshot_storage.clone() {
             Some(storage) => {
                 let storage = program_storages.add(storage, prefix_of(identity));
                 // The first tick begins to read it.
-                SnapshotStore::open_later(storage, &recovered, block_sizes)
+                SnapshotStore::open_later(watched(storage), &recovered, block_sizes)
             }
             None => {
                 // Snapshots free space in the log, so they may use some of the space that the log leaves free.
                 let free_bytes_min = log.free_bytes_min().min(options.free_bytes_min) / 2;
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?;
-                SnapshotStore::open(Arc::new(storage), &recovered, block_sizes)?
+                SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
             }
         };
-        Ok(Storage { data, log, own, recovered, snapshots: Arc::new(snapshots), program_storages })
+        Ok(Storage {
+            data,
+            log,
+            own,
+            recovered,
+            snapshots: Arc::new(snapshots),
+            program_storages,
+            storage_calls,
+        })
     }
 
     /// The opening of the data directory that begins now.
@@ -203,7 +218,7 @@ pub(super) fn make_event_loop(
     connected: Connected,
     random: Random,
 ) -> EventLoop {
-    let Storage { data, log, own, recovered, snapshots, program_storages } = storage;
+    let Storage { data, log, own, recovered, snapshots, program_storages, storage_calls } = storage;
     let Connected { address, mut network, waker, system, security } = connected;
     let node = Arc::new(NodeHandle::new(Parts {
         system,
@@ -213,6 +228,7 @@ pub(super) fn make_event_loop(
         inbox: Arc::new(Inbox::new(waker)),
         snapshots,
         program_storages,
+        storage_calls,
         recovered_groups: recovered.iter().map(|group| group.group_id).collect(),
         options,
     }));

@@ -91,7 +91,7 @@ impl SnapshotStore {
     }
 
     /// **Errors**: `Busy` until the storage has said which snapshots it has.
-    pub(super) fn check_open(&self) -> Result<()> {
+    pub(crate) fn check_open(&self) -> Result<()> {
         let Some(Unread { failure, .. }) = &*self.unread() else { return Ok(()) };
         let message = "the snapshot storage has not said yet which snapshots it has";
         let message = match failure {

@@ -177,7 +177,7 @@ fn a_group_that_could_not_form_is_forgotten_and_formed_anew() {
     assert_eq!(node.forget_group(1).unwrap_err().code, Code::GroupNotFound);
     let (group, _) = start(&node, &members, 1);
     let error = group.wait_ready(Duration::from_millis(300)).unwrap_err();
-    assert!(error.message.contains("node [2]"), "it says who is missing: {error}");
+    assert!(error.message.contains("forming: node 2 at"), "it says who is missing: {error}");
     assert_eq!(node.forget_group(1).unwrap_err().code, Code::GroupExists);
     group.stop().unwrap();
     node.forget_group(1).unwrap();

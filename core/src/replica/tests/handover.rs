@@ -1,15 +1,29 @@
 //! What a leader knows about the health of the members, and the transfers of leadership that it begins by itself.
 
-use super::world::{options_with, space, World};
-use crate::error::{Code, Error};
+use raft::eraftpb::MessageType;
+
+use super::world::{learner, options, options_with, space, Packet, World};
+use crate::change::Change;
+use crate::error::{Code, Error, Outcome};
 use crate::ids::NodeId;
 use crate::log::Admission;
-use crate::replica::Event;
+use crate::replica::{Event, PeerMessage};
 use crate::status::Role;
 
 /// Lets time pass and everything happen, except for the disks in `hung_disks` and the
 /// machines in `stuck_machines`.
-fn live(world: &mut World, ticks: u64, hung_disks: &[NodeId], stuck_machines: &[NodeId]) {
+pub fn live(world: &mut World, ticks: u64, hung_disks: &[NodeId], stuck_machines: &[NodeId]) {
+    live_losing(world, ticks, hung_disks, stuck_machines, &mut |_| false);
+}
+
+/// The same, on a network that loses some packets.
+pub fn live_losing(
+    world: &mut World,
+    ticks: u64,
+    hung_disks: &[NodeId],
+    stuck_machines: &[NodeId],
+    is_lost: &mut dyn FnMut(&Packet) -> bool,
+) {
     let nodes: Vec<NodeId> = world.nodes.keys().copied().collect();
     for _ in 0..ticks {
         nodes.iter().for_each(|node_id| world.tick(*node_id));
@@ -25,14 +39,17 @@ fn live(world: &mut World, ticks: u64, hung_disks: &[NodeId], stuck_machines: &[
                 world.transfer(*node_id);
             }
             while let Some(packet) = world.network.pop_front() {
-                world.deliver(packet);
+                if !is_lost(&packet) {
+                    world.deliver(packet);
+                }
             }
         }
     }
 }
 
-fn leader(world: &World) -> Option<NodeId> {
-    let leads = |node_id: &NodeId| world.status(*node_id).role == Role::Leader;
+pub fn leader(world: &World) -> Option<NodeId> {
+    let runs = |node_id: &NodeId| world.node(*node_id).replica.is_some();
+    let leads = |node_id: &NodeId| runs(node_id) && world.status(*node_id).role == Role::Leader;
     world.nodes.keys().copied().find(leads)
 }
 
@@ -243,9 +260,11 @@ fn a_member_that_knows_no_leader_has_nothing_to_hand_over() {
     assert!(!is_handing_over(&world, 2));
 }
 
-fn machine_fails(world: &mut World, node_id: u64) {
+pub fn machine_fails(world: &mut World, node_id: u64) {
     let error = Error::unknown(Code::ApplyFailed, "a defect of the program");
     world.step(node_id, Event::MachineFailed { error });
+    // It gets nothing more.
+    world.node_mut(node_id).work.clear();
 }
 
 #[test]
@@ -285,4 +304,168 @@ fn a_leader_whose_machine_has_failed_lets_another_one_lead() {
     let leader = world.status(2).leader.expect("there is one");
     assert_ne!(leader.node_id, 1);
     assert_eq!(world.applied(2), ["goes on"]);
+}
+
+fn is_offer(packet: &Packet) -> bool {
+    matches!(&packet.envelope.body, PeerMessage::Raft(message) if message.get_msg_type() == MessageType::MsgTimeoutNow)
+}
+
+/// Three members, of which node 3 has the highest priority, and leads.
+fn preferring_node_3() -> World {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let priority = if node_id == 3 { 5 } else { 0 };
+        world.add(options_with(node_id, &[1, 2, 3], |group| group.priority = priority)).unwrap();
+    }
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(leader(&world), Some(3));
+    world
+}
+
+#[test]
+fn a_sick_leader_passes_over_a_member_whose_machine_has_failed() {
+    let mut world = World::formed(5);
+    machine_fails(&mut world, 5);
+    live(&mut world, 20, &[], &[]);
+    world.step(1, space(Admission::Full));
+    live(&mut world, 15, &[], &[]);
+    let call = world.propose(2, "a");
+    live(&mut world, 3, &[], &[]);
+    assert!(world.outcome(call).is_ok(), "{:?}", world.outcome(call));
+}
+
+#[test]
+fn a_member_that_does_not_take_over_is_followed_by_another() {
+    let mut world = World::formed(3);
+    world.step(1, space(Admission::Full));
+    let mut first = None;
+    let mut is_lost =
+        |packet: &Packet| is_offer(packet) && *first.get_or_insert(packet.to) == packet.to;
+    live_losing(&mut world, 30, &[], &[], &mut is_lost);
+    assert_eq!(leader(&world), first.map(|first| 5 - first));
+}
+
+#[test]
+fn a_preferred_member_that_never_takes_over_is_asked_less_and_less_often() {
+    let mut world = preferring_node_3();
+    world.elect_by_transfer(1);
+    let mut offers = 0;
+    live_losing(&mut world, 1_000, &[], &[], &mut |packet| {
+        offers += u64::from(is_offer(packet));
+        is_offer(packet)
+    });
+    assert!((3..=7).contains(&offers), "{offers} offers in 100 election timeouts");
+    live(&mut world, 700, &[], &[]);
+    assert_eq!(leader(&world), Some(3));
+}
+
+#[test]
+fn a_preferred_member_whose_machine_has_failed_delays_no_proposal() {
+    let mut world = preferring_node_3();
+    machine_fails(&mut world, 3);
+    live(&mut world, 3, &[], &[]);
+    for _ in 0..100 {
+        let call = world.propose(1, "a");
+        world.quiesce();
+        assert!(world.is_done(call));
+        live(&mut world, 1, &[], &[]);
+    }
+}
+
+#[test]
+fn a_preferred_member_leads_only_once_its_machine_is_open_and_has_caught_up() {
+    let mut world = preferring_node_3();
+    world.propose(3, "a");
+    world.crash(3);
+    live(&mut world, 40, &[], &[]);
+    world.propose(1, "b");
+    live(&mut world, 3, &[], &[]);
+    let term = world.status(1).term;
+    let applied_index = world.restart_without_machine(3).unwrap();
+    live(&mut world, 50, &[], &[]);
+    world.step(3, Event::MachineOpened { applied_index });
+    live(&mut world, 50, &[], &[3]);
+    assert_eq!(world.status(1).term, term);
+    live(&mut world, 5, &[], &[]);
+    assert_eq!((leader(&world), world.status(1).term), (Some(3), term + 1));
+}
+
+#[test]
+fn a_leader_that_stops_passes_over_members_that_cannot_lead_or_go_away() {
+    let mut world = World::formed(7);
+    machine_fails(&mut world, 7);
+    world.step(6, Event::HandOver);
+    live(&mut world, 2, &[], &[]);
+    world.crash(5);
+    world.step(1, Event::HandOver);
+    world.step(1, Event::ConnectionLost { node_id: 5 });
+    assert!(is_handing_over(&world, 1));
+    world.quiesce();
+    assert_eq!(leader(&world), Some(4));
+}
+
+#[test]
+fn a_leader_that_removes_itself_is_followed_at_once_although_the_first_voter_cannot_lead() {
+    let mut world = World::formed(4);
+    machine_fails(&mut world, 2);
+    live(&mut world, 2, &[], &[]);
+    let call = world.change(1, vec![Change::remove(1)]);
+    live(&mut world, 3, &[], &[]);
+    assert!(world.outcome(call).is_ok(), "{:?}", world.outcome(call));
+    assert!(matches!(leader(&world), Some(3 | 4)), "{:?}", leader(&world));
+}
+
+#[test]
+fn a_transfer_to_a_member_that_cannot_lead_is_rejected_with_the_cause_and_delays_no_proposal() {
+    let mut world = World::formed(3);
+    machine_fails(&mut world, 3);
+    live(&mut world, 2, &[], &[]);
+    let transfer = world.call(1);
+    world.step(1, Event::TransferLeadership { to: 3, completion: transfer, timeout_ticks: 20 });
+    let call = world.propose(1, "a");
+    world.quiesce();
+    assert!(world.outcome(call).is_ok());
+    live(&mut world, 20, &[], &[]);
+    let error = world.outcome(transfer).as_ref().unwrap_err();
+    assert_eq!(error.outcome, Outcome::Rejected);
+    assert_eq!(error.message, "node 3 cannot lead now: it has a failed state machine");
+}
+
+#[test]
+fn the_learner_that_takes_the_vote_of_a_lost_member_is_one_that_is_well() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        world
+            .add(options_with(node_id, &[1, 2, 3], |group| group.standby_after_ms = 2_000))
+            .unwrap();
+    }
+    live(&mut world, 5, &[], &[]);
+    for node_id in [4, 5] {
+        world.add(options(node_id, &[])).unwrap();
+        world.change(1, vec![learner(node_id)]);
+        live(&mut world, 10, &[], &[]);
+    }
+    machine_fails(&mut world, 4);
+    world.crash(3);
+    live(&mut world, 60, &[], &[]);
+    assert_eq!(world.status(5).role, Role::Follower);
+}
+
+#[test]
+fn a_member_that_has_lost_its_state_gets_it_from_a_follower_if_the_leader_cannot_send_it() {
+    let mut world = World::formed(3);
+    world.propose(1, "a");
+    world.settle();
+    for node_id in 1..=3 {
+        let completion = world.call(node_id);
+        world.step(node_id, Event::TakeSnapshot { completion });
+    }
+    world.settle();
+    world.crash(3);
+    for node_id in [1, 3] {
+        world.node_mut(node_id).store.clear();
+    }
+    world.restart(3).unwrap();
+    live(&mut world, 40, &[], &[]);
+    assert_eq!((leader(&world), world.applied(3)), (Some(1), vec!["a".to_string()]));
 }

@@ -446,7 +446,8 @@ fn a_leader_that_gives_up_its_vote_is_replaced_without_an_election_timeout() {
             world.tick(2);
             let call = world.propose(2, "goes on");
             world.quiesce();
-            assert_eq!(world.status(2).role, Role::Leader, "{count} members, {role:?}");
+            let leader = world.status(2).leader.map(|leader| leader.node_id);
+            assert!(leader.is_some_and(|leader| leader != 1), "{count} members, {role:?}");
             assert!(world.outcome(call).is_ok());
         }
     }

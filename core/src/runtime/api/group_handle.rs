@@ -13,7 +13,7 @@ use crate::ids::NodeId;
 use crate::lock::{Mutex, MutexGuard};
 use crate::metrics::GroupMetrics;
 use crate::options::GroupOptions;
-use crate::replica::Wanted;
+use crate::replica::{Condition, Wanted};
 use crate::status::{GroupStatus, Member, Role};
 
 /// How many events may wait for a group's listener.
@@ -65,10 +65,36 @@ struct ListenerPlace {
 struct View {
     status: GroupStatus,
     members: Vec<Member>,
+    /// `None` until the replica is open.
+    condition: Option<Condition>,
     /// The nodes that a snapshot is being sent to.
     sending: Vec<(NodeId, Moved)>,
     /// The snapshot that arrives.
     receiving: Option<Moved>,
+}
+
+impl View {
+    fn problems(&self) -> Vec<String> {
+        let mut problems = match (&self.status.failure, &self.condition) {
+            (Some(failure), _) => {
+                return vec![format!("out of service on this node: {}", failure.message)]
+            }
+            (None, Some(condition)) => condition.problems.clone(),
+            (None, None) => vec!["the group is still starting on this node".to_string()],
+        };
+        problems.extend(self.receiving.map(|Moved { bytes, total_bytes }| match total_bytes {
+            0 => format!("this node receives a snapshot: {bytes} bytes so far"),
+            _ => format!("this node receives a snapshot: {bytes} of {total_bytes} bytes"),
+        }));
+        problems
+    }
+
+    /// A replica that is not open yet may be a voter that the group is about to need.
+    fn can_stop(&self) -> bool {
+        self.condition
+            .as_ref()
+            .map_or(self.status.failure.is_some(), |condition| condition.can_stop)
+    }
 }
 
 /// How much of a snapshot has moved.
@@ -182,12 +208,22 @@ impl GroupHandle {
     pub(crate) fn status(&self) -> GroupStatus {
         let view = self.view();
         let (mut status, received) = (view.status.clone(), view.receiving.unwrap_or_default());
+        (status.healthy, status.can_stop) = (view.problems().is_empty(), view.can_stop());
+        if let Some(condition) = &view.condition {
+            status.failures_tolerated = condition.failures_tolerated;
+        }
         drop(view);
         status.received_snapshot_bytes = received.bytes;
         status.received_snapshot_total_bytes = received.total_bytes;
         status.pending_proposals = self.pending_count.load(Ordering::Relaxed) as u64;
         status.pending_bytes = self.pending_bytes.load(Ordering::Relaxed) as u64;
         status
+    }
+
+    /// What keeps the replica from serving, and whether the group goes on without it.
+    pub(crate) fn health(&self) -> (Vec<String>, bool) {
+        let view = self.view();
+        (view.problems(), view.can_stop())
     }
 
     pub(crate) fn members(&self) -> Vec<Member> {
@@ -223,6 +259,10 @@ impl GroupHandle {
             view.status.failure = first_failure;
             view.status.role = Role::Stopped;
         }
+    }
+
+    pub(crate) fn publish_condition(&self, condition: Condition) {
+        self.view().condition = Some(condition);
     }
 
     pub(crate) fn publish_members(&self, members: Vec<Member>) {

@@ -2,6 +2,7 @@
 
 pub(crate) mod completions;
 pub(crate) mod group_handle;
+mod health;
 pub(crate) mod history;
 pub(crate) mod inbox;
 pub(crate) mod node_handle;

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::Instant;
 
 use super::super::control::Control;
 use super::super::machine::threads::MachineThreads;
 use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::snapshots::rate_limit::RateLimit;
+use super::super::snapshots::watched_storage::StorageCalls;
 use super::super::snapshots::MachineSnapshots;
 use super::super::system::connections::{BlockingConnections, ConnectionGuard};
 use super::super::system::{Dial, System};
@@ -16,6 +18,7 @@ use super::super::threads::background::Background;
 use super::super::threads::spawn::fork_generation;
 use super::completions::{Completions, Delivered};
 use super::group_handle::GroupHandle;
+use super::health::{self, NodeFacts};
 use super::history::History;
 use super::inbox::{closed, Command, GroupKey, Inbox};
 use crate::directory::Identity;
@@ -29,7 +32,7 @@ use crate::metrics::{self, GroupView, Histogram, NodeTimes};
 use crate::options::NodeOptions;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
-use crate::status::NodeStatus;
+use crate::status::{Health, NodeStatus};
 use crate::stream::Stream;
 use crate::wire::PeerInfo;
 
@@ -51,6 +54,7 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) snapshots: Arc<SnapshotStore>,
     pub(in crate::runtime) machine_snapshots: Arc<MachineSnapshots>,
     pub(in crate::runtime) program_storages: ProgramStorages,
+    pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(crate) snapshot_send_limit: Arc<RateLimit>,
     pub(crate) snapshot_receive_limit: Arc<RateLimit>,
     /// How long writing and syncing the log takes.
@@ -68,6 +72,8 @@ pub(crate) struct NodeHandle {
     /// Somebody watches the free space, so the next tick has it measured.
     pub(in crate::runtime) wants_free_space: AtomicBool,
     status: Mutex<NodeStatus>,
+    /// When the event loop last gave the replicas a tick.
+    ticked_at: Mutex<Instant>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Control,
     /// The newest events of its groups.
@@ -96,6 +102,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) snapshots: Arc<SnapshotStore>,
     pub(in crate::runtime) program_storages: ProgramStorages,
+    pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(in crate::runtime) recovered_groups: BTreeSet<GroupId>,
 }
 
@@ -105,7 +112,7 @@ pub(in crate::runtime) const FRAME_BYTES_MAX: usize = 36 << 20;
 impl NodeHandle {
     pub(in crate::runtime) fn new(parts: Parts) -> NodeHandle {
         let Parts { system, options, identity, address, inbox, recovered_groups, .. } = parts;
-        let Parts { snapshots, program_storages, security, .. } = parts;
+        let Parts { snapshots, program_storages, storage_calls, security, .. } = parts;
         let advertised_address = match options.advertised_address.as_str() {
             "" => address,
             advertised => advertised.to_string(),
@@ -130,6 +137,7 @@ impl NodeHandle {
             identity,
             advertised_address,
             inbox,
+            ticked_at: Mutex::new(system.now()),
             system,
             security,
             sync_times: Histogram::default(),
@@ -141,6 +149,7 @@ impl NodeHandle {
             background,
             machine_snapshots: Arc::new(machine_snapshots),
             program_storages,
+            storage_calls,
             snapshots,
             snapshot_send_limit: Arc::new(send_limit),
             snapshot_receive_limit: Arc::new(receive_limit),
@@ -259,6 +268,25 @@ impl NodeHandle {
         }
     }
 
+    /// See [`crate::Node::health`].
+    pub(crate) fn health(&self) -> Health {
+        let now = self.system.now();
+        let facts = NodeFacts {
+            status: self.status(),
+            options: &self.options,
+            is_closing: self.end.lock().begun,
+            now_seconds: self.system.unix_seconds(),
+            since_tick: now.saturating_duration_since(*self.ticked_at.lock()),
+            storage_problem: self.snapshots.check_open().err().map(|error| error.message),
+            oldest_storage_call: self.storage_calls.oldest(now),
+        };
+        health::of_node(&facts, &self.groups())
+    }
+
+    pub(in crate::runtime) fn note_tick(&self, now: Instant) {
+        *self.ticked_at.lock() = now;
+    }
+
     /// Has the free space measured for the next status. Measuring may block, so this call does not wait for it.
     pub(crate) fn refresh_free_space(&self) {
         self.wants_free_space.store(true, Ordering::Relaxed);
@@ -267,7 +295,7 @@ impl NodeHandle {
     /// See [`crate::Node::metrics`].
     pub(crate) fn metrics(&self) -> String {
         self.refresh_free_space();
-        let groups = self.groups();
+        let (groups, healthy) = (self.groups(), self.health().healthy);
         let views: Vec<GroupView<'_>> = groups
             .iter()
             .map(|group| GroupView {
@@ -277,7 +305,7 @@ impl NodeHandle {
             })
             .collect();
         let times = NodeTimes { sync: &self.sync_times, round_trips: &self.round_trips.lock() };
-        metrics::text(&self.status(), self.system.unix_seconds(), &times, &views)
+        metrics::text(&self.status(), healthy, self.system.unix_seconds(), &times, &views)
     }
 
     /// Begins to measure a call, if this is one of those that are measured. Call the result when the call
@@ -401,6 +429,16 @@ impl NodeHandle {
             return Err(Error::rejected(Code::InvalidArgument, message));
         };
         security.replace(credentials)?;
+        let (node, expires_seconds) = (self.identity.node_id, security.expires_seconds());
+        match credentials {
+            Credentials::ClusterKey(keys) => {
+                let accepted_keys = keys.split_whitespace().count();
+                tracing::info!(node, accepted_keys, "the cluster keys of this node were replaced");
+            }
+            Credentials::Certificate { .. } => {
+                tracing::info!(node, expires_seconds, "the certificate of this node was replaced");
+            }
+        }
         // Snapshots go on where they stopped, if both nodes still accept each other.
         self.connections.cut_present();
         Ok(())

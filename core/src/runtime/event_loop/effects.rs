@@ -213,12 +213,11 @@ impl EventLoop {
             .group
             .metrics
             .note_snapshot(status.snapshot_index, || self.node.system.unix_seconds());
-        hosted.group.publish(status);
-        let now = self.ticks.count();
-        if std::mem::replace(&mut hosted.progress_at, now) != now {
+        let now = (self.ticks.count(), replica.condition_key());
+        if hosted.published.replace(now) != Some(now) {
             hosted.group.publish_progress(|members| replica.tell_progress(members));
-            let tolerated = replica.failures_tolerated();
-            hosted.group.metrics.failures_tolerated.store(tolerated, Ordering::Relaxed);
+            hosted.group.publish_condition(replica.condition());
         }
+        hosted.group.publish(status);
     }
 }

@@ -21,7 +21,9 @@ use crate::log::{Lsn, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
 use crate::message::PeerIdentity;
 use crate::options::NodeOptions;
-use crate::replica::{is_unformed, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta};
+use crate::replica::{
+    is_unformed, ConditionKey, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta,
+};
 use crate::snapshot::SnapshotPoint;
 use crate::storage::Storage;
 
@@ -36,8 +38,8 @@ pub(super) struct HostedGroup {
     pub(super) must_be_durable: Lsn,
     /// Whether it is in `EventLoop::dirty`.
     pub(super) dirty: bool,
-    /// The tick at which the progress of the members was last published.
-    pub(super) progress_at: u64,
+    /// The tick at which the health of the replica and the progress of the members were last published, and that health.
+    pub(super) published: Option<(u64, ConditionKey)>,
     /// Bytes of proposals that the replica has not appended yet.
     pub(super) queued_bytes: u64,
     pub(super) waiting_calls: WaitingCalls,
@@ -107,7 +109,7 @@ impl EventLoop {
             held: None,
             must_be_durable: 0,
             dirty: false,
-            progress_at: 0,
+            published: None,
             queued_bytes: 0,
             waiting_calls: WaitingCalls::default(),
             commit_updates: CommitUpdates::default(),
@@ -244,6 +246,7 @@ impl EventLoop {
                 self.dirty.push(key);
                 // Later changes of the space reach every running replica.
                 self.step(key, self.space_event());
+                self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
                 self.resume_waiting(key);
             }
             Err(error) => {

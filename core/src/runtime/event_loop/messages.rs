@@ -16,7 +16,7 @@ use super::EventLoop;
 use crate::ids::NodeId;
 use crate::log::Admission;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
-use crate::replica::Event;
+use crate::replica::{DialFailures, Event};
 use crate::transport::Inbound;
 
 /// What the event loop knows of the connections to peers.
@@ -26,6 +26,8 @@ pub(super) struct Peers {
     pub(super) changed: bool,
     /// Peers whose lost connection the log file has reported: once each.
     lost: BTreeSet<NodeId>,
+    /// What the replicas were last told.
+    pub(super) dial_failures: DialFailures,
 }
 
 /// The commit updates of one group that wait: at most one for each follower.
@@ -108,6 +110,18 @@ impl EventLoop {
             Inbound::Control { peer, stream } => {
                 control::serve(&self.node, stream, Origin::Peer(peer))
             }
+        }
+    }
+
+    /// Tells the replicas why nodes cannot be reached, so that their health and their errors name the cause.
+    pub(super) fn tell_dial_failures(&mut self) {
+        let failures = self.network.status().troubles;
+        if failures[..] == self.peers.dial_failures[..] {
+            return;
+        }
+        self.peers.dial_failures = failures.into();
+        for key in self.keys_of_running_groups() {
+            self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
         }
     }
 

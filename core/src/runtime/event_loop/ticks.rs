@@ -70,7 +70,9 @@ impl EventLoop {
                 histograms.entry(node_id).or_default().observe(length);
             }
         }
+        self.tell_dial_failures();
         self.tick_groups(now);
+        self.node.note_tick(now);
         self.publish_node();
     }
 
@@ -89,7 +91,12 @@ impl EventLoop {
                 continue;
             }
             replica.drain(&mut effects);
-            if !effects.is_empty() {
+            // Health changes with time alone, and its sentences say for how long.
+            let is_current = hosted.published.is_some_and(|(at, published)| {
+                let is_old = self.ticks.count - at >= self.node.options.election_ticks;
+                published == replica.condition_key() && !(published.has_problems() && is_old)
+            });
+            if !effects.is_empty() || !is_current {
                 with_effects.push((*key, std::mem::take(&mut effects)));
             }
         }

@@ -28,6 +28,7 @@ mod restore;
 pub(crate) mod reuse;
 pub(super) mod send;
 mod take;
+pub(super) mod watched_storage;
 
 /// What the machines of a node need for their snapshots.
 pub(super) struct MachineSnapshots {

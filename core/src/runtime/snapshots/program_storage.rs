@@ -56,6 +56,10 @@ impl ProgramStorages {
         ProgramStorages { new_system, state: Mutex::default() }
     }
 
+    pub(in crate::runtime) fn new_system(&self) -> Arc<dyn System> {
+        (self.new_system)()
+    }
+
     /// Returns a storage that may be called from any thread that may block, but not for ever. An archive has no prefix.
     pub(in crate::runtime) fn add(
         &self,

@@ -1,0 +1,174 @@
+//! What members and their leader tell each other about their health. It travels in fields of heartbeats and their responses
+//! that Raft does not use there, so a member with an older libraft ignores it, and sends zeros.
+
+use raft::eraftpb::Message;
+
+use crate::ids::{Index, RaftId};
+
+/// Why a member should not lead. If there are several reasons, it reports the first. The numbers are those on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ailment {
+    MachineFailed = 1,
+    /// It waits for the state of another member.
+    LostState = 2,
+    Restoring = 3,
+    Opening = 4,
+    /// Its group stops, or its node closes.
+    Stopping = 5,
+    LogFull = 6,
+    DiskHangs = 7,
+    /// Its log takes no entries until a checkpoint is done.
+    LogBehind = 8,
+    MachineStuck = 9,
+    StateDiffers = 10,
+    /// Its state machine lacks entries that were committed a while ago.
+    Lags = 11,
+    SnapshotsFail = 12,
+    /// A reason that only a newer libraft knows.
+    Other = 13,
+}
+
+impl Ailment {
+    fn from_number(number: u64) -> Option<Ailment> {
+        use Ailment::*;
+        let known = [
+            MachineFailed,
+            LostState,
+            Restoring,
+            Opening,
+            Stopping,
+            LogFull,
+            DiskHangs,
+            LogBehind,
+            MachineStuck,
+            StateDiffers,
+            Lags,
+            SnapshotsFail,
+        ];
+        let found = known.into_iter().find(|ailment| *ailment as u64 == number);
+        found.or((number != 0).then_some(Other))
+    }
+
+    /// Whether the member's state machine has no state that it could serve or send.
+    pub fn lacks_state(self) -> bool {
+        use Ailment::*;
+        matches!(self, MachineFailed | LostState | Restoring | Opening)
+    }
+
+    /// Whether the member could serve as the leader all the same, if there is no better one.
+    pub fn is_mild(self) -> bool {
+        matches!(self, Ailment::StateDiffers | Ailment::Lags | Ailment::SnapshotsFail)
+    }
+
+    /// The words that follow "node 3".
+    pub fn words(self) -> &'static str {
+        match self {
+            Ailment::MachineFailed => "has a failed state machine",
+            Ailment::LostState => "has lost its state, and waits for a snapshot",
+            Ailment::Restoring => "restores its state from a snapshot",
+            Ailment::Opening => "is still opening its state machine",
+            Ailment::Stopping => "is stopping",
+            Ailment::LogFull => "has a full disk",
+            Ailment::DiskHangs => "has a disk that does not answer",
+            Ailment::LogBehind => "takes no entries until its log is checkpointed",
+            Ailment::MachineStuck => "has a state machine that applies nothing",
+            Ailment::StateDiffers => "has another state than the other members",
+            Ailment::Lags => "is behind",
+            Ailment::SnapshotsFail => "cannot save snapshots",
+            Ailment::Other => "reports a problem that this version of libraft does not know",
+        }
+    }
+}
+
+/// What a member reports about itself in each heartbeat response.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MemberReport {
+    /// Its state machine has applied everything up to here.
+    pub applied_index: Index,
+    /// Its log takes no entries now: the disk is full, or far behind.
+    pub refuses_entries: bool,
+    pub priority: i64,
+    /// The feature level that it supports: see [`crate::ids::FEATURE_LEVEL`].
+    pub feature_level: u32,
+    /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
+    pub failed_index: Index,
+    pub ailment: Option<Ailment>,
+}
+
+impl MemberReport {
+    pub fn write(self, answer: &mut Message) {
+        answer.index = self.applied_index;
+        answer.reject = self.refuses_entries;
+        answer.priority = self.priority;
+        answer.log_term = u64::from(self.feature_level);
+        answer.reject_hint = self.failed_index;
+        answer.commit_term = self.ailment.map_or(0, |ailment| ailment as u64);
+    }
+
+    pub fn read(answer: &Message) -> MemberReport {
+        MemberReport {
+            applied_index: answer.index,
+            refuses_entries: answer.reject,
+            priority: answer.priority,
+            feature_level: u32::try_from(answer.log_term).unwrap_or(0),
+            failed_index: answer.reject_hint,
+            ailment: Ailment::from_number(answer.commit_term),
+        }
+    }
+}
+
+/// What a leader tells a member in each heartbeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LeaderReport {
+    pub feature_level: u32,
+    /// The leader's commit index. The one that Raft sends ends with the member's log.
+    pub commit_index: Index,
+    pub failures_tolerated: u64,
+    /// The group goes on if the member stops.
+    pub can_stop: bool,
+    /// Nothing of the member has arrived for an election timeout.
+    pub is_unheard: bool,
+    /// The leader commits nothing, or takes no proposals, and has found no successor.
+    pub is_stalled: bool,
+    /// The member's state machine has failed, and a majority has gone on without it.
+    pub is_left_behind: bool,
+    /// The voter that is to campaign when the leader has given up its vote; 0 if there is none.
+    pub successor: RaftId,
+    /// A member whose state machine has failed may compact its log up to here: see `released_log.rs`.
+    pub released_index: Index,
+}
+
+const CAN_STOP: u64 = 1;
+const IS_UNHEARD: u64 = 2;
+const IS_STALLED: u64 = 4;
+const IS_LEFT_BEHIND: u64 = 8;
+
+impl LeaderReport {
+    pub fn write(self, heartbeat: &mut Message) {
+        let flag = |is_set: bool, bit: u64| u64::from(is_set) * bit;
+        heartbeat.log_term = u64::from(self.feature_level);
+        heartbeat.index = self.commit_index;
+        heartbeat.reject_hint = self.failures_tolerated;
+        heartbeat.commit_term = flag(self.can_stop, CAN_STOP)
+            | flag(self.is_unheard, IS_UNHEARD)
+            | flag(self.is_stalled, IS_STALLED)
+            | flag(self.is_left_behind, IS_LEFT_BEHIND);
+        heartbeat.priority = i64::try_from(self.successor).unwrap_or(0);
+        heartbeat.request_snapshot = self.released_index;
+    }
+
+    pub fn read(heartbeat: &Message) -> LeaderReport {
+        let has = |bit: u64| heartbeat.commit_term & bit != 0;
+        LeaderReport {
+            feature_level: u32::try_from(heartbeat.log_term).unwrap_or(0),
+            commit_index: heartbeat.index.max(heartbeat.commit),
+            failures_tolerated: heartbeat.reject_hint,
+            can_stop: has(CAN_STOP),
+            is_unheard: has(IS_UNHEARD),
+            is_stalled: has(IS_STALLED),
+            is_left_behind: has(IS_LEFT_BEHIND),
+            successor: u64::try_from(heartbeat.priority).unwrap_or(0),
+            released_index: heartbeat.request_snapshot,
+        }
+    }
+}

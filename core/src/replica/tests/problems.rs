@@ -1,0 +1,186 @@
+//! What a replica says about its health, in each role.
+
+use super::handover::{live, live_losing, machine_fails};
+use super::world::{learner, options, options_with, space, World};
+use crate::error::{Code, Error};
+use crate::ids::{NodeId, Uuid};
+use crate::log::Admission;
+use crate::message::PeerIdentity;
+use crate::replica::{Condition, Event, MachineWork, ReplicaOptions};
+use crate::status::Role;
+
+fn condition(world: &World, node_id: NodeId) -> Condition {
+    world.node(node_id).replica.as_ref().unwrap().condition()
+}
+
+fn problems(world: &World, node_id: NodeId) -> String {
+    condition(world, node_id).problems.join("\n")
+}
+
+#[track_caller]
+fn assert_says(world: &World, node_id: NodeId, part: &str) {
+    let problems = problems(world, node_id);
+    assert!(problems.contains(part), "node {node_id} says: {problems}");
+}
+
+fn running(count: u64) -> World {
+    let mut world = World::formed(count);
+    world.propose(1, "a");
+    live(&mut world, 30, &[], &[]);
+    world
+}
+
+#[test]
+fn members_under_steady_load_are_healthy_and_each_may_stop() {
+    let mut world = running(3);
+    for _ in 0..50 {
+        world.propose(2, "a");
+        live(&mut world, 2, &[3], &[2]);
+        for node_id in 1..=3 {
+            let expected =
+                Condition { problems: Vec::new(), can_stop: true, failures_tolerated: 1 };
+            assert_eq!(condition(&world, node_id), expected);
+        }
+        live(&mut world, 1, &[], &[]);
+    }
+}
+
+#[test]
+fn a_leader_that_commits_nothing_names_the_members_that_hold_it_up_and_its_followers_know() {
+    let mut world = running(5);
+    world.step(3, space(Admission::Full));
+    world.crash(5);
+    world.propose(1, "waits");
+    live(&mut world, 15, &[4], &[]);
+    assert_eq!(
+        problems(&world, 1),
+        "this node leads the group, but commits nothing: node 3 has a full disk; node 4 has a disk that does not answer; \
+         node 5 does not answer"
+    );
+    assert_says(&world, 2, "node 1 leads the group, but commits no proposals");
+    live(&mut world, 2, &[], &[]);
+    assert_eq!(problems(&world, 1) + &problems(&world, 2), "");
+}
+
+#[test]
+fn a_member_that_has_restarted_is_not_healthy_before_it_has_caught_up() {
+    let mut world = running(3);
+    world.crash(3);
+    world.propose(1, "missed");
+    live(&mut world, 3, &[], &[]);
+    let applied_index = world.restart_without_machine(3).unwrap();
+    assert_says(&world, 3, "no leader");
+    // It gets heartbeats, but no entries.
+    world.step(3, space(Admission::Behind));
+    live(&mut world, 2, &[], &[]);
+    assert_eq!(problems(&world, 3), "the state machine of this node is still opening");
+    world.step(3, Event::MachineOpened { applied_index });
+    live(&mut world, 2, &[], &[]);
+    assert_eq!(
+        problems(&world, 3),
+        "this node is behind: it has applied the log up to index 3 of 4"
+    );
+    world.step(3, space(Admission::Admitted));
+    live(&mut world, 2, &[], &[]);
+    assert_eq!(problems(&world, 3), "");
+}
+
+#[test]
+fn an_emptied_node_is_healthy_only_once_it_votes() {
+    let mut world = running(3);
+    world.crash(3);
+    live(&mut world, 12, &[], &[]);
+    let incarnation = Uuid([33; 16]);
+    world.add(ReplicaOptions { incarnation, ..options(3, &[]) }).unwrap();
+    assert_says(&world, 3, "waits to be added");
+    let peer = PeerIdentity { node_id: 3, incarnation };
+    world.step(1, Event::NodeReturned { peer, address: "host3:1".to_string() });
+    let mut has_waited_for_its_vote = false;
+    for _ in 0..40 {
+        live(&mut world, 1, &[], &[]);
+        has_waited_for_its_vote |= problems(&world, 3).starts_with("this node was emptied");
+        assert_eq!(problems(&world, 3).is_empty(), world.status(3).role == Role::Follower);
+    }
+    assert!(has_waited_for_its_vote && problems(&world, 3).is_empty());
+}
+
+#[test]
+fn a_learner_notices_that_its_leader_is_gone() {
+    let mut world = running(2);
+    world.add(options(3, &[])).unwrap();
+    world.change(1, vec![learner(3)]);
+    live(&mut world, 10, &[], &[]);
+    assert_eq!(problems(&world, 3), "");
+    world.crash(1);
+    live(&mut world, 12, &[], &[]);
+    assert_eq!(problems(&world, 3), "the group has no leader: node 1 at host1:1 does not answer");
+    assert!(condition(&world, 3).can_stop && !condition(&world, 2).can_stop);
+}
+
+#[test]
+fn a_follower_whose_messages_do_not_reach_the_leader_says_why() {
+    let mut world = running(3);
+    world.step(3, Event::DialFailures { failures: [(1, "no route".to_string())].into() });
+    live_losing(&mut world, 15, &[], &[], &mut |packet| packet.from == 3);
+    assert_eq!(problems(&world, 3), "the messages of this node do not reach the leader (no route)");
+}
+
+#[test]
+fn no_voter_may_stop_while_the_others_are_no_working_majority() {
+    let mut world = running(3);
+    let can_stop = |world: &World| [1, 2, 3].map(|node_id| condition(world, node_id).can_stop);
+    world.step(3, space(Admission::Full));
+    live(&mut world, 3, &[], &[]);
+    assert_eq!(can_stop(&world), [false, false, true]);
+    world.step(3, space(Admission::Admitted));
+    [2, 3].into_iter().for_each(|node_id| machine_fails(&mut world, node_id));
+    live(&mut world, 3, &[], &[]);
+    assert_eq!(can_stop(&world), [false, true, true], "no other member could lead");
+}
+
+#[test]
+fn a_follower_does_not_allow_its_stop_by_what_it_heard_before_another_member_stopped() {
+    let mut world = running(3);
+    world.crash(3);
+    world.step(2, Event::ConnectionLost { node_id: 3 });
+    assert!(!condition(&world, 2).can_stop);
+}
+
+#[test]
+fn a_forming_group_names_only_the_node_that_is_missing() {
+    let mut world = World::of(3);
+    world.crash(3);
+    live(&mut world, 5, &[], &[]);
+    assert_eq!(
+        problems(&world, 1),
+        "the group is still forming: node 3 at host3:1 has not been met"
+    );
+}
+
+#[test]
+fn a_failed_machine_is_not_said_to_be_opening() {
+    let mut world = running(3);
+    machine_fails(&mut world, 3);
+    live(&mut world, 30, &[], &[]);
+    assert!(world.status(3).warning.is_none(), "{:?}", world.status(3).warning);
+    assert_eq!(problems(&world, 3), "a defect of the program");
+}
+
+#[test]
+fn a_snapshot_that_fails_is_a_warning_and_is_repeated_without_new_entries() {
+    let mut world = World::default();
+    world.add(options_with(1, &[1], |group| group.snapshot_log_bytes = 100)).unwrap();
+    world.settle();
+    world.propose(1, &"a".repeat(100));
+    world.sync(1);
+    world.work(1);
+    let work = world.node_mut(1).work.pop_front();
+    assert!(matches!(work, Some(MachineWork::TakeSnapshot { .. })));
+    let result = Err(Error::rejected(Code::SaveFailed, "no memory"));
+    world.step(1, Event::SnapshotTaken { result });
+    live(&mut world, 20, &[], &[]);
+    assert_eq!(problems(&world, 1), "snapshots fail, so the log is not compacted: no memory");
+    assert_eq!(world.status(1).warning.unwrap().code, Code::SaveFailed);
+    live(&mut world, 40, &[], &[]);
+    assert_eq!((problems(&world, 1), world.status(1).first_index), (String::new(), 4));
+}

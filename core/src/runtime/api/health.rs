@@ -1,0 +1,129 @@
+//! The health of a node: its own problems, and those of its replicas (`replica/problems.rs`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::group_handle::GroupHandle;
+use crate::options::NodeOptions;
+use crate::status::{Health, NodeStatus};
+
+/// A call of the snapshot storage hangs if it takes this long. An object has a few megabytes at most.
+const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
+
+/// The state of the parts of a node at one moment.
+pub(super) struct NodeFacts<'a> {
+    pub status: NodeStatus,
+    pub options: &'a NodeOptions,
+    pub is_closing: bool,
+    /// Since the beginning of 1970.
+    pub now_seconds: u64,
+    /// How long ago the replicas got their last tick. What is known of them is as old.
+    pub since_tick: Duration,
+    /// Why the snapshot store is not open.
+    pub storage_problem: Option<String>,
+    /// The method of the snapshot storage that has been running longest, and for how long.
+    pub oldest_storage_call: Option<(&'static str, Duration)>,
+}
+
+pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
+    let mut problems = facts.problems();
+    let mut can_stop = !facts.is_stuck();
+    for group in groups {
+        let (of_group, group_can_stop) = group.health();
+        let group_id = group.options.group_id;
+        problems.extend(of_group.iter().map(|problem| format!("group {group_id}: {problem}")));
+        can_stop &= group_can_stop;
+    }
+    if groups.is_empty() && !facts.is_closing {
+        problems.push("no group runs on this node".to_string());
+    }
+    // Some languages pass them on as lines, and a message of the program may have several.
+    let problems: Vec<String> = problems.iter().map(|problem| problem.replace('\n', " ")).collect();
+    Health { healthy: problems.is_empty(), can_stop, problems }
+}
+
+impl NodeFacts<'_> {
+    fn election_timeout(&self) -> Duration {
+        Duration::from_millis(self.options.tick_ms * self.options.election_ticks)
+    }
+
+    fn is_stuck(&self) -> bool {
+        !self.is_closing && self.since_tick > 2 * self.election_timeout()
+    }
+
+    fn problems(&self) -> Vec<String> {
+        let status = &self.status;
+        let mut problems = Vec::new();
+        if let Some(failure) = &status.failure {
+            problems.push(format!("the node is out of service: {}", failure.message));
+        }
+        if self.is_closing {
+            problems.push("the node was closed".to_string());
+            return problems;
+        }
+        if self.is_stuck() {
+            let seconds = self.since_tick.as_secs_f64();
+            problems.push(format!("the event loop of the node has not run for {seconds:.1} s"));
+        }
+        if status.full {
+            problems.push(format!(
+                "the disk is full: new entries are refused until {} MiB are free",
+                status.free_bytes_min.div_ceil(1 << 20)
+            ));
+        }
+        if status.disk_wait_ms >= 1000 {
+            problems.push(format!("the disk has not answered for {} ms", status.disk_wait_ms));
+        }
+        problems.extend(self.storage_problem.clone());
+        if let Some((method, age)) =
+            self.oldest_storage_call.filter(|(_, age)| *age >= STORAGE_CALL_MAX)
+        {
+            let seconds = age.as_secs();
+            problems.push(format!(
+                "the snapshot storage hangs: `{method}` has not returned for {seconds} s"
+            ));
+        }
+        if (1..self.now_seconds).contains(&status.certificate_expires_seconds) {
+            let message = "the certificate of this node has expired, so other nodes refuse new connections: replace it with \
+                           `set_credentials`";
+            problems.push(message.to_string());
+        }
+        problems
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::options::GroupOptions;
+    use crate::replica::Condition;
+
+    fn health_with(change: impl FnOnce(&mut NodeFacts<'_>)) -> Health {
+        let group = GroupHandle::new(1, GroupOptions::default(), 100);
+        group.publish_condition(Condition { can_stop: true, ..Condition::default() });
+        let mut facts = NodeFacts {
+            status: NodeStatus { certificate_expires_seconds: 1_000, ..NodeStatus::default() },
+            options: &NodeOptions::default(),
+            is_closing: false,
+            now_seconds: 1_000,
+            since_tick: Duration::ZERO,
+            storage_problem: None,
+            oldest_storage_call: Some(("put", Duration::from_secs(1))),
+        };
+        change(&mut facts);
+        of_node(&facts, &[Arc::new(group)])
+    }
+
+    #[test]
+    fn a_node_whose_certificate_has_expired_is_not_healthy() {
+        assert!(health_with(|_| {}).healthy);
+        let health = health_with(|facts| facts.now_seconds += 1);
+        assert!(!health.healthy && health.problems[0].contains("has expired"), "{health:?}");
+    }
+
+    #[test]
+    fn a_node_whose_event_loop_is_blocked_does_not_trust_what_it_last_knew() {
+        let health = health_with(|facts| facts.since_tick = Duration::from_secs(3));
+        assert!(!health.healthy && !health.can_stop, "{health:?}");
+    }
+}
