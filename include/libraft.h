@@ -326,6 +326,7 @@
 
 /**
  * The initial members do not include this node, or they contradict what the data directory holds.
+ * Or they name only this node, and the group has other members, or is asked to add one.
  */
 #define LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT 306
 
@@ -1083,7 +1084,8 @@ typedef struct {
   /**
    * The members that form the group. Give each of them the same full list, in any order, at
    * every start. The group serves no calls until all of them have started. A list of one is for
-   * a group that stays on one node: to grow such a group, start it without a list. With an empty
+   * a group that stays on one node: it refuses further members, and a group that has other
+   * members does not start with it. To grow such a group, start it without a list. With an empty
    * list, the group continues with what the data directory holds, or waits until another member
    * adds this node. Once the group has formed, the data directory says who its members are, and
    * this list only helps to find them: this way, all nodes can move to new addresses at the same

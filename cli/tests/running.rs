@@ -254,7 +254,10 @@ fn a_member_is_not_healthy_while_it_receives_a_snapshot() {
     let options = GroupOptions { group_id: 8, retained_entries: 0, ..GroupOptions::default() };
     let _joining = receiver.start_group(options.clone(), Box::new(Large)).expect("it starts");
     let initial_members = vec![InitialMember { node_id: 1, address: address(sender) }];
-    let options = GroupOptions { initial_members, ..options };
+    let alone = GroupOptions { initial_members, ..options.clone() };
+    let formed = sender.start_group(alone, Box::new(Large)).expect("it starts");
+    formed.wait_ready(TIMEOUT).expect("the group forms");
+    formed.stop().expect("it stops, to grow without initial members");
     let group = sender.start_group(options, Box::new(Large)).expect("it starts");
     group.wait_ready(TIMEOUT).expect("the group is ready");
     cluster.raftctl(1, &["snapshot", "--group", "8"]);

@@ -154,6 +154,9 @@ bugs! {
     /// An initial member votes before it knows that all others have stored the incarnations of all. A member
     /// could be wiped then, and vote again.
     FormBeforeAllHaveStoredAll,
+    /// A node runs with only itself as initial member, although its group has others. If its directory is emptied, it forms a
+    /// second group.
+    GrowFromAListOfOne,
 
     // The state machine and its snapshots.
     /// After a restart, the machine gets an entry that it has applied already.

@@ -74,6 +74,7 @@ pub enum Code {
     /// The node is not a member of the group.
     UnknownMember = 305,
     /// The initial members do not include this node, or they contradict what the data directory holds.
+    /// Or they name only this node, and the group has other members, or is asked to add one.
     InitialMembersConflict = 306,
     /// This replica was removed from the group. If its node is added again, the replica resumes by itself.
     Removed = 307,

@@ -168,7 +168,8 @@ impl Group {
     /// Changes the membership. All steps take effect together. The call completes when the new membership is
     /// in force. Only the leader can do this; on other members, the call completes with `NotLeader`. Before a
     /// node can be added, it must be running, and the group must be started on it with an empty list of
-    /// `initial_members`.
+    /// `initial_members`. A leader that was started with a list of only itself adds no members: the call
+    /// completes with `InitialMembersConflict`.
     ///
     /// The leader makes the change only when it is safe: the new voters must have caught up, and a majority
     /// of the future voters must answer. The timeout does not run while a new voter makes progress. If

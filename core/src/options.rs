@@ -146,10 +146,11 @@ pub struct GroupOptions {
     pub group_id: GroupId,
     /// The members that form the group. Give each of them the same full list, in any order, at every start.
     /// The group serves no calls until all of them have started. A list of one is for a group that stays on
-    /// one node: to grow such a group, start it without a list. With an empty list, the group continues with
-    /// what the data directory holds, or waits until another member adds this node. Once the group has formed,
-    /// the data directory says who its members are, and this list only helps to find them: this way, all nodes
-    /// can move to new addresses at the same time.
+    /// one node: it refuses further members, and a group that has other members does not start with it. To
+    /// grow such a group, start it without a list. With an empty list, the group continues with what the data
+    /// directory holds, or waits until another member adds this node. Once the group has formed, the data
+    /// directory says who its members are, and this list only helps to find them: this way, all nodes can move
+    /// to new addresses at the same time.
     pub initial_members: Vec<InitialMember>,
     /// The largest size of a proposal.
     pub proposal_bytes_max: u64,

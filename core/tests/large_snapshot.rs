@@ -16,8 +16,8 @@ use libraft::machine::{
 };
 use libraft::{Change, Node, StateMachine};
 use support::{
-    change, eventually, group_options, keeping_nothing, members_of, node_options, propose, Folder,
-    TIMEOUT,
+    change, eventually, form_alone, group_options, keeping_nothing, members_of, node_options,
+    propose, Folder, TIMEOUT,
 };
 
 #[global_allocator]
@@ -120,8 +120,8 @@ fn sixty_four_mebibytes_of_state_reach_a_joiner_in_a_constant_amount_of_memory()
             (Box::new(Bulky { kind, restored_bytes: restored_bytes.clone() }), restored_bytes)
         };
         let node = Node::open(node_options(&folder, 1)).unwrap();
-        let members = members_of(std::slice::from_ref(&node));
-        let group = node.start_group(keeping_nothing(group_options(&members)), bulky().0).unwrap();
+        let options = form_alone(&node, keeping_nothing(group_options(&[])));
+        let group = node.start_group(options, bulky().0).unwrap();
         propose(&group, "entry").unwrap();
         let joiner = Node::open(node_options(&folder, 2)).unwrap();
         let (machine, restored_bytes) = bulky();

@@ -68,7 +68,7 @@ enum class Code : std::int32_t {
   /// The node is not a member of the group.
   unknown_member = LIBRAFT_ERR_UNKNOWN_MEMBER,
   /// The initial members do not include this node, or they contradict what the data directory
-  /// holds.
+  /// holds. Or they name only this node, and the group has other members, or is asked to add one.
   initial_members_conflict = LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT,
   /// This replica was removed from the group. If its node is added again, the replica resumes by
   /// itself.

@@ -151,6 +151,7 @@ class UnknownMemberError final : public Error {
 };
 
 /// The initial members do not include this node, or they contradict what the data directory holds.
+/// Or they name only this node, and the group has other members, or is asked to add one.
 class InitialMembersConflictError final : public Error {
  public:
   explicit InitialMembersConflictError(Error error) : Error(std::move(error)) {}

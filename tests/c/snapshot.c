@@ -117,6 +117,17 @@ static double add_a_node(libraft_group *group, uint64_t node_id) {
 
 static void snapshots_travel_no_faster_than_the_node_allows(void) {
   world w = open_world();
+  /* A group of one grows only when it is started without initial members. */
+  OK(libraft_group_stop(w.group, &failure));
+  libraft_group_free(w.group);
+  memory_free(w.memory);
+  w.memory = memory_new();
+  libraft_state_machine machine = memory_machine(w.memory);
+  libraft_group_options options;
+  OK(libraft_group_options_init(&options));
+  options.group_id = 1;
+  options.proposal_timeout_ms = 60000;
+  OK(libraft_group_start(w.node, &options, &machine, &w.group, &failure));
   static char entry[50000];
   for (size_t i = 0; i < sizeof(entry); i++) {
     entry[i] = (char)rand();

@@ -286,6 +286,11 @@ TEST_CASE("a folder that is not there fails the snapshot, whatever save_snapshot
 TEST_CASE("a node receives snapshots no faster than it allows") {
   World world(std::make_shared<Memory>());
   world.wait_ready();
+  // A group of one grows only when it is started without initial members.
+  ok(world.group.stop());
+  libraft::GroupOptions growing = group_options(world.node);
+  growing.initial_members.clear();
+  world.group = ok(world.node.start_group(growing, std::make_shared<Memory>()));
   std::string entry(50000, ' ');
   for (char &byte : entry) {
     byte = static_cast<char>(std::rand());

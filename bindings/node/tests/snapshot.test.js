@@ -103,7 +103,11 @@ test('a node that joins late gets a snapshot of another one', async (t) => {
 });
 
 test('a limit holds up the snapshot of a new member, until it is lifted', async (t) => {
-  const { node, group, path } = await alone(t, new Large(randomBytes(3 * MEBIBYTE)));
+  const { node, group: formed, path } = await alone(t, new Large());
+  // A group of one grows only when it is started without initial members.
+  await formed.stop();
+  const options = { groupId: 1n, proposalTimeoutMs: TIMEOUT_MS };
+  const group = await node.startGroup(options, new Large(randomBytes(3 * MEBIBYTE)));
   await group.propose('x');
   node.limitSnapshots({ sendBytesPerSecond: 1000 });
   node.limitSnapshots({ receiveBytesPerSecond: 0 });

@@ -204,7 +204,11 @@ class Transfer:
         self.saved, self.arrived = threading.Event(), threading.Event()
         sender, receiver = Blob(), Blob()
         sender.save, receiver.restore = self.save, self.restore
-        group = first.start_group(1, sender, initial_members=ALONE)
+        # A group of one grows only when it is started without initial members.
+        formed = first.start_group(1, Blob(), initial_members=ALONE)
+        formed.wait_ready(TIMEOUT_S).result()
+        formed.stop().result()
+        group = first.start_group(1, sender)
         group.wait_ready(TIMEOUT_S).result()
         second.start_group(1, receiver)
         address = second.status().address

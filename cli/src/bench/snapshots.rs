@@ -308,13 +308,19 @@ impl Member {
         let own = InitialMember { node_id, address: address.clone() };
         let options = GroupOptions {
             group_id: 1,
-            initial_members: if node_id == 1 { vec![own] } else { Vec::new() },
             // Snapshots are taken when this program asks for them, and the log behind them goes at once.
             snapshot_entries: 0,
             snapshot_log_bytes: 0,
             retained_entries: 0,
             ..GroupOptions::default()
         };
+        if node_id == 1 {
+            // A group of one grows only when it is started without initial members.
+            let alone = GroupOptions { initial_members: vec![own], ..options.clone() };
+            let formed = node.start_group(alone, Box::new(Pages::new(0)))?;
+            formed.wait_ready(PATIENCE)?;
+            formed.stop()?;
+        }
         let pages = Pages::new(state_bytes);
         let times = pages.times.clone();
         let group = node.start_group(options, Box::new(pages))?;

@@ -5,6 +5,7 @@ use raft::StateRole;
 
 use super::conf_change::{name_members, plan, ConfChange, Plan};
 use super::core::{Phase, Replica};
+use super::initial_members;
 use super::membership::{same_configuration, ConfiguredRole, Member, Membership};
 use super::readiness::{Progress, Readiness};
 use super::removal::Removal;
@@ -60,6 +61,8 @@ impl<C> Replica<C> {
     ) {
         let mut steps = steps;
         let checked = self.check_leading().and_then(|()| self.check_no_change());
+        let checked =
+            checked.and_then(|()| initial_members::check_change(&self.options.group, &steps));
         if let Err(error) = checked.and_then(|()| name_members(&self.membership, &mut steps)) {
             return self.out.completions.push((completion, Err(error)));
         }

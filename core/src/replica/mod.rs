@@ -84,6 +84,7 @@ mod event;
 mod formation;
 mod handover;
 mod health;
+mod initial_members;
 mod install;
 mod logging;
 mod membership;

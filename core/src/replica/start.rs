@@ -15,6 +15,7 @@ use super::effect::MachineWork;
 use super::entry_cache::EntryCache;
 use super::event::{InitialState, SnapshotMeta};
 use super::formation;
+use super::initial_members;
 use super::install::Installing;
 use super::logging;
 use super::membership::Membership;
@@ -137,6 +138,8 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     fold(replica, &storage, group.membership_index.max(group.compacted_index), commit)?;
     replica.membership.check_level(replica.options.feature_level)?;
     replica.membership.check_machine_version(replica.options.group.machine_version)?;
+    let tail = (commit, group.last_index);
+    initial_members::check_start(&replica.options.group, &replica.membership, &storage, tail)?;
     if replica.membership.is_joint() && is_on(Bug::ForgetTheOldHalf) {
         replica.membership = replica.membership.after_joint();
     }

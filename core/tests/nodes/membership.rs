@@ -4,9 +4,9 @@ use crate::support::membership::{
     add_learner, add_voter, change_at_leader, restart_all, roles, same_everywhere, waiting,
 };
 use crate::support::{
-    change, cluster, cluster_with, completer, eventually, group_options, keeping_nothing, leader,
-    node_options, propose, propose_many, recorder, reopen, status, take_snapshot, transfer,
-    Behaviour, Folder, TIMEOUT,
+    change, cluster, cluster_to_grow, cluster_with, completer, eventually, group_options,
+    keeping_nothing, leader, members_of, node_options, propose, propose_many, recorder, reopen,
+    start, status, take_snapshot, transfer, Behaviour, Folder, TIMEOUT,
 };
 use libraft::{Change, Code, MemberRole, Node, Outcome, Role};
 
@@ -37,7 +37,7 @@ fn a_fourth_node_is_added_as_a_voter_catches_up_by_snapshot_and_survives_restart
 #[test]
 fn a_learner_receives_everything_votes_for_nobody_and_is_promoted_once_it_has_caught_up() {
     let folder = Folder::new();
-    let mut members = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing);
+    let mut members = cluster_to_grow(&folder, Behaviour::default(), keeping_nothing);
     propose_many(&members[0].group, "before", 10);
     members.push(reopen(&folder, 2, waiting(), Behaviour::default()));
     change(&members[0].group, vec![add_learner(&folder, 2)]).unwrap();
@@ -198,4 +198,31 @@ fn leadership_is_handed_to_each_member_in_turn() {
     assert_eq!(elsewhere.code, Code::NotLeader);
     transfer(&members[leading].group, leading as u64 + 1).unwrap();
     same_everywhere(&members);
+}
+
+#[test]
+fn a_node_that_formed_its_group_alone_adds_members_and_restarts_only_without_that_list() {
+    let folder = Folder::new();
+    let first = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing).remove(0);
+    let alone = group_options(&members_of(std::slice::from_ref(&first.node)));
+    propose(&first.group, "kept").unwrap();
+    let second = reopen(&folder, 2, waiting(), Behaviour::default());
+    let refused = change(&first.group, vec![add_voter(&folder, 2)]).unwrap_err();
+    assert_eq!(refused.code, Code::InitialMembersConflict, "{refused}");
+
+    first.group.stop().unwrap();
+    let first = start(first.node, waiting(), Behaviour::default());
+    first.group.wait_ready(TIMEOUT).unwrap();
+    change(&first.group, vec![add_voter(&folder, 2)]).unwrap();
+    assert_eq!(second.probe.texts(), ["kept"]);
+
+    first.group.stop().unwrap();
+    let first = start(first.node, alone, Behaviour::default());
+    let refused = first.group.wait_ready(TIMEOUT).unwrap_err();
+    assert_eq!(refused.code, Code::InitialMembersConflict, "{refused}");
+
+    // The refusal has cost nothing.
+    first.group.stop().unwrap();
+    let first = start(first.node, waiting(), Behaviour::default());
+    eventually("its state", || (first.probe.texts() == ["kept"]).then_some(()));
 }

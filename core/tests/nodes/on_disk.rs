@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex};
 use crate::support::file_machine::{records, FileMachine, Seen};
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, eventually, group_options, keeping_nothing, large, members_of, node_options, propose,
-    propose_many, read, reopen, status, take_snapshot, Behaviour, Folder, TIMEOUT,
+    change, eventually, form_alone, group_options, keeping_nothing, large, members_of,
+    node_options, propose, propose_many, read, reopen, status, take_snapshot, Behaviour, Folder,
+    TIMEOUT,
 };
 use libraft::{Change, Code, Group, GroupOptions, Node, NodeOptions, Role};
 
@@ -61,6 +62,13 @@ fn cluster(folder: &Folder, count: u64) -> Vec<OnDisk> {
     let members: Vec<OnDisk> =
         nodes.into_iter().map(|node| OnDisk::start(folder, node, options.clone())).collect();
     members.into_iter().map(OnDisk::ready).collect()
+}
+
+/// A group of one that takes further members.
+fn to_grow(folder: &Folder) -> OnDisk {
+    let node = Node::open(node_options(folder, 1)).unwrap();
+    let options = form_alone(&node, keeping_nothing(group_options(&[])));
+    OnDisk::start(folder, node, options).ready()
 }
 
 /// Cuts a machine's file to what was synced, as a power failure may do.
@@ -186,7 +194,7 @@ fn a_machine_in_memory_never_starts_from_a_snapshot_that_holds_no_state() {
 #[test]
 fn a_joiner_is_streamed_the_state_of_now_and_starts_from_it_the_next_time() {
     let folder = Folder::new();
-    let members = cluster(&folder, 1);
+    let members = [to_grow(&folder)];
     propose_many(&members[0].group, "before the snapshot", 10);
     take_snapshot(&members[0].group).unwrap();
     propose_many(&members[0].group, "after the snapshot", 10);
@@ -295,7 +303,7 @@ fn fetches_the_state_after(lose: impl FnOnce(&Path, &[u8])) {
 #[test]
 fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
     let folder = Folder::new();
-    let leader = cluster(&folder, 1).pop().unwrap();
+    let leader = to_grow(&folder);
     for seed in 0..20 {
         propose(&leader.group, &large(seed)).unwrap();
     }

@@ -4,9 +4,9 @@
 use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, cluster, cluster_with, completer, eventually, group_options, hear, keeping_nothing,
-    large, leader, listen, members_of, node_options, propose, propose_many, recorder, start,
-    status, take_snapshot, Behaviour, Folder, TIMEOUT,
+    change, cluster, cluster_to_grow, cluster_with, completer, eventually, form_alone,
+    group_options, hear, keeping_nothing, large, leader, listen, members_of, node_options, propose,
+    propose_many, recorder, start, status, take_snapshot, Behaviour, Folder, TIMEOUT,
 };
 use libraft::machine::MachineKind;
 use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions};
@@ -15,9 +15,9 @@ use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions};
 fn both_sides_hear_how_far_a_snapshot_is_and_the_newcomer_when_it_is_installed() {
     let folder = Folder::new();
     let first = Node::open(node_options(&folder, 1)).unwrap();
-    let members = members_of(std::slice::from_ref(&first));
+    let options = form_alone(&first, group_options(&[]));
     let (machine, _probe) = recorder(Behaviour::default());
-    let group = first.start_group(group_options(&members), machine).unwrap();
+    let group = first.start_group(options, machine).unwrap();
     group.wait_ready(TIMEOUT).unwrap();
     propose(&group, &"x".repeat(1000)).unwrap();
     let at_leader = listen(&group);
@@ -62,7 +62,7 @@ fn both_sides_hear_how_far_a_snapshot_is_and_the_newcomer_when_it_is_installed()
 fn a_transfer_that_stands_still_is_reported_with_what_it_has_moved_and_then_goes_on() {
     let folder = Folder::new();
     folder.expect_elections();
-    let members = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing);
+    let members = cluster_to_grow(&folder, Behaviour::default(), keeping_nothing);
     let group = &members[0].group;
     for seed in 0..40 {
         propose(group, &large(seed)).unwrap();
@@ -107,7 +107,7 @@ fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
         snapshot_transfer_timeout_ms: 3_600_000,
         ..keeping_nothing(options)
     };
-    let sender = cluster_with(&folder, 1, |_| concurrent(), patient).remove(0);
+    let sender = cluster_to_grow(&folder, concurrent(), patient).remove(0);
     propose(&sender.group, &large(1)).unwrap();
     take_snapshot(&sender.group).unwrap();
     // Each holds one of the four threads that send, until the test ends.

@@ -10,9 +10,9 @@ use bytes::Bytes;
 
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, cluster_with, completer, eventually, group_options, keeping_nothing, leader,
-    members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts, status,
-    take_snapshot, Behaviour, Folder, Hook, Member, TIMEOUT,
+    change, cluster_to_grow, cluster_with, completer, eventually, group_options, keeping_nothing,
+    leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
+    status, take_snapshot, Behaviour, Folder, Hook, Member, TIMEOUT,
 };
 use libraft::machine::{
     Apply, MachineError, MachineKind, Opened, Reply, Request, RequestHandler, SnapshotSaver,
@@ -272,7 +272,7 @@ fn a_restore_of_the_nodes_own_snapshot_that_fails_is_what_waiting_for_the_group_
 #[test]
 fn a_transfer_that_is_cut_in_the_middle_is_made_again() {
     let folder = Folder::new();
-    let members = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing);
+    let members = cluster_to_grow(&folder, Behaviour::default(), keeping_nothing);
     let text = "x".repeat(1 << 20);
     for _ in 0..4 {
         propose(&members[0].group, &text).unwrap();
@@ -317,7 +317,7 @@ fn a_new_member_gets_the_snapshot_that_is_there_and_the_leaders_machine_need_not
         });
         Behaviour { before_save: Some(Arc::new(Mutex::new(hook))), ..Behaviour::default() }
     };
-    let members = cluster_with(&folder, 1, behaviour, keeping_nothing);
+    let members = cluster_to_grow(&folder, behaviour(1), keeping_nothing);
     propose_many(&members[0].group, "before", 20);
     take_snapshot(&members[0].group).unwrap();
     propose_many(&members[0].group, "after", 20);

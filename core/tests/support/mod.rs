@@ -401,6 +401,29 @@ pub fn cluster_with(
     members
 }
 
+/// Forms a group on one node, and stops it. Returns the options without initial members, with which it may grow.
+pub fn form_alone(node: &Node, options: GroupOptions) -> GroupOptions {
+    let initial_members = members_of(std::slice::from_ref(node));
+    let alone = GroupOptions { initial_members, ..options.clone() };
+    let group = node.start_group(alone, recorder(Behaviour::default()).0).expect("it starts");
+    group.wait_ready(TIMEOUT).expect("the group forms");
+    group.stop().expect("the group stops");
+    GroupOptions { initial_members: Vec::new(), ..options }
+}
+
+/// Like [`cluster_with`] for one node, but its group takes further members.
+pub fn cluster_to_grow(
+    folder: &Folder,
+    behaviour: Behaviour,
+    options: impl Fn(GroupOptions) -> GroupOptions,
+) -> Vec<Member> {
+    let node = Node::open(node_options(folder, 1)).expect("the node opens");
+    let options = form_alone(&node, options(group_options(&[])));
+    let member = start(node, options, behaviour);
+    member.group.wait_ready(TIMEOUT).expect("the group starts again");
+    vec![member]
+}
+
 /// Opens a node, for the first time or again, and starts its group without initial members.
 pub fn reopen(
     folder: &Folder,

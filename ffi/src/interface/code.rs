@@ -59,6 +59,7 @@ pub const LIBRAFT_ERR_MEMBERSHIP_BUSY: i32 = 304;
 /// The node is not a member of the group.
 pub const LIBRAFT_ERR_UNKNOWN_MEMBER: i32 = 305;
 /// The initial members do not include this node, or they contradict what the data directory holds.
+/// Or they name only this node, and the group has other members, or is asked to add one.
 pub const LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT: i32 = 306;
 /// This replica was removed from the group. If its node is added again, the replica resumes by
 /// itself.

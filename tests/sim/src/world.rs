@@ -68,6 +68,8 @@ pub struct Plan {
     pub created_at: Time,
     /// It always has one voter, and all other members are learners.
     pub one_voter: bool,
+    /// Its one initial member has formed it, and starts it without a list from then on, so that it may grow.
+    pub has_formed_alone: bool,
     /// By node. If it is empty, all priorities are equal.
     pub priorities: Vec<i64>,
     /// The operator keeps at least this many voters.
@@ -367,7 +369,7 @@ impl World {
         let known = &mut self.nodes[node];
         let Some(running) = &mut known.running else { return };
         let (life, place, turns) = (running.life.clone(), running.life.place, running.turns);
-        let mut failures = Vec::new();
+        let (mut failures, mut to_grow) = (Vec::new(), Vec::new());
         for (group_id, hosted) in running.groups.iter_mut().filter(|(_, hosted)| !hosted.stopping) {
             let group_id = *group_id;
             let Some(group) = self.caller.running(life.id, group_id).map(|running| running.group)
@@ -380,6 +382,14 @@ impl World {
             }
             if let Some(failure) = &status.failure {
                 failures.push((group_id, failure.clone()));
+            }
+            let plan = self.groups.iter_mut().find(|plan| plan.options.group_id == group_id);
+            if let Some(plan) =
+                plan.filter(|plan| plan.initial == [node] && status.commit_index > 1)
+            {
+                if !std::mem::replace(&mut plan.has_formed_alone, true) {
+                    to_grow.push(group_id);
+                }
             }
             let voters = running.stepped.voters(group_id).unwrap_or_default();
             let seen = Seen::of(&status, voters.clone());
@@ -405,6 +415,9 @@ impl World {
         }
         for (group_id, failure) in failures {
             self.group_failed(node, group_id, &failure);
+        }
+        for group_id in to_grow {
+            self.stop_group(node, group_id, MS);
         }
     }
 
@@ -586,6 +599,7 @@ impl Plan {
             shape,
             created_at,
             one_voter: false,
+            has_formed_alone: false,
             priorities: Vec::new(),
             voters_min,
             operator,
@@ -602,7 +616,7 @@ impl Plan {
         let mut options = self.options.clone();
         options.priority = self.priorities.get(node).copied().unwrap_or(0);
         let may_have_known = lost_at.is_some_and(|lost_at| lost_at >= self.created_at);
-        if self.initial.contains(&node) && !may_have_known {
+        if self.initial.contains(&node) && !may_have_known && !self.has_formed_alone {
             let member =
                 |node: &usize| InitialMember { node_id: *node as u64 + 1, address: address(*node) };
             options.initial_members = self.initial.iter().map(member).collect();

@@ -2,7 +2,7 @@
 //! any size, and none of it is in memory. So it shows how much memory the library itself needs for a
 //! transfer.
 //!
-//! Arguments: node id, directory, size of the state in bytes, `first` for the member that forms the group or `joins`. Then, if
+//! Arguments: node id, directory, size of the state in bytes, `first` to form the group, or else `joins` or `again`. Then, if
 //! wanted, the address to listen on, that to advertise, and how many bytes of snapshots it may send in a second.
 //! Prints its address. `add <node id>=<address>` adds a voter and prints `added <index>`; `memory` prints the most
 //! that was allocated at once, in KiB; `restored` waits for a restore and prints its length and checksum.
@@ -148,15 +148,22 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
         ..NodeOptions::default()
     })?;
     let address = node.status()?.address;
-    let initial_members = match how.as_str() {
-        "first" => vec![InitialMember { node_id, address: address.clone() }],
-        _ => Vec::new(),
-    };
     let (restored, has_restored) = mpsc::channel();
-    let file = PathBuf::from(directory).with_extension("applied");
-    let machine = Streamed { file, applied_index: 0, bytes: bytes.parse()?, restored };
-    let options = GroupOptions { group_id: 1, initial_members, ..GroupOptions::default() };
-    let group = node.start_group(options, Box::new(machine))?;
+    let (file, bytes) = (PathBuf::from(directory).with_extension("applied"), bytes.parse()?);
+    let machine = || {
+        let (file, restored) = (file.clone(), restored.clone());
+        Box::new(Streamed { file, applied_index: 0, bytes, restored })
+    };
+    let options = GroupOptions { group_id: 1, ..GroupOptions::default() };
+    if how == "first" {
+        // A group of one grows only when it is started without initial members.
+        let initial_members = vec![InitialMember { node_id, address: address.clone() }];
+        let formed =
+            node.start_group(GroupOptions { initial_members, ..options.clone() }, machine())?;
+        formed.wait_ready(TIMEOUT)?;
+        formed.stop()?;
+    }
+    let group = node.start_group(options, machine())?;
     println!("{address}");
     for line in std::io::stdin().lock().lines() {
         let line = line?;

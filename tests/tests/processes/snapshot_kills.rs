@@ -37,11 +37,13 @@ struct Members<'a> {
 
 impl Members<'_> {
     fn start(&self, node_id: u64) -> Process {
+        let directory = self.directory.join(format!("node-{node_id}"));
         let (bytes, how, limit) = match node_id {
+            1 if directory.exists() => (self.state_bytes, "again", self.bytes_per_second),
             1 => (self.state_bytes, "first", self.bytes_per_second),
             _ => (0, "joins", 0),
         };
-        let directory = self.directory.join(format!("node-{node_id}")).display().to_string();
+        let directory = directory.display().to_string();
         // The new member is reached through the proxy, which counts.
         let advertised = if node_id == 1 { address(1) } else { address(3) };
         let (node_id, listens, how) = (node_id.to_string(), address(node_id), how.to_string());

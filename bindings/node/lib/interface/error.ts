@@ -80,6 +80,7 @@ export const Code = {
   UNKNOWN_MEMBER: 'UNKNOWN_MEMBER',
   /**
    * The initial members do not include this node, or they contradict what the data directory holds.
+   * Or they name only this node, and the group has other members, or is asked to add one.
    */
   INITIAL_MEMBERS_CONFLICT: 'INITIAL_MEMBERS_CONFLICT',
   /**

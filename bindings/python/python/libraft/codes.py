@@ -92,6 +92,8 @@ class Code(enum.IntEnum):
     INITIAL_MEMBERS_CONFLICT = 306
     """The initial members do not include this node, or they contradict what the data directory
     holds.
+
+    Or they name only this node, and the group has other members, or is asked to add one.
     """
     REMOVED = 307
     """This replica was removed from the group.

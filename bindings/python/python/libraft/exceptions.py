@@ -234,6 +234,8 @@ class UnknownMemberError(Error):
 class InitialMembersConflictError(Error):
     """The initial members do not include this node, or they contradict what the data directory
     holds.
+
+    Or they name only this node, and the group has other members, or is asked to add one.
     """
 
     code = Code.INITIAL_MEMBERS_CONFLICT

@@ -6,6 +6,7 @@ mod flow;
 mod formation;
 mod fuzz;
 mod handover;
+mod initial_members;
 mod members;
 mod messages;
 mod problems;

@@ -613,7 +613,17 @@ impl World {
         completion
     }
 
+    /// Asks for a change. A group of one may grow, as if its node had been started again without initial members.
     pub fn change(&mut self, node_id: NodeId, change: Vec<Change>) -> u64 {
+        let node = self.node_mut(node_id);
+        if let (Some(replica), [_]) = (&mut node.replica, &node.options.group.initial_members[..]) {
+            replica.options.group.initial_members.clear();
+            node.options.group.initial_members.clear();
+        }
+        self.change_as_started(node_id, change)
+    }
+
+    pub fn change_as_started(&mut self, node_id: NodeId, change: Vec<Change>) -> u64 {
         let completion = self.call(node_id);
         self.step(node_id, Event::ChangeMembership { change, completion, timeout_ticks: 50 });
         completion

@@ -321,6 +321,13 @@ pub const TABLE: &[Row] = &[
     row(Bug::ReuseRaftIds, &[REPLICA]),
     row(Bug::IgnoreTheIncarnation, &[REPLICA, worlds(100)]),
     row(
+        Bug::GrowFromAListOfOne,
+        &[core(
+            "replica::tests::initial_members",
+            "a_group_that_was_started_with_a_list_of_one_grows_only_once_it_is_started_without",
+        )],
+    ),
+    row(
         Bug::FormBeforeAllHaveStoredAll,
         &[core(
             "replica::tests::formation",

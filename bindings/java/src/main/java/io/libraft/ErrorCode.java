@@ -89,7 +89,7 @@ public enum ErrorCode {
     UNKNOWN_MEMBER(305, UnknownMemberException::new),
     /**
      * The initial members do not include this node, or they contradict what the data directory
-     * holds.
+     * holds. Or they name only this node, and the group has other members, or is asked to add one.
      */
     INITIAL_MEMBERS_CONFLICT(306, InitialMembersConflictException::new),
     /**

@@ -4,6 +4,7 @@ package io.libraft;
 
 /**
  * The initial members do not include this node, or they contradict what the data directory holds.
+ * Or they name only this node, and the group has other members, or is asked to add one.
  *
  * @see ErrorCode#INITIAL_MEMBERS_CONFLICT
  */

@@ -195,6 +195,11 @@ class StorageTest {
         Path directory = OneNode.folder();
         MemoryStorage storage = new MemoryStorage();
         try (OneNode leader = new OneNode(new Ledger()).ready()) {
+            // A group of one grows only when it is started without initial members.
+            leader.group.stop();
+            GroupOptions growing =
+                    new GroupOptions(1).snapshotEntries(0).proposalTimeout(OneNode.TIMEOUT);
+            leader.group = leader.node.startGroup(growing, new Ledger());
             leader.propose("a");
             try (Node second = second(directory, storage)) {
                 Group group = second.startGroup(learner(), new Ledger());
