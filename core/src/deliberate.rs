@@ -157,6 +157,8 @@ bugs! {
     /// A node runs with only itself as initial member, although its group has others. If its directory is emptied, it forms a
     /// second group.
     GrowFromAListOfOne,
+    /// A new group begins at version 0 of the state machine, even with the backup of a later one.
+    BeginAtVersionZero,
 
     // The state machine and its snapshots.
     /// After a restart, the machine gets an entry that it has applied already.

@@ -88,6 +88,8 @@ pub enum PeerMessage {
         incarnation: Uuid,
         stored: Vec<(RaftId, Uuid)>,
         answer_wanted: bool,
+        /// The `machine_version` with which the sender began to form the group.
+        machine_version: u64,
     },
     /// The group will never accept the receiver as the member that it claims to be: it was removed
     /// (`Removed`), or the group was formed with another one (`InitialMembersConflict`). The message is for

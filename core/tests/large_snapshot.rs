@@ -16,8 +16,8 @@ use libraft::machine::{
 };
 use libraft::{Change, Node, StateMachine};
 use support::{
-    change, eventually, form_alone, group_options, keeping_nothing, members_of, node_options,
-    propose, Folder, TIMEOUT,
+    change, eventually, form_alone, group_options, keeping_nothing, node_options, propose, Folder,
+    TIMEOUT,
 };
 
 #[global_allocator]

@@ -170,6 +170,7 @@ impl<C> Replica<C> {
             formation: Uuid::NIL,
             initial_nodes: Vec::new(),
             stored: Default::default(),
+            versions: Default::default(),
             members: Uuid::NIL,
             last_user_index: None,
             former_formations: Vec::new(),

@@ -222,4 +222,6 @@ pub struct InitialState {
     pub term: Term,
     /// For an on-disk machine, the last entry that it had seen.
     pub last_user_index: Option<Index>,
+    /// The version of the state machine that was in force. The state may be in its format.
+    pub machine_version: u64,
 }

@@ -4,19 +4,21 @@
 //! all and knows that all others have too. Only then does it start raft-rs. This keeps a member from voting
 //! twice if its directory is wiped meanwhile: it comes back with another incarnation, and everyone who
 //! stored the old one refuses it.
+//!
+//! They also exchange their `machine_version`, so that the lowest one is in force from the first entry on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
 use super::core::{Phase, Replica};
-use super::membership::{ConfiguredRole, Member, Membership};
+use super::membership::{ConfiguredRole, MachineVersion, Member, Membership};
 use super::meta::{formation_id, have_same_members, members_digest};
 use super::removal::Removal;
 use super::start;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
+use crate::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 use crate::log::Record;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::options::InitialMember;
@@ -70,7 +72,7 @@ impl Forming {
         (1..=self.members.len() as u64).filter(move |raft_id| *raft_id != own)
     }
 
-    fn membership(&self) -> Membership {
+    fn membership(&self, version: u64) -> Membership {
         let member = |(position, member): (usize, &InitialMember)| {
             let raft_id = position as u64 + 1;
             let incarnation = self.durable.get(&raft_id).copied().unwrap_or(Uuid::NIL);
@@ -82,10 +84,11 @@ impl Forming {
                 role: ConfiguredRole::Voter as i32,
                 outgoing: false,
                 text: String::new(),
-                machine_version: 0,
+                // A member that understands more introduces itself later.
+                machine_version: version,
             }
         };
-        Membership {
+        let mut membership = Membership {
             next_raft_id: self.members.len() as u64 + 1,
             members: self.members.iter().enumerate().map(member).collect(),
             last_user_index: None,
@@ -93,7 +96,13 @@ impl Forming {
             feature_level: FEATURE_LEVEL_MIN,
             skipped: Vec::new(),
             machine_versions: Vec::new(),
+        };
+        if version != 0 {
+            // All members support the level, since each has sent a version.
+            membership.feature_level = FEATURE_LEVEL_SKIPS_AND_VERSIONS;
+            membership.machine_versions.push(MachineVersion { since: 0, version });
         }
+        membership
     }
 }
 
@@ -116,6 +125,8 @@ pub fn begin<C>(replica: &mut Replica<C>) -> Result<()> {
     replica.meta.raft_id = raft_id;
     replica.meta.initial_nodes = members.iter().map(|member| member.node_id).collect();
     replica.meta.stored = BTreeMap::from([(raft_id, replica.options.incarnation)]);
+    replica.meta.versions.clear();
+    replica.meta.set_version(raft_id, replica.options.group.machine_version);
     replica.meta.members = digest(replica, &members);
     enter(replica, members, BTreeMap::new());
     replica.store_incarnations();
@@ -224,9 +235,10 @@ impl<C> Replica<C> {
     /// that this member has durably stored. The peer then knows that all members have stored them. Returns
     /// whether raft-rs runs now.
     pub(super) fn learns_formation(&mut self, formation: Uuid) -> bool {
+        let version = self.initial_version();
         let Phase::Forming(forming) = &mut self.phase else { return false };
         let knows_all = forming.durable.len() == forming.members.len();
-        if !knows_all || formation_id(self.meta.members, &forming.durable) != formation {
+        if !knows_all || formation_id(self.meta.members, &forming.durable, version) != formation {
             return false;
         }
         forming.complete = forming.others(self.meta.raft_id).collect();
@@ -245,11 +257,26 @@ impl<C> Replica<C> {
         if lacks_some && !is_on(Bug::FormBeforeAllHaveStoredAll) {
             return;
         }
-        let membership = forming.membership();
-        self.meta.formation = formation_id(self.meta.members, &forming.durable);
+        let version = self.initial_version();
+        let membership = forming.membership(version);
+        if let Err(error) = membership.check_machine_version(self.options.group.machine_version) {
+            // The program was replaced by an older one after this member had sent its version.
+            return self.fail(error);
+        }
+        self.meta.formation = formation_id(self.meta.members, &forming.durable, version);
         if let Err(error) = start::begin_group(self, membership) {
             self.fail(error);
         }
+    }
+
+    /// The version of the state machine that is in force from the first entry on. It is never below that of a backup.
+    fn initial_version(&self) -> u64 {
+        let restored = self.options.initial_state.as_ref().map_or(0, |state| state.machine_version);
+        let version = self.meta.initial_version().max(restored);
+        if version != 0 && is_on(Bug::BeginAtVersionZero) {
+            return 0;
+        }
+        version
     }
 
     fn tell_formation(&mut self, to: RaftId, answer_wanted: bool) {
@@ -261,7 +288,9 @@ impl<C> Replica<C> {
         let stored = stored.iter().map(|(raft_id, incarnation)| (*raft_id, *incarnation)).collect();
         let incarnation = self.options.incarnation;
         let members = self.meta.members;
-        let body = PeerMessage::Formation { members, incarnation, stored, answer_wanted };
+        let machine_version = self.meta.version_of(self.meta.raft_id);
+        let body =
+            PeerMessage::Formation { members, incarnation, stored, answer_wanted, machine_version };
         let node = match &self.phase {
             Phase::Forming(forming) => forming.node_of(to),
             _ => self.meta.initial_nodes.get(to as usize - 1).copied(),
@@ -280,7 +309,8 @@ impl<C> Replica<C> {
 
     /// Handles what another initial member says about itself, and about the incarnations that it has stored.
     pub(super) fn on_formation(&mut self, peer: PeerIdentity, envelope: &Envelope) {
-        let PeerMessage::Formation { members, incarnation, stored, answer_wanted } = &envelope.body
+        let PeerMessage::Formation { members, incarnation, stored, answer_wanted, machine_version } =
+            &envelope.body
         else {
             return;
         };
@@ -311,7 +341,7 @@ impl<C> Replica<C> {
                 if self.meta.stored.get(&from).is_some_and(|known| known != incarnation) {
                     return self.refuse_peer(peer, from, Code::InitialMembersConflict, WIPED);
                 }
-                self.meet(from, *incarnation, stored, *answer_wanted);
+                self.meet(from, (*incarnation, *machine_version), stored, *answer_wanted);
             }
         }
     }
@@ -319,14 +349,20 @@ impl<C> Replica<C> {
     fn meet(
         &mut self,
         from: RaftId,
-        incarnation: Uuid,
+        (incarnation, version): (Uuid, u64),
         stored: &[(RaftId, Uuid)],
         answer_wanted: bool,
     ) {
-        if self.meta.stored.insert(from, incarnation).is_none() {
+        let is_new = self.meta.stored.insert(from, incarnation).is_none();
+        // A member that has begun anew may have another version than before.
+        let is_changed = self.meta.set_version(from, version);
+        if is_new || is_changed {
             self.store_incarnations();
         }
         let Phase::Forming(forming) = &mut self.phase else { return };
+        if is_changed {
+            forming.complete.remove(&from);
+        }
         let theirs: BTreeMap<RaftId, Uuid> = stored.iter().copied().collect();
         // Compare the incarnations, not only their number: all members must have stored the same ones.
         if theirs.len() == forming.members.len() && theirs == self.meta.stored {

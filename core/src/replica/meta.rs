@@ -49,6 +49,8 @@ struct StoredIncarnation {
     raft_id: u64,
     #[prost(bytes = "bytes", tag = "2")]
     incarnation: Bytes,
+    #[prost(uint64, tag = "3")]
+    machine_version: u64,
 }
 
 /// See the module.
@@ -61,6 +63,8 @@ pub struct Meta {
     pub initial_nodes: Vec<NodeId>,
     /// The incarnations of the initial members, as far as they are known.
     pub stored: BTreeMap<RaftId, Uuid>,
+    /// The `machine_version` with which each of them began to form the group, unless that is 0.
+    pub versions: BTreeMap<RaftId, u64>,
     /// The digest of the initial members' list; nil if the node joined later.
     pub members: Uuid,
     /// For an on-disk machine, the last entry before the newest snapshot that the machine has seen. If it
@@ -81,12 +85,32 @@ pub struct Meta {
 }
 
 impl Meta {
+    /// The `machine_version` with which an initial member began to form the group.
+    pub fn version_of(&self, raft_id: RaftId) -> u64 {
+        self.versions.get(&raft_id).copied().unwrap_or(0)
+    }
+
+    /// Notes the `machine_version` of an initial member. Returns whether that is news.
+    pub fn set_version(&mut self, raft_id: RaftId, version: u64) -> bool {
+        let before = match version {
+            0 => self.versions.remove(&raft_id),
+            _ => self.versions.insert(raft_id, version),
+        };
+        before.unwrap_or(0) != version
+    }
+
+    /// The version of the state machine that the group begins with: the newest that all initial members understand.
+    pub fn initial_version(&self) -> u64 {
+        self.stored.keys().map(|raft_id| self.version_of(*raft_id)).min().unwrap_or(0)
+    }
+
     pub fn to_bytes(&self) -> Bytes {
         let uuid = |uuid: &Uuid| Bytes::copy_from_slice(&uuid.0);
         let or_empty = |id: &Uuid| if id.is_nil() { Bytes::new() } else { uuid(id) };
         let stored = self.stored.iter().map(|(raft_id, incarnation)| StoredIncarnation {
             raft_id: *raft_id,
             incarnation: uuid(incarnation),
+            machine_version: self.version_of(*raft_id),
         });
         let record = MetaRecord {
             raft_id: self.raft_id,
@@ -116,6 +140,8 @@ impl Meta {
         for one in &record.stored {
             stored.insert(one.raft_id, uuid(&one.incarnation)?);
         }
+        let versions = record.stored.iter().map(|one| (one.raft_id, one.machine_version));
+        let versions = versions.filter(|(_, version)| *version != 0).collect();
         let former = record.former_formations.iter().map(uuid).collect::<Result<Vec<Uuid>>>()?;
         if record.raft_id == 0 {
             return Err(damaged());
@@ -126,6 +152,7 @@ impl Meta {
             formation: or_nil(&record.formation)?,
             initial_nodes: record.initial_nodes,
             stored,
+            versions,
             members: or_nil(&record.members)?,
             last_user_index: record.last_user_index,
             former_formations: former,
@@ -152,12 +179,16 @@ pub fn members_digest(
         hash.update(member.address.as_bytes());
     }
     let mut digest = uuid_of(hash);
-    if let Some(InitialState { snapshot, index, term, .. }) = initial_state {
+    if let Some(InitialState { snapshot, index, term, machine_version, .. }) = initial_state {
         let mut hash = Sha256::new();
         hash.update(b"libraft initial state");
         hash.update(snapshot.0);
         hash.update(index.to_be_bytes());
         hash.update(term.to_be_bytes());
+        if *machine_version != 0 {
+            // A build that would drop the version must not form the group with this one.
+            hash.update(machine_version.to_be_bytes());
+        }
         digest.0[8..].copy_from_slice(&hash.finalize()[..8]);
     }
     digest
@@ -168,14 +199,18 @@ pub fn have_same_members(left: Uuid, right: Uuid) -> bool {
     left.0[..8] == right.0[..8]
 }
 
-/// Identifies a group that has formed, by its initial members and the incarnations of their data directories.
-pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>) -> Uuid {
+/// Identifies a group that has formed, by its initial members, the incarnations of their data directories, and the version of the
+/// state machine that it begins with. So replicas of one formation begin with the same membership.
+pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>, version: u64) -> Uuid {
     let mut hash = Sha256::new();
     hash.update(b"libraft formation");
     hash.update(digest.0);
     for (raft_id, incarnation) in incarnations {
         hash.update(raft_id.to_be_bytes());
         hash.update(incarnation.0);
+    }
+    if version != 0 {
+        hash.update(version.to_be_bytes());
     }
     uuid_of(hash)
 }
@@ -221,6 +256,7 @@ mod tests {
             formation: Uuid::NIL,
             initial_nodes: vec![10, 20],
             stored: BTreeMap::from([(1, Uuid([8; 16])), (2, Uuid([7; 16]))]),
+            versions: BTreeMap::from([(2, 5)]),
             members: Uuid([6; 16]),
             last_user_index: Some(99),
             former_formations: vec![Uuid([5; 16])],

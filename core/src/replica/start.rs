@@ -378,12 +378,13 @@ pub fn begin_group<C>(replica: &mut Replica<C>, membership: Membership) -> Resul
     let bytes = membership.to_bytes();
     let restored = replica.options.initial_state.clone();
     let is_restored = restored.is_some();
-    let InitialState { snapshot, index, term, last_user_index } =
+    let InitialState { snapshot, index, term, last_user_index, .. } =
         restored.unwrap_or(InitialState {
             snapshot: crate::ids::Uuid::NIL,
             index: FORMATION_INDEX,
             term: FORMATION_TERM,
             last_user_index: None,
+            machine_version: 0,
         });
     let hard_state = HardState { term, vote: 0, commit: index };
     let first = bytes.clone();

@@ -472,3 +472,29 @@ fn a_backup_that_finds_the_nodes_own_snapshot_damaged_has_the_next_one_begin_wit
     eventually("a backup", || back_up(group, &archive).ok());
     assert!(backup::find(&*archive, 1, 0, true).unwrap().is_some());
 }
+
+#[test]
+fn a_restore_keeps_the_version_of_the_state_machine_and_refuses_an_older_program() {
+    let (old, new) = (Folder::new(), Folder::new());
+    let archive = open_archive(&old.node(9));
+    let of_version = |machine_version, options| GroupOptions { machine_version, ..options };
+    let members = cluster_with(&old, 1, |_| Behaviour::default(), |options| of_version(5, options));
+    propose(&members[0].group, "in the format of version 5").unwrap();
+    back_up(&members[0].group, &archive).unwrap();
+    members[0].node.close().unwrap();
+
+    let node = Node::open(node_options(&new, 1)).unwrap();
+    let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
+    let (machine, probe) = recorder(Behaviour::default());
+    let older = node.start_group(of_version(4, options), machine).unwrap();
+    let refused = older.wait_ready(TIMEOUT).unwrap_err();
+    assert!(refused.message.contains("has version 5, and this program understands 4"), "{refused}");
+    assert_eq!(probe.restores(), 0);
+    let _ = node.close();
+
+    let restore = |options| of_version(5, restoring(&archive, options));
+    for member in cluster_with(&new, 3, |_| Behaviour::default(), restore) {
+        assert_eq!(status(&member.group).machine_version, 5);
+        assert_eq!(member.probe.texts(), ["in the format of version 5"]);
+    }
+}

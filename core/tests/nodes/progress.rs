@@ -4,9 +4,9 @@
 use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, cluster, cluster_to_grow, cluster_with, completer, eventually, form_alone,
-    group_options, hear, keeping_nothing, large, leader, listen, members_of, node_options, propose,
-    propose_many, recorder, start, status, take_snapshot, Behaviour, Folder, TIMEOUT,
+    change, cluster, cluster_to_grow, completer, eventually, form_alone, group_options, hear,
+    keeping_nothing, large, leader, listen, members_of, node_options, propose, propose_many,
+    recorder, start, status, take_snapshot, Behaviour, Folder, TIMEOUT,
 };
 use libraft::machine::MachineKind;
 use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions};

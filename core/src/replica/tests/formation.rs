@@ -1,6 +1,6 @@
 //! How groups form, and which members are refused.
 
-use super::world::{options, Machine, StoredSnapshot, World};
+use super::world::{options, options_with, Machine, StoredSnapshot, World};
 use crate::error::Code;
 use crate::ids::Uuid;
 use crate::replica::{InitialState, ReplicaOptions, SnapshotMeta};
@@ -42,7 +42,8 @@ fn a_group_that_begins_with_a_backup_elects_without_waiting_for_a_timeout() {
     let (snapshot, index, term) = (Uuid([9; 16]), 40, 3);
     let mut world = World::default();
     for node_id in 1..=3 {
-        let initial_state = Some(InitialState { snapshot, index, term, last_user_index: None });
+        let initial_state =
+            Some(InitialState { snapshot, index, term, last_user_index: None, machine_version: 0 });
         world.add(ReplicaOptions { initial_state, ..options(node_id, &[1, 2, 3]) }).unwrap();
         let received = SnapshotMeta { snapshot, index, term, membership: Default::default() };
         let machine = Machine { applied_index: index, ..Machine::default() };
@@ -236,4 +237,65 @@ fn a_log_of_another_data_directory_is_an_error() {
 fn unusable_options_are_errors() {
     let error = World::default().add(options(4, &[1, 2, 3])).unwrap_err();
     assert_eq!(error.code, Code::InitialMembersConflict);
+}
+
+fn with_versions(versions: [u64; 3]) -> World {
+    let mut world = World::default();
+    for (node_id, version) in (1..).zip(versions) {
+        let options = options_with(node_id, &[1, 2, 3], |group| group.machine_version = version);
+        world.add(options).unwrap();
+    }
+    world
+}
+
+#[test]
+fn the_first_entry_has_the_newest_version_that_all_initial_members_understand() {
+    for (versions, in_force) in [([5, 5, 5], 5), ([7, 5, 6], 5), ([5, 5, 0], 0)] {
+        let mut world = with_versions(versions);
+        world.propose(1, "before the group has formed");
+        world.settle();
+        for node_id in 1..=3 {
+            assert_eq!(world.node(node_id).machine.versions, [in_force], "{versions:?}");
+        }
+    }
+}
+
+#[test]
+fn members_agree_on_the_first_version_whenever_one_restarts_with_a_newer_program() {
+    for delivered in 0..20 {
+        let mut world = with_versions([5, 4, 5]);
+        for _ in 0..delivered {
+            for node_id in 1..=3 {
+                world.sync(node_id);
+            }
+            if let Some(packet) = world.network.pop_front() {
+                world.deliver(packet);
+            }
+        }
+        world.crash(2);
+        world.node_mut(2).options.group.machine_version = 5;
+        world.restart(2).unwrap();
+        world.await_leader();
+        world.propose(2, "x");
+        (0..5).for_each(|_| world.settle());
+        let first = world.node(1).machine.versions.clone();
+        assert!(first == [4] || first == [5], "{first:?} after {delivered} messages");
+        for node_id in 2..=3 {
+            assert_eq!(world.node(node_id).machine.versions, first, "after {delivered} messages");
+        }
+    }
+}
+
+#[test]
+fn a_program_that_was_replaced_by_an_older_one_while_the_group_formed_is_refused() {
+    let mut world = with_versions([5, 5, 5]);
+    world.sync(2);
+    world.crash(2);
+    world.node_mut(2).options.group.machine_version = 4;
+    world.restart(2).unwrap();
+    world.propose(1, "x");
+    world.settle();
+    let failure = world.status(2).failure.expect("it is refused");
+    assert!(failure.message.contains("has version 5, and this program understands 4"), "{failure}");
+    assert_eq!((world.applied(1).len(), world.applied(2).len()), (1, 0));
 }

@@ -108,6 +108,7 @@ fn body(chance: &mut Chance, message: Message, last: u64) -> PeerMessage {
             members: Uuid::NIL,
             incarnation: Uuid([message.from as u8; 16]),
             stored: vec![(sequence, Uuid::NIL)],
+            machine_version: sequence,
             answer_wanted: true,
         },
         _ => PeerMessage::Raft(message),

@@ -10,7 +10,7 @@ use super::super::api::node_handle::NodeHandle;
 use super::super::threads::background::catch_panic;
 use crate::backup::{Archive, BackupManifest};
 use crate::error::{Code, Error, Result};
-use crate::ids::GroupId;
+use crate::ids::{GroupId, FEATURE_LEVEL};
 use crate::machine::MachineKind;
 use crate::replica::{InitialState, Membership};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint};
@@ -34,6 +34,7 @@ pub(in crate::runtime) fn fetch_backup(
         let place = archive.restorable(cluster, group_id, group.options.restore_index)?;
         let manifest = archive.read_manifest(&place)?;
         check_kind(&manifest, kind, group_id)?;
+        check_versions(&manifest, group.options.machine_version)?;
         let index = manifest.snapshot.point.index;
         tracing::info!(group = group_id, index, "a new group gets the state of a backup");
         copy(node, group, archive, manifest)
@@ -68,6 +69,13 @@ fn check_kind(manifest: &BackupManifest, kind: MachineKind, group_id: GroupId) -
     Err(Error::rejected(Code::Unsupported, message))
 }
 
+/// Refuses a backup that a newer program or a newer libraft has made: this one could misread the state, or drop a part of it.
+fn check_versions(manifest: &BackupManifest, machine_version: u64) -> Result<()> {
+    let membership = Membership::from_bytes(&manifest.snapshot.point.membership)?;
+    membership.check_level(FEATURE_LEVEL)?;
+    membership.check_machine_version(machine_version)
+}
+
 /// Returns `None` if this node has the backup already.
 fn begin(
     node: &NodeHandle,
@@ -99,9 +107,11 @@ fn copy(
     manifest: BackupManifest,
 ) -> Result<InitialState> {
     let SnapshotPoint { snapshot, index, term, membership, .. } = manifest.snapshot.point.clone();
-    let last_user_index = Membership::from_bytes(&membership)?.last_user_index;
-    let initial_state = InitialState { snapshot, index, term, last_user_index };
-    // The members of the old group mean nothing to the new one.
+    let membership = Membership::from_bytes(&membership)?;
+    let (last_user_index, machine_version) =
+        (membership.last_user_index, membership.machine_version());
+    let initial_state = InitialState { snapshot, index, term, last_user_index, machine_version };
+    // The members of the old group mean nothing to the new one. Nor do its skipped entries: the new log begins after them.
     let point = SnapshotPoint { membership: Bytes::new(), ..manifest.snapshot.point };
     let Some(mut builder) = begin(node, group, &point)? else { return Ok(initial_state) };
     let mut content = Vec::new();

@@ -79,6 +79,8 @@ struct WireFormation {
     stored: Vec<WireStored>,
     #[prost(bool, tag = "4")]
     answer_wanted: bool,
+    #[prost(uint64, tag = "5")]
+    machine_version: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -139,7 +141,7 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
     const FIELD: usize = 12;
     match body {
         PeerMessage::Raft(message) => 12 * FIELD + message.context.len(),
-        PeerMessage::Formation { stored, .. } => 5 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
+        PeerMessage::Formation { stored, .. } => 6 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
         _ => 5 * FIELD,
@@ -172,7 +174,7 @@ pub fn encode(body: &PeerMessage, piece: Piece, out: &mut Vec<u8>) -> Result<(),
             let (index, hash) = (*index, Bytes::copy_from_slice(hash));
             put(&WireStateHash { index, hash, answer_wanted: *answer_wanted }, out);
         }
-        PeerMessage::Formation { members, incarnation, stored, answer_wanted } => {
+        PeerMessage::Formation { members, incarnation, stored, answer_wanted, machine_version } => {
             if stored.len() > MEMBERS_MAX {
                 return Err(WireError::new("a formation with too many members"));
             }
@@ -186,6 +188,7 @@ pub fn encode(body: &PeerMessage, piece: Piece, out: &mut Vec<u8>) -> Result<(),
                 incarnation: uuid(incarnation),
                 stored: stored.collect(),
                 answer_wanted: *answer_wanted,
+                machine_version: *machine_version,
             };
             put(&message, out);
         }
@@ -298,6 +301,7 @@ fn decode_formation(wire: WireFormation) -> Result<PeerMessage, WireError> {
         incarnation: uuid(&wire.incarnation)?,
         stored,
         answer_wanted: wire.answer_wanted,
+        machine_version: wire.machine_version,
     })
 }
 

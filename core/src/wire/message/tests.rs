@@ -119,6 +119,7 @@ fn random_envelope(random: &mut Random) -> Envelope {
             members: random.uuid(),
             incarnation: random.uuid(),
             stored: (0..random.below(6)).map(|_| (random.next(), random.uuid())).collect(),
+            machine_version: random.next(),
             answer_wanted: random.below(2) == 0,
         },
     };

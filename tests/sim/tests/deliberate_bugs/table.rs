@@ -321,6 +321,13 @@ pub const TABLE: &[Row] = &[
     row(Bug::ReuseRaftIds, &[REPLICA]),
     row(Bug::IgnoreTheIncarnation, &[REPLICA, worlds(100)]),
     row(
+        Bug::BeginAtVersionZero,
+        &[core(
+            "replica::tests::formation",
+            "the_first_entry_has_the_newest_version_that_all_initial_members_understand",
+        )],
+    ),
+    row(
         Bug::GrowFromAListOfOne,
         &[core(
             "replica::tests::initial_members",
