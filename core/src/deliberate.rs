@@ -135,6 +135,10 @@ bugs! {
     IgnoreTheOlderMemberOfANode,
     /// One node that was recovered by mistake stops the others.
     StopForAMistakenRecovery,
+    /// A member that has had no leader for long goes on although the group was recovered without it.
+    TakeAnyPastLeaderForLife,
+    /// An emptied founder goes on with its second group although the leader of the first one lists it.
+    ServeASecondFormation,
     /// A replica whose state machine has failed does not vote any more.
     StopVotingWithTheMachine,
     /// A member keeps the state into which it has applied an entry that the group skips.
@@ -149,6 +153,8 @@ bugs! {
     IgnoreTheVersionOfASnapshot,
     /// A new member gets a raft id that a removed one had.
     ReuseRaftIds,
+    /// A node that has forgotten a group takes its old raft id again, without its votes and entries.
+    ForgetWithoutATombstone,
     /// Messages for an earlier incarnation of the node are accepted.
     IgnoreTheIncarnation,
     /// An initial member votes before it knows that all others have stored the incarnations of all. A member

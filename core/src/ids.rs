@@ -51,6 +51,13 @@ impl Uuid {
     pub fn from_slice(bytes: &[u8]) -> Option<Uuid> {
         bytes.try_into().ok().map(Uuid)
     }
+
+    /// Whether this incarnation of a node was made before `other`. The random ones of earlier builds (version 4) have no time, and
+    /// precede all others.
+    pub(crate) fn precedes(self, other: Uuid) -> bool {
+        let age = |id: Uuid| (id.0[6] >> 4 != 4).then_some(id);
+        !self.is_nil() && age(self) < age(other)
+    }
 }
 
 impl FromStr for Uuid {

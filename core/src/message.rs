@@ -2,7 +2,7 @@
 //! calls. The layers that make, carry and use these types import them from here, and not from each other.
 
 use bytes::Bytes;
-use raft::eraftpb::Message;
+use raft::eraftpb::{Message, MessageType};
 
 use crate::error::Code;
 use crate::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
@@ -28,6 +28,16 @@ pub struct Envelope {
     /// incarnation here, and learns that `to` is its raft id.
     pub to_incarnation: Uuid,
     pub body: PeerMessage,
+}
+
+impl Envelope {
+    /// The type of the message, if it is one of raft-rs.
+    pub fn raft_type(&self) -> Option<MessageType> {
+        match &self.body {
+            PeerMessage::Raft(message) => Some(message.get_msg_type()),
+            _ => None,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -91,9 +101,15 @@ pub enum PeerMessage {
         /// The `machine_version` with which the sender began to form the group.
         machine_version: u64,
     },
-    /// The group will never accept the receiver as the member that it claims to be: it was removed
-    /// (`Removed`), or the group was formed with another one (`InitialMembersConflict`). The message is for
-    /// people, at most 512 bytes.
+    /// The sender and the receiver are not the members that they take each other for. The message is for people, at most 512 bytes.
+    ///
+    /// | code | meaning |
+    /// |---|---|
+    /// | `Removed` | the receiver was removed |
+    /// | `InitialMembersConflict` | the receiver cannot form the group with the sender |
+    /// | `WrongIdentity` | the group was recovered without the receiver |
+    /// | `GroupNotFound` | the sender has forgotten the group |
+    /// | `GroupExists` | two formations of the group have a leader |
     Refused {
         code: Code,
         message: String,

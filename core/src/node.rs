@@ -48,8 +48,8 @@ impl Node {
     /// that error: for example if `open` of the machine fails, or if the members contradict the data
     /// directory.
     ///
-    /// **Errors**: `InvalidArgument`, `AddressInvalid`, `InitialMembersConflict` if the initial members do
-    /// not include this node, `GroupExists`, `Closed`, `Forked`.
+    /// **Errors**: `InvalidArgument`, `AddressInvalid`, `InitialMembersConflict` if the only initial member is
+    /// another node, `GroupExists`, `Closed`, `Forked`.
     pub fn start_group(
         &self,
         options: GroupOptions,
@@ -181,19 +181,19 @@ impl Node {
     }
 }
 
-/// Returns an error unless the initial members of a group include this node.
+/// Refuses a list of one other node. A node that a longer list does not name waits to be added, so that it can be started with the
+/// same options as the initial members.
 fn check_named(node_id: NodeId, options: &GroupOptions) -> Result<()> {
-    let members = &options.initial_members;
-    if members.is_empty() || members.iter().any(|member| member.node_id == node_id) {
+    let [only] = &options.initial_members[..] else { return Ok(()) };
+    if only.node_id == node_id {
         return Ok(());
     }
-    let ids: Vec<NodeId> = members.iter().map(|member| member.node_id).collect();
     Err(Error::rejected(
         Code::InitialMembersConflict,
         format!(
-            "the initial members of group {} are the nodes {ids:?}, and this is node {node_id}: name it among them, or \
-             start the group here without initial members and add the node",
-            options.group_id
+            "the only initial member of group {} is node {}, and this is node {node_id}: name it among the initial members, or \
+             start the group here without them and add the node",
+            options.group_id, only.node_id
         ),
     ))
 }

@@ -8,7 +8,7 @@ use crate::disk::FileSystem;
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Term, Uuid};
 use crate::log::{Log, LogOptions, RecoveredGroup};
-use crate::replica::{recover_alone, HeldGroup};
+use crate::replica::{is_tombstone, recover_alone, tombstone, HeldGroup};
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 
 /// The log keeps records of the node itself under this id, which no group has.
@@ -67,11 +67,12 @@ impl StoppedNode {
         let disk = Arc::new(FileSystem::new(directory.log_directory()));
         let checkpoint_directory = Some(directory.log_directory().join("sled"));
         let options = LogOptions { checkpoint_directory, ..LogOptions::default() };
-        let (log, mut groups) = Log::open(disk, options)?;
+        let (mut log, mut groups) = Log::open(disk, options)?;
+        log.keep_oldest(&mut groups);
         let disk = Arc::new(FileSystem::new(directory.snapshot_directory()));
         let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);
         let snapshots = SnapshotStore::open(storage, &groups, BlockSizes::default())?;
-        groups.retain(|group| group.group_id != OWN_RECORDS);
+        groups.retain(|group| group.group_id != OWN_RECORDS && !is_tombstone(group));
         groups.sort_by_key(|group| group.group_id);
         let identity = directory.identity().clone();
         Ok(StoppedNode { identity, log, groups, snapshots, directory })
@@ -190,21 +191,22 @@ impl StoppedNode {
         }
     }
 
-    /// Deletes what this node holds of a group. Durable when this returns.
+    /// Deletes what this node holds of a group. If the group has formed, a tombstone remains: the node never forms the group again,
+    /// and takes part only as a new member. Durable when this returns.
     ///
     /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the group has formed, and `even_if_formed` is not set: its members may
     /// count on the votes and entries of this node.
     pub fn forget_group(&mut self, group_id: GroupId, even_if_formed: bool) -> Result<()> {
-        let group = self.group(group_id)?;
-        let log_id = group.log_id;
-        if !even_if_formed && !HeldGroup::of(group)?.members.is_empty() {
+        let group = self.group(group_id)?.clone();
+        let tombstone = tombstone(&group)?;
+        if !even_if_formed && tombstone.is_some() {
             let message = format!(
                 "group {group_id} has formed, and its members may count on what this node holds. If it was removed from the \
                  group, or the group was recovered without it, repeat this with --force"
             );
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }
-        self.log.remove_group(log_id);
+        self.log.forget_group(&group, tombstone);
         self.groups.retain(|group| group.group_id != group_id);
         self.sync()?;
         self.snapshots.remove_group(group_id)

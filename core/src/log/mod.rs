@@ -7,10 +7,11 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use raft::eraftpb::Entry;
 
 use crate::chain::Chain;
@@ -287,6 +288,35 @@ impl Log {
             drop(runs);
             self.put(log_id, Kind::Removed, true, |_| {});
         }
+    }
+
+    /// Removes the log of a group. With a `tombstone`, an empty log with that meta record takes its place, and is
+    /// returned. This is durable after the next barrier. A crash in that barrier may leave both logs: see [`Log::keep_oldest`].
+    pub fn forget_group(
+        &mut self,
+        group: &RecoveredGroup,
+        tombstone: Option<Bytes>,
+    ) -> Option<RecoveredGroup> {
+        let remains = tombstone.map(|meta| {
+            let log_id = self.create_group(group.group_id);
+            self.append(log_id, Record::Meta(meta.clone()), true);
+            RecoveredGroup { meta, ..RecoveredGroup::new(log_id, group.group_id) }
+        });
+        self.remove_group(group.log_id);
+        remains
+    }
+
+    /// Undoes a [`Log::forget_group`] that a crash has interrupted: of several logs of one group, only the oldest is kept. `groups`
+    /// are those that [`Log::open`] has returned.
+    pub fn keep_oldest(&mut self, groups: &mut Vec<RecoveredGroup>) {
+        let mut seen = BTreeSet::new();
+        groups.retain(|group| {
+            let is_oldest = seen.insert(group.group_id);
+            if !is_oldest {
+                self.remove_group(group.log_id);
+            }
+            is_oldest
+        });
     }
 
     /// Appends a record in memory, and returns its position. The record is durable once a barrier has covered

@@ -434,9 +434,6 @@ impl<C> Replica<C> {
 
     /// There is a new leader, or none (0).
     pub(super) fn leader_changed(&mut self, leader: RaftId) {
-        if leader != 0 {
-            self.first_leader_at.get_or_insert(self.now);
-        }
         if leader != 0 && leader != self.meta.raft_id {
             if let Some(call) = self.transfer.take() {
                 let result = match call.waits_for {

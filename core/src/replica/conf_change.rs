@@ -103,13 +103,26 @@ impl ConfChange {
         ConfChange::with_same_members(current, |next| next.skipped.push(index))
     }
 
+    /// The entry after which a member counts as emptied, although its node has kept its incarnation: the member gets one that no
+    /// directory has. With `takes_back`, the node becomes a learner, if the membership has room for that.
+    pub fn mark_lost(current: &Membership, raft_id: RaftId, takes_back: bool) -> ConfChange {
+        let mut next = joint(current);
+        if let Some(lost) = next.members.iter_mut().find(|member| member.raft_id == raft_id) {
+            let step =
+                Change::add_learner(lost.node_id, lost.address.clone()).of(lost.incarnation());
+            lost.incarnation = Bytes::copy_from_slice(&u128::from(raft_id).to_be_bytes());
+            if takes_back && next.members.len() < MEMBERS_MAX {
+                // A node that has two members already is taken back when one of them was removed.
+                let _ = apply(&mut next, &step);
+            }
+        }
+        ConfChange::enter(current, &next)
+    }
+
     /// Such an entry too goes through a joint configuration, with the same members in both halves. It raises the feature
     /// level, so that an older build stops at it instead of ignoring it.
     fn with_same_members(current: &Membership, edit: impl FnOnce(&mut Membership)) -> ConfChange {
-        let mut next = current.clone();
-        next.members
-            .iter_mut()
-            .for_each(|member| member.outgoing = member.role() == ConfiguredRole::Voter);
+        let mut next = joint(current);
         next.feature_level = next.feature_level.max(FEATURE_LEVEL_SKIPS_AND_VERSIONS);
         edit(&mut next);
         ConfChange::enter(current, &next)
@@ -206,12 +219,18 @@ pub fn name_members(current: &Membership, steps: &mut [Change]) -> Result<()> {
     Ok(())
 }
 
-/// The joint configuration that the steps lead to.
-fn after(current: &Membership, steps: &[Change]) -> Result<Membership> {
+/// The joint configuration with the same voters in both halves.
+fn joint(current: &Membership) -> Membership {
     let mut next = current.clone();
     next.members
         .iter_mut()
         .for_each(|member| member.outgoing = member.role() == ConfiguredRole::Voter);
+    next
+}
+
+/// The joint configuration that the steps lead to.
+fn after(current: &Membership, steps: &[Change]) -> Result<Membership> {
+    let mut next = joint(current);
     for step in steps {
         apply(&mut next, step)?;
     }

@@ -55,7 +55,7 @@ pub struct ReplicaOptions {
     pub machine_kind: MachineKind,
     /// The newest snapshot of the group in this node's store, if it holds a state.
     pub stored_snapshot: Option<SnapshotMeta>,
-    /// What a new group begins with, if it restores a backup. The snapshot store has it.
+    /// What a new group begins with, if it restores a backup. The snapshot store has it. See [`Replica::awaits_backup`].
     pub initial_state: Option<InitialState>,
     /// The first sequence number for ids. It must be above every number that this replica used earlier in
     /// this boot (see [`Replica::next_sequence`]); 1 if there was none.
@@ -66,8 +66,10 @@ pub struct ReplicaOptions {
 
 /// The stages in the life of a replica.
 pub(super) enum Phase {
-    /// Has neither data nor initial members, and waits to be added to the group.
+    /// Has no data and forms no group: it waits to be added.
     Waiting,
+    /// An initial member that waits for the backup with which the group is to begin. Has the error if that could not be fetched.
+    Fetching(Option<Error>),
     /// An initial member of a group that is still forming.
     Forming(Forming),
     Active,
@@ -115,8 +117,8 @@ pub struct Replica<C> {
     pub(super) transfer: Option<TransferCall<C>>,
     /// Since which tick this replica leads without a break.
     pub(super) leads_since: Option<u64>,
-    /// The tick at which the group first had a leader since this replica started.
-    pub(super) first_leader_at: Option<u64>,
+    /// The last tick at which this replica led, or had recently heard from its leader.
+    pub(super) leader_seen_at: Option<u64>,
     pub(super) out: Effects<C>,
     /// Ticks since the start.
     pub(super) now: u64,
@@ -164,24 +166,9 @@ impl<C> Replica<C> {
     }
 
     fn empty(options: ReplicaOptions, reader: Arc<dyn EntryReader>) -> Replica<C> {
-        let meta = Meta {
-            raft_id: 0,
-            incarnation: options.incarnation,
-            formation: Uuid::NIL,
-            initial_nodes: Vec::new(),
-            stored: Default::default(),
-            versions: Default::default(),
-            members: Uuid::NIL,
-            last_user_index: None,
-            former_formations: Vec::new(),
-            state_since: 0,
-            skipped_index: 0,
-            repaired_index: 0,
-            failed_through: 0,
-        };
         Replica {
             phase: Phase::Waiting,
-            meta,
+            meta: Meta::new(options.incarnation),
             membership: Membership::default(),
             history: VecDeque::new(),
             contacts: Vec::new(),
@@ -203,7 +190,7 @@ impl<C> Replica<C> {
             changes: Vec::new(),
             transfer: None,
             leads_since: None,
-            first_leader_at: None,
+            leader_seen_at: None,
             out: Effects::new(),
             now: 0,
             admission: Admission::Admitted,
@@ -298,6 +285,7 @@ impl<C> Replica<C> {
             Event::ChangeMembership { change, completion, timeout_ticks } => {
                 self.change_membership(change, completion, timeout_ticks);
             }
+            Event::BackupFetched { result } => self.backup_fetched(result),
             Event::SkipEntry { index, completion } => self.skip_entry(index, completion),
             Event::NodeReturned { peer, address } => self.node_returned(peer, address),
             Event::TransferLeadership { to, completion, timeout_ticks } => {
@@ -359,6 +347,7 @@ impl<C> Replica<C> {
         }
         self.expire_room_waiters();
         self.expire_calls();
+        self.note_leader();
         self.ask_whether_removed();
         self.ask_for_hashes();
         self.look_at_trouble();

@@ -54,6 +54,10 @@ pub enum Event<C> {
         index: Index,
         completion: C,
     },
+    /// The backup for which [`super::Replica::awaits_backup`] is in the snapshot store, or could not be fetched.
+    BackupFetched {
+        result: Result<InitialState>,
+    },
     /// This node answers at `address`, but its data directory was emptied or replaced. It has proved which node it is.
     NodeReturned {
         peer: PeerIdentity,

@@ -11,9 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::core::{Phase, Replica};
+use super::core::{Phase, Replica, ReplicaOptions};
+use super::event::InitialState;
 use super::membership::{ConfiguredRole, MachineVersion, Member, Membership};
-use super::meta::{formation_id, have_same_members, members_digest};
+use super::meta::{formation_id, have_same_members, members_digest, Meta};
 use super::removal::Removal;
 use super::start;
 use crate::deliberate::{is_on, Bug};
@@ -23,7 +24,9 @@ use crate::log::Record;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::options::InitialMember;
 
-const WAITS: &str = "this node was started without initial members: it waits to be added";
+const WAITS: &str = "this node was not started as an initial member: it waits to be added";
+const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl forget-group`): this node never forms \
+    it again. Add the node to the running group, or form a group with another id";
 const NOT_THIS_LIFE: &str =
     "the group was formed with an earlier data directory of this node, which is gone. It takes the node back by itself if \
      connections are protected (`cluster_key`); else add the node as a new member, and remove the old one";
@@ -106,20 +109,33 @@ impl Forming {
     }
 }
 
-/// Begins a group that has no data here. It forms if there are initial members;
-/// otherwise it waits to be added.
+/// Starts a replica whose group has not formed on this node. An initial member forms it, once it has the backup that the options
+/// name. Any other node waits to be added.
 ///
-/// **Errors**: `InitialMembersConflict` if the initial members do not include this node.
-pub fn begin<C>(replica: &mut Replica<C>) -> Result<()> {
-    let mut members = replica.options.group.initial_members.clone();
-    if members.is_empty() {
-        return Ok(());
+/// **Errors**: those of [`resume`].
+pub fn start<C>(replica: &mut Replica<C>) -> Result<()> {
+    let ReplicaOptions { group, node, initial_state, .. } = &replica.options;
+    let is_named = group.initial_members.iter().any(|member| member.node_id == node.node_id);
+    let is_resumed = replica.meta.raft_id != 0 && !may_begin_anew(replica);
+    let lacks_backup = is_named && group.restore_from.is_some() && initial_state.is_none();
+    if lacks_backup && !(is_resumed && is_on(Bug::ForgetTheBackupAtARestart)) {
+        replica.phase = Phase::Fetching(None);
+    } else if is_resumed {
+        return resume(replica);
+    } else {
+        begin(replica);
     }
+    Ok(())
+}
+
+fn begin<C>(replica: &mut Replica<C>) {
+    let mut members = replica.options.group.initial_members.clone();
     members.sort_by_key(|member| member.node_id);
     let own = members.iter().position(|member| member.node_id == replica.options.node.node_id);
     let Some(own) = own else {
-        let message = "the initial members do not name this node";
-        return Err(Error::rejected(Code::InitialMembersConflict, message));
+        // A node that joins later may well be started with the same options as the initial members.
+        replica.meta = Meta::new(replica.options.incarnation);
+        return;
     };
     let raft_id = own as u64 + 1;
     replica.meta.raft_id = raft_id;
@@ -130,7 +146,6 @@ pub fn begin<C>(replica: &mut Replica<C>) -> Result<()> {
     replica.meta.members = digest(replica, &members);
     enter(replica, members, BTreeMap::new());
     replica.store_incarnations();
-    Ok(())
 }
 
 /// Whether a group that is still forming may start again with other initial members. It may until this
@@ -149,7 +164,7 @@ pub fn may_begin_anew<C>(replica: &Replica<C>) -> bool {
 ///
 /// **Errors**: `InitialMembersConflict` if the list of initial members is missing: the others
 /// could not be found without it.
-pub fn resume<C>(replica: &mut Replica<C>) -> Result<()> {
+fn resume<C>(replica: &mut Replica<C>) -> Result<()> {
     let mut members = replica.options.group.initial_members.clone();
     if members.is_empty() {
         let message =
@@ -193,6 +208,30 @@ fn enter<C>(
 }
 
 impl<C> Replica<C> {
+    /// Whether the driver has to copy the backup that `restore_from` names into the snapshot store, and then step
+    /// [`super::Event::BackupFetched`]. Meanwhile a running group may add this node: its directory may only have been emptied.
+    pub fn awaits_backup(&self) -> bool {
+        matches!(self.phase, Phase::Fetching(None))
+    }
+
+    pub(super) fn backup_fetched(&mut self, result: Result<InitialState>) {
+        if !self.awaits_backup() {
+            return;
+        }
+        match result {
+            Ok(initial_state) => {
+                self.options.initial_state = Some(initial_state);
+                start(self).unwrap_or_else(|error| self.fail(error));
+            }
+            // No other node can take back the only initial member.
+            Err(error) if self.options.group.initial_members.len() == 1 => self.fail(error),
+            Err(error) => {
+                tracing::error!(group = self.options.group.group_id, "{error}");
+                self.phase = Phase::Fetching(Some(error));
+            }
+        }
+    }
+
     fn store_incarnations(&mut self) {
         let Phase::Forming(forming) = &mut self.phase else { return };
         self.out.records.push(Record::Meta(self.meta.to_bytes()));
@@ -319,9 +358,10 @@ impl<C> Replica<C> {
             return self.drop_message("a formation message contradicts its connection");
         }
         match &self.phase {
-            Phase::Removed(_) | Phase::Stopped => {}
+            Phase::Fetching(_) | Phase::Removed(_) | Phase::Stopped => {}
             Phase::Waiting => {
-                self.refuse_peer(peer, from, Code::InitialMembersConflict, WAITS);
+                let reason = if self.meta.is_tombstone() { FORGOTTEN } else { WAITS };
+                self.refuse_peer(peer, from, Code::InitialMembersConflict, reason);
             }
             Phase::Active => {
                 let known = self.meta.stored.get(&from) == Some(incarnation);
@@ -335,7 +375,7 @@ impl<C> Replica<C> {
                 if *members != self.meta.members || forming.node_of(from) != Some(peer.node_id) {
                     let is_same_list = have_same_members(*members, self.meta.members);
                     let reason = if is_same_list { OTHER_STATE } else { OTHER_LIST };
-                    self.on_refused(peer, Code::InitialMembersConflict, reason);
+                    self.on_refused(peer, from, Code::InitialMembersConflict, reason);
                     return self.refuse_peer(peer, from, Code::InitialMembersConflict, reason);
                 }
                 if self.meta.stored.get(&from).is_some_and(|known| known != incarnation) {
@@ -375,6 +415,27 @@ impl<C> Replica<C> {
 
     /// Tells a peer that the group will never accept it as the member that it claims to be.
     pub(super) fn refuse_peer(&mut self, peer: PeerIdentity, to: RaftId, code: Code, reason: &str) {
+        self.refuse(peer, (self.meta.formation, self.meta.raft_id, to), code, reason);
+    }
+
+    /// Refuses a message in the name of the member that it was addressed to, which this replica is not.
+    pub(super) fn refuse_sender(
+        &mut self,
+        peer: PeerIdentity,
+        envelope: &Envelope,
+        code: Code,
+        reason: &str,
+    ) {
+        self.refuse(peer, (envelope.formation, envelope.to, envelope.from), code, reason);
+    }
+
+    fn refuse(
+        &mut self,
+        peer: PeerIdentity,
+        (formation, from, to): (Uuid, RaftId, RaftId),
+        code: Code,
+        reason: &str,
+    ) {
         // The peer repeats its message at every tick, until a person acts.
         self.refusals_sent += 1;
         if self.refusals_sent.is_power_of_two() {
@@ -388,8 +449,8 @@ impl<C> Replica<C> {
         let body = PeerMessage::Refused { code, message: reason.to_string() };
         let envelope = Envelope {
             group_id: self.options.group.group_id,
-            formation: self.meta.formation,
-            from: self.meta.raft_id,
+            formation,
+            from,
             to,
             to_incarnation: peer.incarnation,
             body,
@@ -397,8 +458,14 @@ impl<C> Replica<C> {
         self.out.messages.push((peer.node_id, envelope));
     }
 
-    /// A peer says that the group will never accept this replica.
-    pub(super) fn on_refused(&mut self, peer: PeerIdentity, code: Code, message: &str) {
+    /// Handles a [`PeerMessage::Refused`] of the member `from`.
+    pub(super) fn on_refused(
+        &mut self,
+        peer: PeerIdentity,
+        from: RaftId,
+        code: Code,
+        message: &str,
+    ) {
         let message: String = message.chars().take(512).collect();
         match (&mut self.phase, code) {
             (Phase::Forming(forming), Code::InitialMembersConflict) => {
@@ -408,7 +475,9 @@ impl<C> Replica<C> {
                     forming.refusal = Some(Error::rejected(code, message));
                 }
             }
-            (Phase::Active, Code::WrongIdentity) => self.recovered_without(peer, &message),
+            (Phase::Active, Code::WrongIdentity) => self.recovered_without(peer),
+            (Phase::Active, Code::GroupExists) => self.warn_of_rival(&message, Some(from)),
+            (Phase::Active, Code::GroupNotFound) => self.member_forgotten(from),
             (Phase::Active | Phase::Removed(_), Code::Removed) => self.removed(Removal::Confirmed),
             _ => self.drop_message("a refusal that makes no sense"),
         }

@@ -41,6 +41,18 @@ struct MetaRecord {
     skipped_index: u64,
     #[prost(uint64, tag = "12")]
     repaired_index: u64,
+    #[prost(message, repeated, tag = "13")]
+    forgotten: Vec<ForgottenMember>,
+    #[prost(string, tag = "14")]
+    stop_reason: String,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ForgottenMember {
+    #[prost(uint64, tag = "1")]
+    raft_id: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    formation: Bytes,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -54,8 +66,9 @@ struct StoredIncarnation {
 }
 
 /// See the module.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Meta {
+    /// 0 while the replica waits to be added.
     pub raft_id: RaftId,
     pub incarnation: Uuid,
     /// Nil until the group is formed.
@@ -82,9 +95,23 @@ pub struct Meta {
     /// Where the group was last recovered, or decided to skip an entry. No member is sent an older snapshot: it would replay the log
     /// without knowing of that.
     pub repaired_index: Index,
+    /// For each formation that this node has forgotten, the highest raft id that it had there: see `tombstone.rs`.
+    pub forgotten: BTreeMap<Uuid, RaftId>,
+    /// Why the replica must not run, as text for people; empty if it may. See `rivals.rs`.
+    pub stop_reason: String,
 }
 
 impl Meta {
+    /// Of a replica that is no member yet.
+    pub fn new(incarnation: Uuid) -> Meta {
+        Meta { incarnation, ..Meta::default() }
+    }
+
+    /// Whether the node has forgotten the group, and was not added again since.
+    pub fn is_tombstone(&self) -> bool {
+        self.raft_id == 0 && !self.forgotten.is_empty()
+    }
+
     /// The `machine_version` with which an initial member began to form the group.
     pub fn version_of(&self, raft_id: RaftId) -> u64 {
         self.versions.get(&raft_id).copied().unwrap_or(0)
@@ -112,6 +139,10 @@ impl Meta {
             incarnation: uuid(incarnation),
             machine_version: self.version_of(*raft_id),
         });
+        let forgotten = self.forgotten.iter().map(|(formation, raft_id)| ForgottenMember {
+            raft_id: *raft_id,
+            formation: uuid(formation),
+        });
         let record = MetaRecord {
             raft_id: self.raft_id,
             incarnation: uuid(&self.incarnation),
@@ -125,6 +156,8 @@ impl Meta {
             failed_through: self.failed_through,
             skipped_index: self.skipped_index,
             repaired_index: self.repaired_index,
+            forgotten: forgotten.collect(),
+            stop_reason: self.stop_reason.clone(),
         };
         record.encode_to_vec().into()
     }
@@ -143,7 +176,9 @@ impl Meta {
         let versions = record.stored.iter().map(|one| (one.raft_id, one.machine_version));
         let versions = versions.filter(|(_, version)| *version != 0).collect();
         let former = record.former_formations.iter().map(uuid).collect::<Result<Vec<Uuid>>>()?;
-        if record.raft_id == 0 {
+        let forgotten = record.forgotten.iter().map(|one| Ok((uuid(&one.formation)?, one.raft_id)));
+        let forgotten = forgotten.collect::<Result<BTreeMap<Uuid, RaftId>>>()?;
+        if record.raft_id == 0 && forgotten.is_empty() {
             return Err(damaged());
         }
         Ok(Meta {
@@ -160,6 +195,8 @@ impl Meta {
             failed_through: record.failed_through,
             skipped_index: record.skipped_index,
             repaired_index: record.repaired_index.max(record.state_since),
+            forgotten,
+            stop_reason: record.stop_reason,
         })
     }
 }
@@ -264,6 +301,8 @@ mod tests {
             skipped_index: 60,
             repaired_index: 71,
             failed_through: 71,
+            forgotten: BTreeMap::from([(Uuid([4; 16]), 3)]),
+            stop_reason: "why".to_string(),
         };
         assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);
         let formed = Meta { formation: Uuid([9; 16]), ..meta };

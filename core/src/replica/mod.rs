@@ -102,6 +102,7 @@ mod released_log;
 mod removal;
 mod report;
 mod returning;
+mod rivals;
 mod skipping;
 mod snapshots;
 mod start;
@@ -109,6 +110,7 @@ mod state;
 mod storage;
 #[cfg(test)]
 mod tests;
+mod tombstone;
 
 pub use self::core::{Replica, ReplicaOptions, ReplicaStatus};
 pub use crate::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
@@ -122,4 +124,4 @@ pub use membership::{ConfiguredRole, Member, Membership};
 pub use problems::{Condition, ConditionKey};
 pub use propose::Wanted;
 pub use recovery::{recover_alone, HeldGroup};
-pub use start::is_unformed;
+pub use tombstone::{is_tombstone, tombstone};

@@ -13,6 +13,7 @@ use crate::log::Admission;
 enum Problem {
     OutOfService,
     Refused,
+    BackupUnavailable,
     LostState,
     SecondGroup,
     RestoreDelayed,
@@ -25,6 +26,7 @@ enum Problem {
     SnapshotsFail,
     Stopping,
     NotAdded,
+    Fetching,
     Forming,
     NoLeader,
     Stalled,
@@ -36,8 +38,9 @@ enum Problem {
 }
 
 /// Lasting trouble of the replica itself. The first one is the `warning` of its status.
-const WARNINGS: [Problem; 11] = [
+const WARNINGS: [Problem; 12] = [
     Problem::Refused,
+    Problem::BackupUnavailable,
     Problem::LostState,
     Problem::SecondGroup,
     Problem::RestoreDelayed,
@@ -51,9 +54,10 @@ const WARNINGS: [Problem; 11] = [
 ];
 
 /// What a healthy replica goes through, and what other members cause.
-const NOT_READY: [Problem; 10] = [
+const NOT_READY: [Problem; 11] = [
     Problem::Stopping,
     Problem::NotAdded,
+    Problem::Fetching,
     Problem::Forming,
     Problem::NoLeader,
     Problem::Stalled,
@@ -164,6 +168,8 @@ impl<C> Replica<C> {
             Problem::OutOfService => is_out_of_service,
             Problem::Refused => self.refusal().is_some(),
             Problem::NotAdded => matches!(self.phase, Phase::Waiting),
+            Problem::BackupUnavailable => self.fetch_failure().is_some(),
+            Problem::Fetching => self.awaits_backup(),
             Problem::Forming => matches!(self.phase, Phase::Forming(_)),
             _ if !is_active => false,
             Problem::SecondGroup => self.second_group().is_some(),
@@ -217,8 +223,10 @@ impl<C> Replica<C> {
             Problem::SnapshotDoesNotFit => self.refused_snapshot().cloned(),
             Problem::SnapshotsFail => self.snapshots.failure.clone(),
             Problem::Stopping => said(Code::Stopped, "the group is stopping on this node"),
-            Problem::NotAdded => {
-                said(Code::Forming, "this node waits to be added to the group by its leader")
+            Problem::BackupUnavailable => self.fetch_failure().cloned(),
+            Problem::NotAdded => said(Code::Forming, &self.describe_waiting()),
+            Problem::Fetching => {
+                said(Code::Forming, "this node is copying the backup that `restore_from` names")
             }
             Problem::Forming => said(Code::Forming, &self.describe_forming()),
             Problem::NoLeader => said(Code::NoLeader, &self.describe_missing_leader()),
@@ -252,6 +260,22 @@ impl<C> Replica<C> {
             Phase::Forming(forming) => forming.refusal.as_ref(),
             _ => None,
         }
+    }
+
+    fn fetch_failure(&self) -> Option<&Error> {
+        match &self.phase {
+            Phase::Fetching(failure) => failure.as_ref(),
+            _ => None,
+        }
+    }
+
+    fn describe_waiting(&self) -> String {
+        let why = match () {
+            () if self.meta.is_tombstone() => ": the group was forgotten here (`raftctl forget-group`)",
+            () if self.options.group.initial_members.is_empty() => "",
+            () => ": `initial_members` does not name it",
+        };
+        format!("this node waits to be added to the group by its leader{why}")
     }
 
     fn second_group(&self) -> Option<&Error> {

@@ -36,6 +36,10 @@ impl<C> Replica<C> {
         if let PeerMessage::Formation { .. } = envelope.body {
             return self.on_formation(peer, &envelope);
         }
+        let is_refusal = matches!(envelope.body, PeerMessage::Refused { .. });
+        if self.raft.is_some() && envelope.formation != self.meta.formation && !is_refusal {
+            return self.on_rival(peer, &envelope);
+        }
         let is_stale = envelope.to_incarnation != self.options.incarnation;
         if is_stale && !is_on(Bug::IgnoreTheIncarnation) {
             return self.drop_message("it is meant for another life of this node");
@@ -52,21 +56,18 @@ impl<C> Replica<C> {
             if to != self.meta.raft_id || stranger || !is_known {
                 return self.drop_message("a refusal by someone who is not a member");
             }
-            return self.on_refused(peer, *code, message);
+            return self.on_refused(peer, from, *code, message);
         }
         let learns = self.raft.is_none() && self.learns_formation(envelope.formation);
-        if self.raft.is_none() && !learns && !self.try_adopt(&envelope) {
+        if self.raft.is_none() && !learns && !self.try_adopt(peer, &envelope) {
             return;
         }
         if self.is_added_again(peer, &envelope) {
             self.come_back(to);
         }
-        if self.meta.former_formations.contains(&envelope.formation) {
-            return self.refuse_former_member(peer, &envelope);
-        }
-        if envelope.formation != self.meta.formation || to != self.meta.raft_id {
+        if to != self.meta.raft_id {
             self.suspects_removal(peer, &envelope);
-            return self.drop_message("it is meant for another formation or replica of the group");
+            return self.drop_message("it is addressed to another member of the group");
         }
         if !self.knows_sender(peer, from) {
             return;
@@ -86,10 +87,14 @@ impl<C> Replica<C> {
     ///
     /// A replica that is forming does the same: the sender's group is not the one that it would form, so its initial members are
     /// a leftover from before its directory was emptied.
-    fn try_adopt(&mut self, envelope: &Envelope) -> bool {
+    fn try_adopt(&mut self, peer: PeerIdentity, envelope: &Envelope) -> bool {
         if !names_a_member(envelope) || envelope.formation.is_nil() || envelope.to == 0 {
             return false;
         }
+        if self.refuses_as_forgotten(peer, envelope) {
+            return false;
+        }
+        self.options.initial_state = None;
         self.meta.raft_id = envelope.to;
         tracing::info!(group = self.options.group.group_id, "this node was added to the group");
         self.meta.formation = envelope.formation;
@@ -305,7 +310,7 @@ impl<C> Replica<C> {
 pub(super) fn names_a_member(envelope: &Envelope) -> bool {
     use MessageType::{MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote};
     let kinds = [MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote];
-    matches!(&envelope.body, PeerMessage::Raft(message) if kinds.contains(&message.get_msg_type()))
+    envelope.raft_type().is_some_and(|kind| kinds.contains(&kind))
 }
 
 /// Whether a message changes or reveals the state. Its sender repeats it, or asks another member, so a replica that lags need not take it

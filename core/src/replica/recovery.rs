@@ -1,12 +1,11 @@
 //! A group that has lost the majority of its members for good goes on with one of those that are left.
 //!
 //! Its log gets a record that makes this replica the only member, and a new formation. The other members keep the old formation.
-//! So they cannot disturb the group, and stop when they meet it. If they have gone on by themselves for a while, both sides warn.
+//! So they cannot disturb the group, and stop when they meet it, unless they have a leader: see `rivals.rs`.
 
-use raft::eraftpb::{EntryType, MessageType};
+use raft::eraftpb::EntryType;
 
 use super::conf_change::ConfChange;
-use super::core::Replica;
 use super::membership::{ConfiguredRole, Membership};
 use super::meta::{recovered_formation_id, Meta};
 use super::start::FOLD_BYTES_MAX;
@@ -14,12 +13,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::{NodeId, RaftId, Uuid};
 use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::status::Member;
-
-const RECOVERED_WITHOUT: &str =
-    "the group lost its majority and was recovered without this member, which may hold entries that the group does \
-     not have. Look at what you need of its state. Then stop the node, run `raftctl forget-group`, start it, and add it again";
 
 /// What the log of a stopped node says about a group.
 #[derive(Clone, Debug)]
@@ -88,6 +82,7 @@ pub fn recover_alone(
     meta.initial_nodes.clear();
     meta.stored.clear();
     meta.members = Uuid::NIL;
+    meta.stop_reason.clear();
     let membership =
         Record::Membership { index: group.last_index, membership: membership.to_bytes() };
     let term = group.hard_state.term.max(group.last_term()) + 1;
@@ -108,51 +103,4 @@ fn newest_in_log(group: &RecoveredGroup, reader: &dyn EntryReader) -> Result<Opt
         next += entries.len() as u64;
     }
     Ok(newest)
-}
-
-/// After so many election timeouts with a leader, a group has not lost its majority.
-const LIVING_ELECTIONS: u64 = 10;
-
-impl<C> Replica<C> {
-    /// A member says that the group was recovered without this one. That stops the members that come back. But if somebody has
-    /// recovered a node of a group that was well, the others go on.
-    pub(super) fn recovered_without(&mut self, peer: PeerIdentity, message: &str) {
-        let patience = LIVING_ELECTIONS * self.options.node.election_ticks;
-        let lives = self.first_leader_at.is_some_and(|since| self.now - since >= patience);
-        if !lives || is_on(Bug::StopForAMistakenRecovery) {
-            return self.fail(Error::rejected(Code::WrongIdentity, message));
-        }
-        self.runs_twice(peer.node_id);
-    }
-
-    /// The recovered group and the former one both have a leader. Only a person can say which one counts.
-    fn runs_twice(&mut self, node: NodeId) {
-        let message = format!(
-            "the group runs twice since `raftctl recover`, and node {node} is on the other side. Both may have acknowledged writes: \
-             stop the clients, back up both sides, and decide which one to keep"
-        );
-        self.drop_message(&message);
-        let until = self.now + LIVING_ELECTIONS * self.options.node.election_ticks;
-        self.trouble.second_group = Some((until, Error::rejected(Code::WrongIdentity, message)));
-    }
-
-    /// Tells a member of a former formation that the group goes on without it.
-    pub(super) fn refuse_former_member(&mut self, peer: PeerIdentity, envelope: &Envelope) {
-        let message = RECOVERED_WITHOUT.to_string();
-        let answer = Envelope {
-            group_id: envelope.group_id,
-            formation: envelope.formation,
-            from: self.meta.raft_id,
-            to: envelope.from,
-            to_incarnation: peer.incarnation,
-            body: PeerMessage::Refused { code: Code::WrongIdentity, message },
-        };
-        self.out.messages.push((peer.node_id, answer));
-        match &envelope.body {
-            PeerMessage::Raft(message) if message.get_msg_type() == MessageType::MsgHeartbeat => {
-                self.runs_twice(peer.node_id)
-            }
-            _ => self.drop_message("the group was recovered without its sender"),
-        }
-    }
 }

@@ -43,15 +43,23 @@ pub const FOLD_BYTES_MAX: u64 = 1 << 20;
 /// Restores a replica from its log. Without one, the group forms, or the replica waits to be added.
 pub fn recover<C>(replica: &mut Replica<C>, recovered: Option<&RecoveredGroup>) -> Result<()> {
     let Some(group) = recovered.filter(|group| !group.meta.is_empty()) else {
-        return formation::begin(replica);
+        return formation::start(replica);
     };
     replica.meta = Meta::from_bytes(&group.meta)?;
     if formation::may_begin_anew(replica) {
-        return formation::begin(replica);
+        return formation::start(replica);
     }
     check_identity(replica)?;
+    if replica.meta.is_tombstone() {
+        let group = group.group_id;
+        tracing::info!(group, "the group was forgotten on this node, which waits to be added");
+        return Ok(());
+    }
+    if !replica.meta.stop_reason.is_empty() {
+        return Err(Error::rejected(Code::WrongIdentity, replica.meta.stop_reason.clone()));
+    }
     if !has_formed(&replica.meta, group) {
-        return formation::resume(replica);
+        return formation::start(replica);
     }
     resume(replica, group)
 }
@@ -60,12 +68,6 @@ fn has_formed(meta: &Meta, group: &RecoveredGroup) -> bool {
     // If the first record of the group was lost, the replica has never voted, so it can form again.
     let begun = group.compacted_index > 0 || !group.membership.is_empty();
     !meta.formation.is_nil() && (begun || meta.initial_nodes.is_empty())
-}
-
-/// Whether the group has yet to form. Only then does an [`InitialState`] count.
-pub fn is_unformed(recovered: Option<&RecoveredGroup>) -> bool {
-    let Some(group) = recovered.filter(|group| !group.meta.is_empty()) else { return true };
-    Meta::from_bytes(&group.meta).is_ok_and(|meta| !has_formed(&meta, group))
 }
 
 fn check_identity<C>(replica: &Replica<C>) -> Result<()> {

@@ -45,7 +45,9 @@ impl<C> Replica<C> {
     /// Whether a received snapshot may be of use later, and must be kept.
     pub(crate) fn keeps_snapshot(&self, snapshot: Uuid) -> bool {
         let kept = [&self.snapshots.search.offer, &self.snapshots.first];
+        let backup = self.options.initial_state.as_ref().filter(|_| self.meta.formation.is_nil());
         kept.into_iter().flatten().any(|kept| kept.snapshot == snapshot)
+            || backup.is_some_and(|backup| backup.snapshot == snapshot)
     }
 
     /// Asks another member for its state, once per election timeout. It stays with the same member as long as

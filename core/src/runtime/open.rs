@@ -15,7 +15,7 @@ use super::event_loop::{self, EventLoop};
 use super::machine::queue::MachineQueue;
 use super::snapshots::program_storage::{prefix_of, ProgramStorages};
 use super::snapshots::watched_storage::{StorageCalls, WatchedStorage};
-use super::system::random::{fresh_uuid, Random};
+use super::system::random::{new_incarnation, Random};
 use super::system::sockets::{no_poll, Sockets, FIRST_TRANSPORT_TOKEN};
 use super::system::{Network, OperatingSystem, System, Wake};
 use super::threads::background::catch_panic;
@@ -50,7 +50,7 @@ pub(crate) fn open(options: NodeOptions, serve: Serve) -> Result<Arc<NodeHandle>
         options.snapshot_directory.as_deref(),
         &options.cluster,
         options.node_id,
-        fresh_uuid()?,
+        new_incarnation()?,
     )?;
     let disks = Disks {
         data: Arc::new(FileSystem::new(directory.path().to_path_buf())),
@@ -145,6 +145,7 @@ impl Storage {
             checkpoint_directory: disks.sled,
         };
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
+        log.keep_oldest(&mut recovered);
         let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);
         let mut own = match own {
             Some(position) => recovered.swap_remove(position),

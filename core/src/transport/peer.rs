@@ -78,6 +78,14 @@ impl Peer {
         self.advertised.as_ref().filter(|advertised| !self.lists(advertised.incarnation))
     }
 
+    /// The listed incarnation that is connected to us, if `newcomer` must not take its place: that is not listed, or is an earlier
+    /// one. Otherwise two processes with the same node id would keep replacing each other's connection.
+    pub fn outranking(&self, newcomer: Uuid) -> Option<Uuid> {
+        let connected = self.advertised.as_ref()?.incarnation;
+        let is_later = self.incarnations.contains(&connected) && newcomer.precedes(connected);
+        (self.lists(connected) && !self.lists(newcomer) || is_later).then_some(connected)
+    }
+
     /// Whether envelopes for this node may be sent to this incarnation of it.
     pub fn may_be(&self, incarnation: Uuid) -> bool {
         // Of several listed incarnations, the one that is connected to us is the one that runs.

@@ -287,16 +287,14 @@ impl Transport {
     fn admit(&mut self, hello: &Hello, remote: SocketAddr) -> Result<(), Refuse> {
         let identity = hello.peer_info.identity;
         let node_id = identity.node_id;
-        let other = self.peers.get(&node_id).filter(|peer| !peer.lists(identity.incarnation));
+        let peer = self.peers.get(&node_id);
+        let connected = peer.and_then(|peer| peer.outranking(identity.incarnation));
+        if let Some(connected) = connected {
+            return Err(handshake::wrong_incarnation(identity, connected));
+        }
+        let other = peer.filter(|peer| !peer.lists(identity.incarnation));
         if let Some(known) = other.and_then(|peer| peer.incarnations.first()) {
             let refuse = handshake::wrong_incarnation(identity, *known);
-            let connected =
-                self.receiving.get(&node_id).and_then(|slot| self.slots[*slot].as_ref());
-            let phase = connected.map(|connection| connection.phase);
-            let lists = |peer: PeerIdentity| other.is_some_and(|p| p.lists(peer.incarnation));
-            if matches!(phase, Some(Phase::Receiving { peer }) if lists(peer)) {
-                return Err(refuse);
-            }
             if self.log_limit.allows(self.now_ms, &refuse.sentence) {
                 tracing::warn!(%remote, "{}", refuse.sentence);
             }

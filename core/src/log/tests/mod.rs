@@ -312,3 +312,30 @@ fn a_newer_format_is_recognised() {
     file.write_at(&sector, 0).unwrap();
     assert_eq!(open(&disk, 2).err().unwrap().code, Code::NewerFormat);
 }
+
+#[test]
+fn a_crash_while_a_group_is_forgotten_leaves_the_group_or_its_tombstone() {
+    // The tombstone does not fit into the rest of the segment, so the barrier is written in pieces.
+    let tombstone = Bytes::from(vec![7; 20_000]);
+    let (mut kept, mut forgotten, mut torn) = (0, 0, 0);
+    for operations in 0..12 {
+        let disk = MemoryDisk::new();
+        let (mut log, _) = open(&disk, 1).unwrap();
+        let log_id = log.create_group(1);
+        log.append(log_id, entries(1, 1, 1, 50_000), true);
+        log.barrier().unwrap();
+        log.maintain().unwrap();
+        log.forget_group(&RecoveredGroup::new(log_id, 1), Some(tombstone.clone()));
+        disk.stop_after(operations);
+        let _ = log.barrier();
+        let (mut log, mut groups) = open(&disk.image(), 2).unwrap();
+        torn += groups.len() - 1;
+        log.keep_oldest(&mut groups);
+        match &groups[..] {
+            [group] if group.last_index == 1 => kept += 1,
+            [group] if group.meta == tombstone => forgotten += 1,
+            _ => panic!("after {operations} operations: {groups:?}"),
+        }
+    }
+    assert!(kept > 0 && forgotten > 0 && torn > 0, "{kept} {forgotten} {torn}");
+}

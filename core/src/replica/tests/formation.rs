@@ -234,9 +234,15 @@ fn a_log_of_another_data_directory_is_an_error() {
 }
 
 #[test]
-fn unusable_options_are_errors() {
-    let error = World::default().add(options(4, &[1, 2, 3])).unwrap_err();
-    assert_eq!(error.code, Code::InitialMembersConflict);
+fn a_node_that_the_initial_members_do_not_name_says_so_and_can_be_added() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[1, 2, 3])).unwrap();
+    let problems = world.node(4).replica.as_ref().unwrap().condition().problems;
+    assert!(problems[0].contains("`initial_members` does not name it"), "{problems:?}");
+    world.propose(1, "kept");
+    world.change(1, vec![super::world::learner(4)]);
+    world.run(&[&[1, 2, 3, 4]], 5);
+    assert_eq!(world.applied(4), ["kept"]);
 }
 
 fn with_versions(versions: [u64; 3]) -> World {

@@ -2,20 +2,8 @@
 
 use super::world::{learner, Reader, World};
 use crate::error::Code;
-use crate::ids::NodeId;
 use crate::replica::{recover_alone, Event};
 use crate::status::Role;
-
-/// Makes a stopped node the only member, as `raftctl recover` does.
-fn recover(world: &mut World, node_id: NodeId) {
-    let node = world.node_mut(node_id);
-    for record in
-        recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), node_id).unwrap()
-    {
-        node.durable.apply(&record);
-        node.log.lock().unwrap().apply(&record);
-    }
-}
 
 #[test]
 fn one_member_goes_on_alone_with_its_whole_log_and_takes_in_others() {
@@ -23,7 +11,7 @@ fn one_member_goes_on_alone_with_its_whole_log_and_takes_in_others() {
     world.propose(1, "kept");
     world.settle();
     (1..=3).for_each(|node_id| world.crash(node_id));
-    recover(&mut world, 2);
+    world.recover(2);
     world.restart(2).unwrap();
     world.settle();
     assert_eq!(world.status(2).role, Role::Leader);
@@ -55,7 +43,7 @@ fn a_new_member_joins_although_the_newest_snapshot_names_the_lost_members() {
     world.step(2, Event::TakeSnapshot { completion });
     world.settle();
     (1..=3).for_each(|node_id| world.crash(node_id));
-    recover(&mut world, 2);
+    world.recover(2);
     world.restart(2).unwrap();
     world.settle();
     world.add(super::world::options(4, &[])).unwrap();
@@ -83,7 +71,7 @@ fn entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit()
     let durable = &mut world.node_mut(2).durable;
     (durable.membership, durable.hard_state.commit) = (before.membership, before.hard_state.commit);
     (1..=3).for_each(|node_id| world.crash(node_id));
-    recover(&mut world, 2);
+    world.recover(2);
     world.restart(2).unwrap();
     world.settle();
     assert_eq!(world.node(2).machine.versions, [5]);
@@ -93,7 +81,7 @@ fn entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit()
 fn the_former_members_stop_instead_of_going_on_without_it() {
     let mut world = World::formed(3);
     (1..=3).for_each(|node_id| world.crash(node_id));
-    recover(&mut world, 1);
+    world.recover(1);
     (1..=3).for_each(|node_id| world.restart(node_id).unwrap());
     for _ in 0..60 {
         world.settle();
@@ -113,7 +101,7 @@ fn a_node_that_was_recovered_by_mistake_stops_nobody() {
         world.settle();
     }
     world.crash(3);
-    recover(&mut world, 3);
+    world.recover(3);
     world.restart(3).unwrap();
     for _ in 0..40 {
         world.settle();
@@ -122,13 +110,13 @@ fn a_node_that_was_recovered_by_mistake_stops_nobody() {
     world.settle();
     assert!(world.outcome(call).is_ok());
     assert_eq!(world.applied(1), ["goes on"]);
-    for node_id in [1, 3] {
-        let warning = world.status(node_id).warning.expect("both leaders warn");
+    for node_id in 1..=3 {
+        let warning = world.status(node_id).warning.expect("all members of both sides warn");
         assert!(warning.message.contains("back up both sides"), "{warning}");
     }
     world.crash(3);
     (0..110).for_each(|_| world.settle());
-    assert!(world.status(1).warning.is_none());
+    assert!(world.status(1).warning.is_none() && world.status(2).warning.is_none());
 }
 
 #[test]
@@ -140,4 +128,21 @@ fn a_group_that_never_formed_cannot_be_recovered() {
         recover_alone(&world.node(1).durable.recovered(), &Reader(world.node(1).log.clone()), 1)
             .unwrap_err();
     assert_eq!(refused.code, Code::MembershipInvalid);
+}
+
+#[test]
+fn a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node() {
+    let mut world = World::formed(3);
+    world.run(&[&[1, 2, 3]], 5);
+    world.crash(2);
+    world.run(&[&[1], &[3]], 200);
+    world.crash(1);
+    world.recover(1);
+    world.restart(1).unwrap();
+    world.run(&[&[1, 3]], 30);
+    let failure = world.status(3).failure.expect("it has stopped");
+    assert!(failure.message.contains("recovered without this member, on node 1"), "{failure}");
+    // Otherwise it could elect a leader with node 2, while node 1 is out of reach.
+    world.crash(3);
+    assert_eq!(world.restart(3).unwrap_err().message, failure.message);
 }

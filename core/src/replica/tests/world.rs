@@ -676,6 +676,23 @@ impl World {
         self.network.retain(|packet| packet.from != node_id && packet.to != node_id);
     }
 
+    /// Makes a stopped node the only member, as `raftctl recover` does.
+    pub fn recover(&mut self, node_id: NodeId) {
+        let node = self.node_mut(node_id);
+        let records = recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), node_id);
+        records.unwrap().iter().for_each(|record| node.durable.apply(record));
+        self.crash(node_id);
+    }
+
+    /// Deletes what a stopped node holds, as `raftctl forget-group --force` does.
+    pub fn forget(&mut self, node_id: NodeId) {
+        let node = self.node_mut(node_id);
+        let meta = tombstone(&node.durable.recovered()).unwrap().unwrap_or_default();
+        node.durable = LogModel { meta, ..LogModel::default() };
+        node.store.clear();
+        self.crash(node_id);
+    }
+
     /// Starts a node again with what its disk holds.
     pub fn restart(&mut self, node_id: NodeId) -> Result<()> {
         let applied_index = self.restart_without_machine(node_id)?;

@@ -5,7 +5,8 @@ use super::super::api::node_handle::Done;
 use super::EventLoop;
 use crate::error::{Code, Error, Result};
 use crate::ids::GroupId;
-use crate::log::{HardState, Lsn, RecoveredGroup};
+use crate::log::Lsn;
+use crate::replica::{is_tombstone, tombstone};
 
 impl EventLoop {
     /// Deletes what the log holds of a group that never formed. Calls `done` when that is durable.
@@ -36,7 +37,11 @@ impl EventLoop {
                 let message = format!("this node holds nothing of group {group_id}");
                 Err(Error::rejected(Code::GroupNotFound, message))
             }
-            Some(stopped) if has_taken_part(&stopped.held) => {
+            Some(stopped) if is_tombstone(&stopped.held) => {
+                let message = format!("group {group_id} was forgotten on this node already");
+                Err(Error::rejected(Code::GroupNotFound, message))
+            }
+            Some(stopped) if tombstone(&stopped.held)?.is_some() => {
                 let message = format!(
                     "group {group_id} has formed, and its other members may count on what this node holds: \
                      remove the node from the group instead"
@@ -67,9 +72,4 @@ impl EventLoop {
     fn call_done(&mut self, done: Done, result: Result<()>) {
         self.deliveries.push(Delivered::Run(Box::new(move || done(result))));
     }
-}
-
-/// Whether the replica has voted or holds entries. If such a member forgot them, the group could lose committed entries.
-fn has_taken_part(held: &RecoveredGroup) -> bool {
-    held.hard_state != HardState::default() || held.last_index > 0 || !held.membership.is_empty()
 }

@@ -13,7 +13,6 @@ use super::super::snapshots::fetch::fetch_backup;
 use super::messages::CommitUpdates;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
-use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::event::GroupEvent;
 use crate::ids::{GroupId, Uuid, FEATURE_LEVEL};
@@ -21,9 +20,7 @@ use crate::log::{Lsn, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
 use crate::message::PeerIdentity;
 use crate::options::NodeOptions;
-use crate::replica::{
-    is_unformed, ConditionKey, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta,
-};
+use crate::replica::{ConditionKey, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta};
 use crate::snapshot::SnapshotPoint;
 use crate::storage::Storage;
 
@@ -50,8 +47,6 @@ pub(super) struct HostedGroup {
     restore_deadline: Option<Instant>,
     /// What it had read when the deadline was set.
     restored_bytes: u64,
-    /// The state that a new group begins with, once it was fetched from an archive.
-    initial_state: Option<InitialState>,
     /// A received snapshot that the replica has neither installed nor refused yet.
     pub(super) offered_snapshot: Option<Uuid>,
 }
@@ -63,8 +58,7 @@ pub(super) struct StoppedGroup {
 }
 
 pub(super) enum Stage {
-    /// The group was stopped a moment ago, and its last records are not durable yet. Or it is new, and the backup that it begins
-    /// with is being fetched. Calls wait.
+    /// The group was stopped a moment ago, and its last records are not durable yet. Calls wait.
     WaitingForDisk,
     Running(Box<Replica<Call>>),
     /// The group could not start, or is stopping. Every call gets the reason.
@@ -116,7 +110,6 @@ impl EventLoop {
             peers: Vec::new(),
             restore_deadline: None,
             restored_bytes: 0,
-            initial_state: None,
             offered_snapshot: None,
         };
         self.groups.insert(key, hosted);
@@ -222,10 +215,6 @@ impl EventLoop {
                 return;
             }
         }
-        let held = self.stopped_groups.get(&group_id).map(|stopped| &stopped.held);
-        if hosted.lacks_initial_state(held) {
-            return self.fetch_initial_state(key);
-        }
         let recovered = self.stopped_groups.remove(&group_id).map(|stopped| stopped.held);
         let log_id = match &recovered {
             Some(recovered) => recovered.log_id,
@@ -240,6 +229,7 @@ impl EventLoop {
             Ok(replica) => {
                 let fresh = || RecoveredGroup::new(log_id, group_id);
                 hosted.held = Some(recovered.unwrap_or_else(fresh));
+                let awaits_backup = replica.awaits_backup();
                 hosted.stage = Stage::Running(Box::new(replica));
                 hosted.queue.push(Work::Open);
                 hosted.dirty = true;
@@ -248,6 +238,9 @@ impl EventLoop {
                 self.step(key, self.space_event());
                 self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
                 self.resume_waiting(key);
+                if awaits_backup {
+                    self.fetch_initial_state(key);
+                }
             }
             Err(error) => {
                 if let Some(held) = recovered {
@@ -277,13 +270,14 @@ impl EventLoop {
             return;
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        match fetched {
-            Ok(initial_state) => {
-                hosted.initial_state = Some(initial_state);
-                self.open_replica(key);
+        if let Ok(InitialState { snapshot, .. }) = fetched {
+            // The snapshot is deleted unless the group begins with it.
+            if hosted.offered_snapshot.is_some() {
+                return self.drop_snapshot_if_unused(key, snapshot);
             }
-            Err(error) => self.fail_group(key, error),
+            hosted.offered_snapshot = Some(snapshot);
         }
+        self.step(key, Event::BackupFetched { result: fetched });
     }
 
     /// The group cannot start. Every call, now and later, gets the reason.
@@ -353,6 +347,13 @@ impl EventLoop {
     }
 }
 
+impl Stage {
+    /// Whether the replica may still use a snapshot that has arrived.
+    pub(super) fn keeps_snapshot(&self, snapshot: Uuid) -> bool {
+        matches!(self, Stage::Running(replica) if replica.keeps_snapshot(snapshot))
+    }
+}
+
 impl StoppedGroup {
     /// A group that the log held when it was opened, by its id.
     pub(super) fn of_log(held: RecoveredGroup) -> (GroupId, StoppedGroup) {
@@ -367,16 +368,6 @@ impl HostedGroup {
             self.set_restore_deadline(now);
         }
         self.restore_deadline.is_some_and(|until| until <= now) || self.waiting_calls.is_late(ticks)
-    }
-
-    /// Whether a backup has to be fetched before the group can form. `held` is what the log has of the group.
-    fn lacks_initial_state(&self, held: Option<&RecoveredGroup>) -> bool {
-        let options = &self.group.options;
-        options.restore_from.is_some()
-            && !options.initial_members.is_empty()
-            && self.initial_state.is_none()
-            && is_unformed(held)
-            && !(held.is_some() && is_on(Bug::ForgetTheBackupAtARestart))
     }
 
     /// Has the machine restore a snapshot. It may take any time, but must not stop for longer than the group's options allow.
@@ -421,7 +412,7 @@ fn replica_options(
             let SnapshotPoint { snapshot, index, term, membership, .. } = newest.point.clone();
             SnapshotMeta { snapshot, index, term, membership }
         }),
-        initial_state: hosted.initial_state.clone(),
+        initial_state: None,
         first_sequence,
         jitter,
     }

@@ -138,13 +138,17 @@ impl EventLoop {
     /// Deletes a received snapshot that its replica did not install. The replica may still keep one that arrived twice.
     pub(super) fn drop_unused_snapshot(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        let is_unused = |snapshot: &mut Uuid| match &hosted.stage {
-            Stage::Running(replica) => !replica.keeps_snapshot(*snapshot),
-            _ => true,
-        };
-        let Some(snapshot) = hosted.offered_snapshot.take_if(is_unused) else { return };
+        let is_unused = |snapshot: &mut Uuid| !hosted.stage.keeps_snapshot(*snapshot);
+        if let Some(snapshot) = hosted.offered_snapshot.take_if(is_unused) {
+            self.drop_snapshot_if_unused(key, snapshot);
+        }
+    }
+
+    pub(super) fn drop_snapshot_if_unused(&mut self, key: GroupKey, snapshot: Uuid) {
+        let Some(hosted) = self.groups.get(&key) else { return };
         let installing = hosted.held.as_ref().and_then(|held| held.unrestored);
-        if installing.is_some_and(|(installing, _)| installing == snapshot) {
+        let is_installed = installing.is_some_and(|(installing, _)| installing == snapshot);
+        if is_installed || hosted.stage.keeps_snapshot(snapshot) {
             return;
         }
         let node = self.node.clone();

@@ -14,6 +14,7 @@ use crate::ids::{GroupId, FEATURE_LEVEL};
 use crate::machine::MachineKind;
 use crate::replica::{InitialState, Membership};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint};
+use crate::status::Role;
 use crate::storage::Storage;
 
 /// How long to wait until the copy can begin.
@@ -76,6 +77,15 @@ fn check_versions(manifest: &BackupManifest, machine_version: u64) -> Result<()>
     membership.check_machine_version(machine_version)
 }
 
+/// A node that a running group has taken back needs no backup.
+fn check_wanted(group: &GroupHandle) -> Result<()> {
+    group.check_in_service()?;
+    match group.status().role {
+        Role::Forming => Ok(()),
+        _ => Err(Error::rejected(Code::GroupExists, "the group runs already")),
+    }
+}
+
 /// Returns `None` if this node has the backup already.
 fn begin(
     node: &NodeHandle,
@@ -84,7 +94,7 @@ fn begin(
 ) -> Result<Option<SnapshotBuilder>> {
     let end = node.system.now() + BEGIN_WAIT_MAX;
     loop {
-        group.check_in_service()?;
+        check_wanted(group)?;
         if node.snapshots.holds(point.group_id, point.snapshot) {
             return Ok(None);
         }
@@ -116,7 +126,7 @@ fn copy(
     let Some(mut builder) = begin(node, group, &point)? else { return Ok(initial_state) };
     let mut content = Vec::new();
     for block in manifest.snapshot.blocks.iter() {
-        group.check_in_service()?;
+        check_wanted(group)?;
         if !builder.add(*block)? {
             archive.read_block(block, &mut content)?;
             builder.put(&block.hash, &content)?;

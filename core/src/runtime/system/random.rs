@@ -1,5 +1,7 @@
 //! Random numbers for jitter and ids: SplitMix64, with a seed from the operating system.
 
+use std::time::SystemTime;
+
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::Uuid;
@@ -41,11 +43,13 @@ impl Random {
     }
 }
 
-/// A random UUID (version 4).
-pub(crate) fn fresh_uuid() -> Result<Uuid> {
-    let mut bytes = [0; 16];
+/// The incarnation of a data directory that is made now: a UUID of version 7, which begins with the time. So the incarnations of a
+/// node can be ordered, as far as its clock is right.
+pub(crate) fn new_incarnation() -> Result<Uuid> {
+    let mut bytes = [0; 10];
     fill(&mut bytes)?;
-    Ok(Uuid(uuid::Builder::from_random_bytes(bytes).into_uuid().into_bytes()))
+    let now_ms = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64);
+    Ok(Uuid(uuid::Builder::from_unix_timestamp_millis(now_ms, &bytes).into_uuid().into_bytes()))
 }
 
 fn fill(bytes: &mut [u8]) -> Result<()> {

@@ -128,6 +128,9 @@ pub const TABLE: &[Row] = &[
     row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state")]),
     row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens")]),
     row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader")]),
+    row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id")]),
+    row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node")]),
+    row(Bug::ServeASecondFormation, &[core("replica::tests::rivals", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it")]),
     row(Bug::MoveBeforeTheRestIsDurable, &[LOG]),
     row(
         Bug::KeepTruncatedInTheCheckpoint,

@@ -1,0 +1,104 @@
+//! Nodes on which a group was forgotten.
+
+use super::world::{learner, options, options_with, World};
+use crate::change::{Change, ChangeKind};
+use crate::ids::NodeId;
+use crate::status::{MemberRole, Role};
+
+fn voter(node_id: NodeId) -> Change {
+    Change { kind: ChangeKind::AddVoter, ..learner(node_id) }
+}
+
+fn forget_and_restart(world: &mut World, node_id: NodeId) {
+    world.crash(node_id);
+    world.forget(node_id);
+    world.restart(node_id).unwrap();
+}
+
+#[test]
+fn a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    world.add(options(4, &[])).unwrap();
+    let replaced = world.change(1, vec![voter(4), Change::remove(2)]);
+    world.run(&[&[1, 2, 4]], 20);
+    let kept = world.propose(1, "acknowledged");
+    world.run(&[&[1, 2, 4]], 2);
+    assert!(world.has_succeeded(replaced) && world.has_succeeded(kept));
+    forget_and_restart(&mut world, 2);
+
+    // Node 3 knows nothing of the change, and counts on node 2.
+    world.restart(3).unwrap();
+    let other = world.propose(3, "other");
+    world.run(&[&[1, 4], &[2, 3]], 40);
+    assert!(!world.has_succeeded(other), "a second group acknowledges writes");
+    world.run(&[&[1, 2, 3, 4]], 40);
+    assert_eq!(world.applied(3)[0], "acknowledged");
+
+    // It can be added as a new member, and the tombstone outlasts that.
+    let added = world.change(1, vec![voter(2)]);
+    world.run(&[&[1, 2, 3, 4]], 10);
+    assert!(world.has_succeeded(added));
+    assert_eq!((world.status(2).raft_id, world.applied(2)), (5, world.applied(1)));
+}
+
+#[test]
+fn a_current_member_that_has_forgotten_the_group_is_taken_back_as_a_new_one() {
+    let mut world = World::formed(3);
+    world.propose(1, "kept");
+    world.settle();
+    for raft_id in [4, 5] {
+        forget_and_restart(&mut world, 3);
+        world.run(&[&[1, 2, 3]], 40);
+        let members = world.node(1).replica.as_ref().unwrap().members();
+        let roles: Vec<_> = members.iter().map(|member| (member.raft_id, member.role)).collect();
+        assert_eq!(roles, [1, 2, raft_id].map(|raft_id| (raft_id, MemberRole::Voter)));
+        assert_eq!(world.applied(3), ["kept"]);
+    }
+}
+
+#[test]
+fn a_member_that_has_forgotten_the_group_waits_for_a_person_if_the_option_says_so() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let off = |group: &mut crate::GroupOptions| group.refuse_emptied_nodes = true;
+        world.add(options_with(node_id, &[1, 2, 3], off)).unwrap();
+    }
+    world.run(&[&[1, 2, 3]], 5);
+    forget_and_restart(&mut world, 3);
+    world.run(&[&[1, 2, 3]], 40);
+    assert_eq!(world.status(3).role, Role::Forming);
+    let replaced = world.change(1, vec![Change::remove(3), voter(3)]);
+    world.run(&[&[1, 2, 3]], 10);
+    assert!(world.has_succeeded(replaced), "{:?}", world.outcome(replaced));
+    assert_eq!(world.status(3).raft_id, 4);
+}
+
+#[test]
+fn initial_members_that_have_forgotten_the_group_never_form_it_again() {
+    for nodes in [&[1][..], &[1, 2, 3]] {
+        let mut world = World::formed(nodes.len() as u64);
+        nodes.iter().for_each(|node_id| forget_and_restart(&mut world, *node_id));
+        world.run(&[nodes], 40);
+        assert_eq!(world.status(1).role, Role::Forming);
+    }
+}
+
+#[test]
+fn after_a_recovery_a_forgotten_member_joins_the_new_formation_and_not_the_old_one() {
+    let mut world = World::formed(3);
+    world.propose(1, "kept");
+    world.settle();
+    world.crash(1);
+    world.recover(1);
+    world.restart(1).unwrap();
+    forget_and_restart(&mut world, 2);
+    // Node 3 still runs, and has not met the recovered node.
+    let other = world.propose(3, "other");
+    world.run(&[&[1], &[2, 3]], 60);
+    assert!(!world.has_succeeded(other), "a second group acknowledges writes");
+    let added = world.change(1, vec![voter(2)]);
+    world.run(&[&[1, 2, 3]], 20);
+    assert!(world.has_succeeded(added));
+    assert_eq!(world.applied(2), ["kept"]);
+}
