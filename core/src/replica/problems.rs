@@ -120,6 +120,7 @@ impl<C> Replica<C> {
         let ailments = [
             (self.only_votes, Ailment::MachineFailed),
             (self.snapshots.needs_state, Ailment::LostState),
+            (self.has(Problem::RestoreDelayed), Ailment::RestoreDelayed),
             (self.is_restoring(), Ailment::Restoring),
             (!self.apply.is_open, Ailment::Opening),
             (self.trouble.is_stopping, Ailment::Stopping),
@@ -271,7 +272,9 @@ impl<C> Replica<C> {
 
     fn describe_waiting(&self) -> String {
         let why = match () {
-            () if self.meta.is_tombstone() => ": the group was forgotten here (`raftctl forget-group`)",
+            () if self.meta.is_tombstone() => {
+                ": the group was forgotten here (`raftctl forget-group`)"
+            }
             () if self.options.group.initial_members.is_empty() => "",
             () => ": `initial_members` does not name it",
         };

@@ -8,6 +8,7 @@
 use super::core::Replica;
 use super::health::CAUGHT_UP_ENTRIES;
 use super::membership::{ConfiguredRole, Member, Membership};
+use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
 use crate::ids::{Index, RaftId};
 
@@ -64,13 +65,20 @@ impl<C> Replica<C> {
     }
 
     fn why_not_ready(&self, readiness: &Readiness, member: &Member) -> Option<String> {
-        let Member { raft_id, node_id, address, .. } = member;
+        let Member { raft_id, node_id, .. } = member;
         if !self.has_reported(*raft_id, readiness) {
             let advice = match self.matched(*raft_id) == 0 && !self.is_voter(*raft_id) {
-                true => " (it must run, with this group started)",
+                true => ": it must run, with this group started",
                 false => "",
             };
-            return Some(format!("node {node_id} does not answer at {address}{advice}"));
+            return Some(format!("{}{advice}", self.describe_silence(member)));
+        }
+        let is_unready = |ailment: &Ailment| {
+            matches!(ailment, Ailment::Stopping | Ailment::LogFull | Ailment::DiskHangs)
+                || ailment.lacks_state() && !is_on(Bug::PromoteAVoterWithoutState)
+        };
+        if let Some(ailment) = self.ailment_of(*raft_id).filter(is_unready) {
+            return Some(format!("node {node_id} {}", ailment.words()));
         }
         if !self.is_in_step(*raft_id) {
             let (matched, last) = (self.matched(*raft_id), self.last_index());
@@ -88,9 +96,9 @@ impl<C> Replica<C> {
 
     /// Whether a member has answered a heartbeat since the change was requested, and still answers.
     fn has_reported(&self, raft_id: RaftId, readiness: &Readiness) -> bool {
-        let peer = self.peer_health.get(raft_id).filter(|peer| !peer.is_disconnected);
-        raft_id == self.meta.raft_id
-            || self.answers(raft_id) && peer.is_some_and(|peer| peer.report > readiness.reports)
+        let is_new =
+            self.peer_health.get(raft_id).is_some_and(|peer| peer.report > readiness.reports);
+        raft_id == self.meta.raft_id || is_new && self.report_of(raft_id).is_some()
     }
 
     /// Only new voters make progress. The logs of the others grow with every write, which brings the change no closer.
@@ -118,7 +126,9 @@ impl<C> Replica<C> {
     /// Whether a snapshot for a member is being taken, sent or restored.
     fn gets_state(&self, raft_id: RaftId) -> bool {
         let awaits_snapshot = self.matched(raft_id) == 0 && self.snapshots.is_taking();
-        awaits_snapshot || self.snapshots.sending.contains(&raft_id)
+        awaits_snapshot
+            || self.snapshots.sending.contains(&raft_id)
+            || self.ailment_of(raft_id) == Some(Ailment::Restoring)
     }
 
     fn new_voters<'a>(&'a self, next: &'a Membership) -> impl Iterator<Item = &'a Member> {

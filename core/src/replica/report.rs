@@ -24,8 +24,10 @@ pub enum Ailment {
     /// Its state machine lacks entries that were committed a while ago.
     Lags = 11,
     SnapshotsFail = 12,
+    /// The storage does not return the snapshot that it is to restore.
+    RestoreDelayed = 13,
     /// A reason that only a newer libraft knows.
-    Other = 13,
+    Other = 14,
 }
 
 impl Ailment {
@@ -44,6 +46,7 @@ impl Ailment {
             StateDiffers,
             Lags,
             SnapshotsFail,
+            RestoreDelayed,
         ];
         let found = known.into_iter().find(|ailment| *ailment as u64 == number);
         found.or((number != 0).then_some(Other))
@@ -52,7 +55,7 @@ impl Ailment {
     /// Whether the member's state machine has no state that it could serve or send.
     pub fn lacks_state(self) -> bool {
         use Ailment::*;
-        matches!(self, MachineFailed | LostState | Restoring | Opening)
+        matches!(self, MachineFailed | LostState | RestoreDelayed | Restoring | Opening)
     }
 
     /// Whether the member could serve as the leader all the same, if there is no better one.
@@ -75,6 +78,7 @@ impl Ailment {
             Ailment::StateDiffers => "has another state than the other members",
             Ailment::Lags => "is behind",
             Ailment::SnapshotsFail => "cannot save snapshots",
+            Ailment::RestoreDelayed => "cannot read the snapshot that it is to restore",
             Ailment::Other => "reports a problem that this version of libraft does not know",
         }
     }

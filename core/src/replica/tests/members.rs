@@ -119,7 +119,7 @@ fn a_voter_that_never_comes_stays_a_learner_and_the_error_says_what_is_missing()
     }
     assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
     let message = &world.outcome(added).as_ref().unwrap_err().message;
-    assert!(message.contains("node 3 does not answer at host3:1"), "{message}");
+    assert!(message.contains("node 3 at host3:1 does not answer"), "{message}");
     assert_eq!(roles(&world, 1)[2], (3, 3, MemberRole::Learner));
     // A second call continues from there.
     world.add(options(3, &[])).unwrap();
@@ -236,10 +236,7 @@ fn a_healthy_voter_is_not_removed_while_the_group_needs_it() {
     }
     assert_eq!(world.code(removed), (Code::Timeout, Outcome::Rejected));
     let message = &world.outcome(removed).as_ref().unwrap_err().message;
-    assert!(
-        message.contains("node 4 does not answer at host4:1, and node 5 does not"),
-        "{message}"
-    );
+    assert!(message.contains("node 4 at host4:1 does not answer, and node 5 at"), "{message}");
     // A voter that is away can be removed, and then the healthy one too.
     let removed = world.change(1, vec![Change::remove(5)]);
     world.settle();

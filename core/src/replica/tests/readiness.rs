@@ -2,7 +2,7 @@
 
 use super::world::{learner, options, World};
 use crate::change::{Change, ChangeKind};
-use crate::error::{Code, Outcome};
+use crate::error::{Code, Error, Outcome};
 use crate::ids::NodeId;
 use crate::replica::Event;
 use crate::status::MemberRole;
@@ -53,7 +53,8 @@ fn a_change_of_voters_waits_until_the_new_voter_has_restored_the_state() {
     world.propose(1, "kept");
     world.add(options(4, &[])).unwrap();
     let replaced = world.change(1, vec![add_voter(4), Change::remove(3)]);
-    run_without_machines(&mut world, 30, &[4]);
+    // That takes longer than the timeout of the call.
+    run_without_machines(&mut world, 120, &[4]);
     assert_eq!(world.status(4).last_index, world.status(1).last_index, "it has the whole log");
     assert!(!world.is_done(replaced), "{:?}", world.outcome(replaced));
     assert_eq!(voters(&world), [1, 2, 3]);
@@ -119,4 +120,28 @@ fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other(
         run_with(&mut world, 1, |world, node_id| while world.work(node_id) {});
     }
     assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
+}
+
+#[test]
+fn a_change_ends_when_its_new_voter_cannot_read_the_snapshot_that_it_has_received() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    run_without_machines(&mut world, 10, &[4]);
+    world.step(4, Event::RestoreDelayed { error: Error::rejected(Code::Io, "no answer") });
+    run_without_machines(&mut world, 55, &[4]);
+    let message = &world.outcome(added).as_ref().unwrap_err().message;
+    assert!(message.contains("node 4 cannot read the snapshot"), "{message}");
+}
+
+#[test]
+fn a_member_whose_state_machine_has_failed_is_not_ready_although_it_lacks_no_entry() {
+    let mut world = World::formed(3);
+    world.settle();
+    let error = Error::unknown(Code::ApplyFailed, "its database is damaged");
+    world.step(3, Event::MachineFailed { error });
+    let removed = world.change(1, vec![Change::remove(2)]);
+    world.run(&[&[1, 2, 3]], 50);
+    let message = &world.outcome(removed).as_ref().unwrap_err().message;
+    assert!(message.contains("node 3 has a failed state machine"), "{message}");
 }
