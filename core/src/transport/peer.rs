@@ -18,9 +18,8 @@ pub struct Peer {
     pub incarnations: Vec<Uuid>,
     /// What the node said about itself in its handshake, for as long as it is connected to us.
     pub advertised: Option<Advertised>,
-    /// The incarnation that it last had, and the address at which it was dialed, if it has proved to be this node. Without
-    /// TLS it never has.
-    pub proven: Option<Advertised>,
+    /// The incarnation that it last had, and the address at which it was dialed. With TLS, it has proved to be this node.
+    pub met: Option<Advertised>,
     /// The socket addresses found for `resolved_from` that were not tried yet.
     pub resolved: Vec<SocketAddr>,
     pub resolved_from: String,
@@ -51,7 +50,7 @@ impl Peer {
             candidate: 0,
             incarnations: Vec::new(),
             advertised: None,
-            proven: None,
+            met: None,
             resolved: Vec::new(),
             resolved_from: String::new(),
             resolving: false,
@@ -196,10 +195,15 @@ impl Transport {
         self.peers.get(&node_id).map(|peer| &*peer.resolved_from)
     }
 
-    /// The incarnation that a node last had, and the address where it was, if it has proved to be that node.
+    /// The incarnation that a node last had, and the address where it was.
+    pub fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
+        let met = self.peers.get(&node_id)?.met.as_ref()?;
+        Some((met.incarnation, &met.address))
+    }
+
+    /// The same, if it has proved to be that node. Without TLS it never has.
     pub fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
-        let proven = self.peers.get(&node_id)?.proven.as_ref()?;
-        Some((proven.incarnation, &proven.address))
+        self.last_met(node_id).filter(|_| self.options.security.is_some())
     }
 
     /// Changes what is known of a node, and closes the connection to it if that no longer fits. The node is

@@ -368,7 +368,7 @@ impl Transport {
                 };
                 inbound.extend(refuser.verdict(&refuse).map(|mark| Inbound::Marked { mark }));
                 let is_news = refuse.code != Code::Busy;
-                self.remember_proven(connection, node_id, refuse.incarnation);
+                self.remember_met(connection, node_id, refuse.incarnation);
                 let why = refuse.sentence;
                 if is_news && self.log_limit.allows(self.now_ms, &why) {
                     tracing::warn!(node_id, %remote, why, "a peer refused the connection");
@@ -388,7 +388,7 @@ impl Transport {
                 _ => self.rollback.check(&welcome.peer_info),
             },
         );
-        self.remember_proven(connection, node_id, actual.incarnation);
+        self.remember_met(connection, node_id, actual.incarnation);
         if let Err(refuse) = checked {
             self.refused(remote, &refuse.sentence);
             return Ok(Next::Close(format!("it was refused: {}", refuse.sentence).into()));
@@ -425,14 +425,13 @@ impl Transport {
         Ok(Next::GoOn)
     }
 
-    /// Remembers which incarnation a dialed node has, if it has proved to be that node. Nil says nothing.
-    fn remember_proven(&mut self, connection: &Connection, node_id: NodeId, incarnation: Uuid) {
-        let is_proven =
-            self.options.security.is_some() && self.check_proof(connection, node_id).is_ok();
+    /// Remembers which incarnation a dialed node has, unless its certificate names another node. Nil says nothing.
+    fn remember_met(&mut self, connection: &Connection, node_id: NodeId, incarnation: Uuid) {
+        let is_that_node = self.check_proof(connection, node_id).is_ok();
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
-        if is_proven && !incarnation.is_nil() {
+        if is_that_node && !incarnation.is_nil() {
             let address = peer.resolved_from.clone();
-            peer.proven = Some(Advertised { incarnation, address });
+            peer.met = Some(Advertised { incarnation, address });
         }
     }
 

@@ -17,12 +17,12 @@ use libraft::{
     backup, Backup, Change, Code, Completer, Error, Group, GroupOptions, Node, Role, Storage,
 };
 
-fn open_archive(path: &Path) -> Arc<dyn Storage> {
+pub fn open_archive(path: &Path) -> Arc<dyn Storage> {
     let disk = Arc::new(FileSystem::new(path.to_path_buf()));
     Arc::new(DirectoryStorage::open(disk, 0).expect("the archive opens"))
 }
 
-fn back_up(group: &Group, archive: &Arc<dyn Storage>) -> Result<Backup, Error> {
+pub fn back_up(group: &Group, archive: &Arc<dyn Storage>) -> Result<Backup, Error> {
     let (sender, receiver) = mpsc::channel();
     let done = move |result| drop(sender.send(result));
     group.backup(archive.clone(), Box::new(done))?;

@@ -1,22 +1,35 @@
 //! Tests of nodes that lost their data directory, and of learners that stand by.
 
-use crate::support::membership::{add_learner, change_at_leader, roles, same_everywhere, waiting};
+use crate::backups::{back_up, open_archive};
+use crate::support::membership::{
+    add_learner, add_voter, change_at_leader, roles, same_everywhere, waiting,
+};
 use crate::support::{
     cluster, cluster_with, eventually, group_options, keeping_nothing, leader, members_of,
-    node_options, propose, propose_many, reopen, start, take_snapshot, Behaviour, Folder, Member,
-    TIMEOUT,
+    node_options, propose, propose_many, reopen, start, status, take_snapshot, Behaviour, Folder,
+    Member, TIMEOUT,
 };
-use libraft::{GroupOptions, MemberRole, Node};
+use libraft::stopped::StoppedNode;
+use libraft::{Change, Code, GroupOptions, MemberRole, Node};
 
 /// Closes a node, deletes its directory, and starts it again as it was started the first time.
 fn empty(folder: &Folder, members: &mut [Member], at: usize) {
+    empty_with(folder, members, at, |options| options);
+}
+
+fn empty_with(
+    folder: &Folder,
+    members: &mut [Member],
+    at: usize,
+    options: impl FnOnce(GroupOptions) -> GroupOptions,
+) {
     let nodes: Vec<Node> = members.iter().map(|member| member.node.clone()).collect();
     let first_options = group_options(&members_of(&nodes));
     let node_id = at as u64 + 1;
     members[at].node.close().unwrap();
     std::fs::remove_dir_all(folder.node(node_id)).unwrap();
     let node = Node::open(node_options(folder, node_id)).unwrap();
-    members[at] = start(node, first_options, Behaviour::default());
+    members[at] = start(node, options(first_options), Behaviour::default());
 }
 
 #[test]
@@ -80,4 +93,106 @@ fn a_node_that_proves_nothing_is_not_taken_back() {
     let warning = eventually("a warning", || members[at].group.status().unwrap().warning);
     assert!(warning.message.contains("add the node as a new member"), "{warning}");
     assert_eq!(roles(&members[leader(&members)].group).len(), 3);
+}
+
+fn wait_for_three_voters(member: &Member) {
+    let are_voters = |roles: &Vec<(u64, MemberRole)>| {
+        roles.len() == 3 && roles.iter().all(|(_, role)| *role == MemberRole::Voter)
+    };
+    eventually("three voters", || {
+        let own = status(&member.group).raft_id;
+        Some(roles(&member.group)).filter(|roles| own > 3 && are_voters(roles))
+    });
+}
+
+#[test]
+fn two_voters_elect_a_leader_after_one_of_them_was_started_once_without_its_volume() {
+    let folder = Folder::with_key();
+    folder.expect_elections();
+    let mut members = cluster(&folder, 3, |_| Behaviour::default());
+    members.pop().unwrap().node.close().unwrap();
+    std::fs::rename(folder.node(3), folder.node(33)).unwrap();
+    let without_volume = Node::open(node_options(&folder, 3)).unwrap();
+    eventually("the learner", || (roles(&members[1].group).len() == 4).then_some(()));
+    without_volume.close().unwrap();
+    members[0].node.close().unwrap();
+    std::fs::remove_dir_all(folder.node(3)).unwrap();
+    std::fs::rename(folder.node(33), folder.node(3)).unwrap();
+
+    let third = reopen(&folder, 3, waiting(), Behaviour::default());
+    propose(&third.group, "goes on").unwrap();
+    eventually("the learner is removed", || (roles(&third.group).len() == 3).then_some(()));
+    assert_eq!(status(&third.group).raft_id, 3);
+}
+
+#[test]
+fn an_emptied_node_returns_although_restore_from_is_left_in_its_options() {
+    let (old, folder) = (Folder::new(), Folder::with_key());
+    folder.expect_elections();
+    let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
+    let (archive, vanished) = (open_archive(&old.node(8)), open_archive(&old.node(9)));
+    for restore_from in [archive.clone(), vanished] {
+        let leading = leader(&members);
+        propose_many(&members[leading].group, "before", 20);
+        // The backup is a copy of the very snapshot that the leader is going to send.
+        back_up(&members[leading].group, &archive).unwrap();
+        let at = (leading + 1) % 3;
+        let restore_from = Some(restore_from);
+        empty_with(&folder, &mut members, at, |options| GroupOptions { restore_from, ..options });
+        members[at].group.wait_ready(TIMEOUT).unwrap();
+        wait_for_three_voters(&members[at]);
+        same_everywhere(&members);
+    }
+}
+
+#[test]
+fn a_node_that_forms_its_group_a_second_time_stops_and_returns_once_it_has_forgotten_that() {
+    for (folder, is_protected) in [(Folder::with_key(), true), (Folder::new(), false)] {
+        folder.expect_elections();
+        let mut members = cluster(&folder, 3, |_| Behaviour::default());
+        propose(&members[0].group, "first").unwrap();
+        let alone = |mut options: GroupOptions| {
+            options.initial_members.truncate(1);
+            options
+        };
+        empty_with(&folder, &mut members, 0, alone);
+        let failure = eventually("it stops", || status(&members[0].group).failure);
+        assert!(failure.message.contains("formed the group a second time"), "{failure}");
+        assert!(!members[0].node.health().unwrap().healthy);
+
+        // As the error says.
+        members[0].node.close().unwrap();
+        let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
+        stopped.forget_group(1, true).unwrap();
+        stopped.close().unwrap();
+        members[0] = reopen(&folder, 1, waiting(), Behaviour::default());
+        if !is_protected {
+            change_at_leader(&members, &[Change::remove(1), add_voter(&folder, 1)]);
+        }
+        wait_for_three_voters(&members[0]);
+        same_everywhere(&members);
+        assert_eq!(members[0].probe.texts(), ["first"]);
+    }
+}
+
+#[test]
+fn a_member_whose_group_was_forgotten_by_force_returns_as_a_new_member() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let mut members = cluster(&folder, 3, |_| Behaviour::default());
+    propose(&members[2].group, "kept").unwrap();
+    take_snapshot(&members[2].group).unwrap();
+    let nodes: Vec<Node> = members.iter().map(|member| member.node.clone()).collect();
+    let first_options = group_options(&members_of(&nodes));
+    members[2].node.close().unwrap();
+    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    stopped.forget_group(1, true).unwrap();
+    stopped.close().unwrap();
+
+    // The program cannot delete the tombstone.
+    let node = Node::open(node_options(&folder, 3)).unwrap();
+    assert_eq!(node.forget_group(1).unwrap_err().code, Code::GroupNotFound);
+    members[2] = start(node, first_options, Behaviour::default());
+    wait_for_three_voters(&members[2]);
+    same_everywhere(&members);
 }

@@ -13,11 +13,12 @@ use super::super::api::inbox::GroupKey;
 use super::super::control::{self, Origin};
 use super::groups::Stage;
 use super::EventLoop;
-use crate::ids::NodeId;
+use crate::ids::{NodeId, Uuid};
 use crate::log::Admission;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::replica::{DialFailures, Event};
 use crate::transport::Inbound;
+use crate::wire::handshake::wrong_incarnation;
 
 /// What the event loop knows of the connections to peers.
 #[derive(Default)]
@@ -26,8 +27,27 @@ pub(super) struct Peers {
     pub(super) changed: bool,
     /// Peers whose lost connection the log file has reported: once each.
     lost: BTreeSet<NodeId>,
+    /// Nodes that answer at the address of a silent member, but with another data directory.
+    emptied: Vec<EmptiedNode>,
     /// What the replicas were last told.
     pub(super) dial_failures: DialFailures,
+}
+
+/// A leader keeps a connection to such a node, even if it does not take it back. The node may have formed the group a second
+/// time, and only the leader's heartbeats tell it so.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct EmptiedNode {
+    node_id: NodeId,
+    /// The incarnation of the member, and the one that the node has.
+    listed: Uuid,
+    actual: Uuid,
+    address: String,
+}
+
+impl EmptiedNode {
+    fn identity(&self) -> PeerIdentity {
+        PeerIdentity { node_id: self.node_id, incarnation: self.actual }
+    }
 }
 
 /// The commit updates of one group that wait: at most one for each follower.
@@ -115,7 +135,9 @@ impl EventLoop {
 
     /// Tells the replicas why nodes cannot be reached, so that their health and their errors name the cause.
     pub(super) fn tell_dial_failures(&mut self) {
-        let failures = self.network.status().troubles;
+        let mut failures = self.network.status().troubles;
+        let why = |node: &EmptiedNode| wrong_incarnation(node.identity(), node.listed).sentence;
+        failures.extend(self.peers.emptied.iter().map(|node| (node.node_id, why(node))));
         if failures[..] == self.peers.dial_failures[..] {
             return;
         }
@@ -127,19 +149,28 @@ impl EventLoop {
 
     /// Tells the leaders of groups about members that do not answer, but whose nodes do, with another data directory.
     pub(super) fn look_for_returned_nodes(&mut self) {
-        let mut returned = Vec::new();
+        let (mut returned, mut emptied) = (Vec::new(), Vec::new());
         for (key, hosted) in &self.groups {
             let Stage::Running(replica) = &hosted.stage else { continue };
             for member in replica.silent_members() {
-                if let Some((incarnation, address)) = self.network.proven(member.node_id) {
-                    if incarnation != member.incarnation {
-                        let peer = PeerIdentity { incarnation, ..member };
-                        let address = address.to_string();
-                        returned.push((*key, Event::NodeReturned { peer, address }));
-                    }
+                let PeerIdentity { node_id, incarnation: listed } = member;
+                let met = self.network.last_met(node_id).filter(|(actual, _)| *actual != listed);
+                let Some((actual, address)) = met else { continue };
+                let node = EmptiedNode { node_id, listed, actual, address: address.to_string() };
+                if self.network.proven(node_id).is_some() {
+                    let (peer, address) = (node.identity(), node.address.clone());
+                    returned.push((*key, Event::NodeReturned { peer, address }));
+                }
+                let is_member = hosted.peers.iter().any(|(peer, _)| *peer == node.identity());
+                if !is_member && hosted.peers.contains(&(member, node.address.clone())) {
+                    emptied.push(node);
                 }
             }
         }
+        emptied.sort_unstable();
+        emptied.dedup();
+        self.peers.changed |= emptied != self.peers.emptied;
+        self.peers.emptied = emptied;
         for (key, event) in returned {
             self.step(key, event);
         }
@@ -219,6 +250,7 @@ impl EventLoop {
         let known = peers.iter().filter(|(peer, _)| !peer.incarnation.is_nil());
         let known: HashSet<NodeId> = known.map(|(peer, _)| peer.node_id).collect();
         peers.retain(|(peer, _)| !peer.incarnation.is_nil() || !known.contains(&peer.node_id));
+        peers.extend(self.peers.emptied.iter().map(|node| (node.identity(), node.address.clone())));
         self.network.set_peers(&peers);
     }
 }
@@ -228,7 +260,7 @@ mod tests {
     use raft::eraftpb::{Entry, Message};
 
     use super::*;
-    use crate::ids::{RaftId, Uuid};
+    use crate::ids::RaftId;
 
     fn envelope(kind: MessageType, to: RaftId, commit: u64, entries: usize) -> Envelope {
         let mut message = Message { to, commit, ..Message::default() };

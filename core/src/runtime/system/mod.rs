@@ -86,6 +86,10 @@ pub trait Network: Send {
     fn advertised_address(&self, peer: PeerIdentity) -> Option<&str>;
     /// The incarnation that a node last had, and the address where it was, if it has proved to be that node.
     fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)>;
+    /// The same, also if connections are plain.
+    fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
+        self.proven(node_id)
+    }
     /// Sets the position up to which the journal is durable. Every frame carries it.
     fn set_position(&mut self, lsn: Lsn);
     /// Restores what the network saved about peers before a restart: see [`RollbackDetector`].

@@ -142,6 +142,10 @@ impl Network for Sockets {
         self.transport.proven(node_id)
     }
 
+    fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
+        self.transport.last_met(node_id)
+    }
+
     fn set_position(&mut self, lsn: Lsn) {
         self.transport.set_position(lsn);
     }
