@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::arguments::GroupTarget;
 use crate::bench::Outcome;
+use crate::text::shown;
 
 /// Asks for one thing. [`libraft::control`] has the requests and the answers.
 pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {
@@ -16,10 +17,11 @@ pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {
 
 /// Asks for something that has several lines.
 pub fn lines(directory: &Path, words: &[&str]) -> Outcome<Lines> {
-    Ok(Lines { answer: control::ask(directory, words)? })
+    Ok(Lines { is_metrics: words == ["metrics"], answer: control::ask(directory, words)? })
 }
 
 pub struct Lines {
+    is_metrics: bool,
     answer: Answer,
 }
 
@@ -29,12 +31,32 @@ impl Iterator for Lines {
     fn next(&mut self) -> Option<Outcome<Value>> {
         let line = self.answer.next()?;
         Some(line.map_err(Into::into).and_then(|line| {
-            let value: Value = serde_json::from_str(&line)?;
+            let mut value: Value = serde_json::from_str(&line)?;
+            // The metrics are one text of many lines, and have nothing in them that a peer supplies.
+            if !self.is_metrics {
+                escape(&mut value);
+            }
             match value["error"]["message"].as_str() {
                 Some(message) => Err(message.to_string().into()),
                 None => Ok(value),
             }
         }))
+    }
+}
+
+/// Makes every text of an answer fit for a terminal. Other members supply some of them, or the whole answer.
+fn escape(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = shown(text),
+        Value::Array(values) => values.iter_mut().for_each(escape),
+        Value::Object(fields) => {
+            *fields = std::mem::take(fields)
+                .into_iter()
+                .map(|(name, value)| (shown(&name), value))
+                .collect();
+            fields.values_mut().for_each(escape);
+        }
+        _ => {}
     }
 }
 

@@ -15,7 +15,7 @@ use crate::arguments::GroupTarget;
 use crate::ask::{ask, group_id};
 use crate::bench::Outcome;
 use crate::status::absolute;
-use crate::text::{number, size, utc};
+use crate::text::{number, shown, size, utc};
 
 pub fn take(group: &GroupTarget) -> Outcome<()> {
     let taken = ask(&group.target.directory, &["snapshot", &group_id(group)?])?;
@@ -74,7 +74,7 @@ pub fn list(archive: &Path, is_json: bool) -> Outcome<()> {
             Ok(ArchivedBackup { cluster, formation, made_at_seconds, backup }) => {
                 let Backup { group_id, index, term, bytes, written_bytes } = backup;
                 let (state, written) = (size(*bytes), size(*written_bytes));
-                let made = utc(*made_at_seconds);
+                let (made, cluster) = (utc(*made_at_seconds), shown(cluster));
                 println!(
                     "{group_id:>8} {index:>12} {term:>8} {state:>11} {written:>11}  {made:<20}  {cluster}, {formation}"
                 );
@@ -156,6 +156,6 @@ fn json_of(found: &ArchivedBackup) -> Value {
     let Backup { group_id, index, term, bytes, written_bytes } = backup;
     json!({
         "group_id": group_id, "index": index, "term": term, "bytes": bytes, "written_bytes": written_bytes,
-        "made_at_seconds": made_at_seconds, "cluster": cluster, "formation": formation.to_string(),
+        "made_at_seconds": made_at_seconds, "cluster": shown(cluster), "formation": formation.to_string(),
     })
 }

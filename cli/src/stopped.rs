@@ -7,7 +7,7 @@ use serde_json::{json, Value};
 
 use crate::arguments::StoppedTarget;
 use crate::bench::Outcome;
-use crate::text::{confirm, explain, print_table, size};
+use crate::text::{confirm, explain, print_table, shown, size};
 
 fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
     let (log, snapshots) = (&target.log_directory, &target.snapshot_directory);
@@ -27,7 +27,7 @@ pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
             json!({ "cluster": cluster, "node_id": node_id, "incarnation": incarnation, "mark": mark, "groups": groups })
         );
     } else {
-        println!("node {} of cluster '{}', stopped", identity.node_id, identity.cluster);
+        println!("node {} of cluster '{}', stopped", identity.node_id, shown(&identity.cluster));
         print(&groups);
         if let Some(mark) = mark {
             println!("! the directory is marked, and the node does not start: {mark}");

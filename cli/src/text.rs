@@ -52,6 +52,11 @@ pub fn confirm(word: &str) -> Outcome<bool> {
     Ok(answer.trim() == word)
 }
 
+/// A text that a peer or an archive has supplied, as it may be printed.
+pub fn shown(text: &str) -> String {
+    libraft::printable::printable(text, 8 << 10)
+}
+
 /// A number of the answer; 0 if it is missing.
 pub fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or(0)

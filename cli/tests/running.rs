@@ -355,6 +355,41 @@ fn events_are_followed_as_they_happen() {
 }
 
 #[test]
+fn health_is_answered_however_many_follow_the_events() {
+    let cluster = Cluster::start("followers");
+    let follow = || {
+        let mut answer = libraft::control::ask(&cluster.directory(1), &["events", "0", "follow"])
+            .expect("it is asked");
+        (answer.next().expect("it is answered").expect("it is read"), answer)
+    };
+    let followers: Vec<_> = (0..50).map(|_| follow()).collect();
+    let refused =
+        followers.iter().filter(|(line, _)| line.contains("16 commands follow the events"));
+    assert_eq!(refused.count(), 50 - 16);
+    cluster.raftctl(1, &["health"]);
+    cluster.raftctl(1, &["snapshot"]);
+}
+
+#[test]
+fn what_a_member_says_of_itself_cannot_command_the_terminal() {
+    let cluster = Cluster::start("escapes");
+    let node = &cluster.members[0].0;
+    let initial_members =
+        vec![InitialMember { node_id: 1, address: node.status().expect("it is open").address }];
+    let member_text = "\u{1b}[2J\n! forged\u{9b}".to_string();
+    let options =
+        GroupOptions { group_id: 8, initial_members, member_text, ..GroupOptions::default() };
+    let _group = node.start_group(options, Box::new(Machine)).expect("it starts");
+    let deadline = Instant::now() + TIMEOUT;
+    while !cluster.raftctl(1, &["members", "--group", "8"]).contains("\\u{1b}[2J\\n! forged\\u{9b}")
+    {
+        assert!(Instant::now() < deadline, "the text is not shown, or not escaped");
+    }
+    let json = cluster.raftctl(1, &["members", "--group", "8", "--json"]);
+    assert!(!json.trim_end().contains(char::is_control), "{json:?}");
+}
+
+#[test]
 fn verify_names_a_damaged_file() {
     let mut cluster = Cluster::start("damage");
     cluster.raftctl(1, &["snapshot"]);

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use crate::error::{Code, Error, Result};
 use crate::ids::ADDRESS_BYTES_MAX;
+use crate::printable::is_unprintable;
 
 /// Parses a numeric address. Returns `None` if the host is a name, which must be resolved.
 ///
@@ -20,6 +21,9 @@ pub fn parse(address: &str) -> Result<Option<SocketAddr>> {
     }
     if host.is_empty() {
         return Err(invalid(address, "it has no host"));
+    }
+    if host.contains(is_unprintable) {
+        return Err(invalid(address, "its host has control characters"));
     }
     if host.contains(':') || host.starts_with('[') {
         return Err(invalid(address, "an IPv6 address is written [address]:port"));
@@ -79,6 +83,7 @@ mod tests {
             ("localhost:", "port is not a number"),
             ("localhost:65536", "port is not a number"),
             (":80", "no host"),
+            ("a\u{1b}[2J:80", "control characters"),
             ("::1:80x", "port is not a number"),
             ("::1", "[address]:port"),
             ("[::1:80", "[address]:port"),

@@ -8,6 +8,8 @@ use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Component, Path, PathBuf};
 
+use crate::printable::printable;
+
 /// The first bytes, with the version of the format.
 const MAGIC: &[u8; 8] = b"lrfold\0\x01";
 const END: u8 = 0;
@@ -156,6 +158,7 @@ fn read_name(reader: &mut (impl Read + ?Sized)) -> io::Result<PathBuf> {
     let name = Path::new(OsStr::from_bytes(&name));
     let stays_inside = name.components().all(|part| matches!(part, Component::Normal(_)));
     if length == 0 || !stays_inside {
+        let name = printable(&name.to_string_lossy(), NAME_BYTES_MAX);
         return Err(invalid(format!("the name {name:?} leads out of the folder")));
     }
     Ok(name.to_path_buf())
@@ -186,7 +189,9 @@ fn invalid(message: impl Into<String>) -> io::Error {
 /// Adds the action and the path to the error of a disk operation.
 fn at<T>(path: &Path, action: &str, result: io::Result<T>) -> io::Result<T> {
     result.map_err(|error| {
-        io::Error::new(error.kind(), format!("cannot {action} {}: {error}", path.display()))
+        // The name may come from a snapshot.
+        let path = printable(&path.to_string_lossy(), NAME_BYTES_MAX);
+        io::Error::new(error.kind(), format!("cannot {action} {path}: {error}"))
     })
 }
 

@@ -15,6 +15,10 @@ use tracing_core::{span, Event, Interest, Level, LevelFilter, Metadata, Subscrib
 
 use crate::error::{Code, Error, Result};
 use crate::lock::RwLock;
+use crate::printable::printable;
+
+/// The longest message of a record.
+const RECORD_BYTES_MAX: usize = 8 << 10;
 
 /// The severity of a record. A listener receives records of its level and more severe ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +54,8 @@ pub struct LogRecord {
     pub target: &'static str,
     /// The line in the library's source; 0 if it is not known.
     pub line: u32,
-    /// The text, followed by the record's fields: `message key=value ...`.
+    /// The text, followed by the record's fields: `message key=value ...`. It is one line of at most 8 KiB; control characters are
+    /// escaped.
     pub message: String,
     /// The number that [`with_log_origin`] gave to the node that logged it; 0 if there is none.
     pub origin: u64,
@@ -203,7 +208,7 @@ impl Subscriber for HookSubscriber {
                 level,
                 target: event.metadata().target(),
                 line: event.metadata().line().unwrap_or(0),
-                message: text.message + &text.fields,
+                message: printable(&(text.message + &text.fields), RECORD_BYTES_MAX),
                 origin: log_origin(),
             });
         }));
@@ -268,13 +273,13 @@ mod tests {
                 heard_by_listener.lock().unwrap().push(record.clone());
                 panic!("on purpose")
             }
-            "and then" => heard_by_listener.lock().unwrap().push(record.clone()),
+            "and\\nthen" => heard_by_listener.lock().unwrap().push(record.clone()),
             _ => {}
         };
         set_log_listener(LogLevel::Error, Some(Arc::new(listener))).unwrap();
         tracing::error!("panic now");
         assert_eq!(heard.lock().unwrap().len(), 1, "the listener was not called");
-        tracing::error!("and then");
+        tracing::error!("and\nthen");
         set_log_listener(LogLevel::Off, None).unwrap();
         assert_eq!(heard.lock().unwrap().len(), 2);
     }

@@ -1,5 +1,7 @@
 //! Makes text from a peer or an archive fit for a log or a terminal.
 
+/// How much is shown of the name of a file or an object.
+pub(crate) const NAME_BYTES_MAX: usize = 512;
 /// Ends a text that was cut.
 const CUT: &str = "...";
 

@@ -47,7 +47,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
 
     // A stranger opens one connection more than may wait for a handshake. The oldest is dropped.
     let address = members[0].node.status().unwrap().address;
-    let silent: Vec<_> = (0..=64).map(|_| TcpStream::connect(&address).unwrap()).collect();
+    let silent: Vec<_> = (0..=128).map(|_| TcpStream::connect(&address).unwrap()).collect();
     let oldest = format!("remote={}", silent[0].local_addr().unwrap());
     let dropped = wait_for(&["too many connections that do not introduce themselves"], 1);
     assert!(dropped[0].contains(&oldest), "{oldest} is the oldest: {dropped:?}");

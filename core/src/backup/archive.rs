@@ -6,6 +6,7 @@ use super::manifest::{BackupManifest, Origin};
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Uuid};
+use crate::printable::{printable, NAME_BYTES_MAX};
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, SnapshotPoint};
 use crate::storage::Storage;
@@ -113,7 +114,7 @@ impl<'a> Archive<'a> {
         let message = format!(
             "{} is not named as the backups of this libraft are: use the newer one that wrote it, or delete it if \
              it is no backup",
-            self.storage.display(unknown)
+            self.storage.display(&printable(unknown, NAME_BYTES_MAX))
         );
         Err(Error::rejected(Code::NewerFormat, message))
     }

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::Backup;
+use crate::directory::CLUSTER_BYTES_MAX;
 use crate::error::{Code, Error, Result};
 use crate::ids::Uuid;
 use crate::machine::MachineKind;
@@ -118,6 +119,9 @@ impl BackupManifest {
             2 => MachineKind::OnDisk,
             _ => return Err(damaged("there is no such kind of state machine")),
         };
+        if fields.cluster.len() > CLUSTER_BYTES_MAX {
+            return Err(damaged("the name of the cluster is too long"));
+        }
         let Fields { cluster, made_at_seconds, written_bytes, .. } = fields;
         let origin = Origin { cluster, formation, machine_kind, made_at_seconds };
         Ok(BackupManifest { origin, written_bytes, snapshot })

@@ -6,6 +6,7 @@
 
 use crate::error::{Code, Error, Result};
 use crate::ids::Uuid;
+use crate::printable::{printable, NAME_BYTES_MAX};
 use crate::storage::Storage;
 
 const MARKS: &str = "backup-marks/";
@@ -72,7 +73,7 @@ impl Mark {
             let message = format!(
                 "a {other} is under way in the archive, as {} says: try the {own} again when it has ended. If its process died, \
                  the file stops to count after an hour",
-                archive.display(name)
+                archive.display(&printable(name, NAME_BYTES_MAX))
             );
             return Err(Error::rejected(Code::Busy, message));
         }

@@ -50,6 +50,8 @@ use json::{object, snake_case, ToJson};
 
 /// The longest request in bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
+/// The longest answer of a leader that is passed on, in bytes.
+const PASSED_BYTES_MAX: usize = 4 << 20;
 /// How much of a request is repeated in the log or in an error.
 const SHOWN_BYTES_MAX: usize = 512;
 /// How long a request, or a part of an answer, may be on its way.
@@ -64,6 +66,7 @@ pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Ori
     let mut client = Client { stream, has_answer: false };
     let answered = client.request().and_then(|words| {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let _slot = if origin.is_peer() { None } else { node.request_slots.take(&words)? };
         Request { node, origin, words: &words }.answer(&mut client)
     });
     if let Err(error) = answered {
@@ -96,8 +99,14 @@ impl Client {
     fn request(&mut self) -> Result<Vec<String>> {
         let mut bytes = Vec::new();
         let mut buffer = [0; 4096];
+        // For the whole request: a client that sends a byte now and then must not keep its thread.
+        let deadline = self.stream.now() + IO_TIMEOUT;
         while !bytes.ends_with(&[0, 0]) {
-            let count = self.stream.read(&mut buffer, IO_TIMEOUT).map_err(|error| lost(&error))?;
+            let left = deadline.saturating_duration_since(self.stream.now());
+            if left.is_zero() {
+                return Err(lost(&io::ErrorKind::TimedOut.into()));
+            }
+            let count = self.stream.read(&mut buffer, left).map_err(|error| lost(&error))?;
             bytes.extend(&buffer[..count]);
             if count == 0 || bytes.len() > REQUEST_BYTES_MAX {
                 return Err(refuse("the request is cut off or too long"));
@@ -184,7 +193,7 @@ impl Request<'_> {
                 client.line(&backup.to_json())
             }
             _ => {
-                let words = self.words.join(" ");
+                let words = printable(&self.words.join(" "), SHOWN_BYTES_MAX);
                 Err(refuse(&format!("this node does not know the request '{words}': is raftctl newer than the program?")))
             }
         }
@@ -244,7 +253,7 @@ impl Request<'_> {
             Error::unknown(Code::Unreachable, message)
         };
         send(&mut *stream, &encode(self.words)).map_err(|error| gone(&error))?;
-        let mut last = None;
+        let (mut last, mut passed_bytes) = (None, 0);
         let mut buffer = [0; 4096];
         loop {
             let count = stream.read(&mut buffer, IO_TIMEOUT).map_err(|error| gone(&error))?;
@@ -254,6 +263,10 @@ impl Request<'_> {
                 _ => {}
             }
             last = Some(buffer[count - 1]);
+            passed_bytes += count;
+            if passed_bytes > PASSED_BYTES_MAX {
+                return Err(gone(&"its answer is too long"));
+            }
             client.send(&buffer[..count])?;
         }
     }
@@ -370,14 +383,15 @@ fn change(words: &[&str]) -> Result<Change> {
         incarnation: if incarnation.is_empty() {
             Default::default()
         } else {
-            incarnation.parse()?
+            printable(incarnation, SHOWN_BYTES_MAX).parse()?
         },
         force: *force == "force",
     })
 }
 
 fn number_in(word: &str) -> Result<u64> {
-    word.parse().map_err(|_| refuse(&format!("'{word}' is not a number")))
+    word.parse()
+        .map_err(|_| refuse(&format!("'{}' is not a number", printable(word, SHOWN_BYTES_MAX))))
 }
 
 fn refuse(message: &str) -> Error {

@@ -13,6 +13,7 @@ use raft::eraftpb::ConfState;
 use crate::error::{Code, Error, Result};
 use crate::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
 use crate::message::PeerIdentity;
+use crate::printable::printable;
 use crate::status::Member as PublicMember;
 use crate::status::MemberRole;
 
@@ -111,9 +112,13 @@ impl Membership {
 
     /// Reads and checks a membership. A wrong one, from a peer or the disk, could make raft-rs panic.
     pub fn from_bytes(bytes: &[u8]) -> Result<Membership> {
-        let membership = Membership::decode(bytes)
+        let mut membership = Membership::decode(bytes)
             .map_err(|error| invalid(format!("it cannot be decoded: {error}")))?;
         membership.check()?;
+        // Addresses go into errors and log lines. One that this changes could not be dialed anyway.
+        for member in &mut membership.members {
+            member.address = printable(&member.address, ADDRESS_BYTES_MAX);
+        }
         Ok(membership)
     }
 

@@ -116,5 +116,7 @@ fn accept(node: &Arc<NodeHandle>, listener: &UnixListener) {
 pub(in crate::runtime) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Origin) {
     let Some(serve) = node.control.serve.get().copied() else { return };
     let for_job = node.clone();
-    node.background.control.run_unless_full(move || serve(&for_job, stream, origin));
+    let jobs =
+        if origin.is_peer() { &node.background.control_of_peers } else { &node.background.control };
+    jobs.run_unless_full(move || serve(&for_job, stream, origin));
 }

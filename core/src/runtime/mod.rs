@@ -17,6 +17,7 @@ mod control;
 mod event_loop;
 mod machine;
 mod open;
+mod request_slots;
 mod snapshots;
 mod system;
 mod threads;

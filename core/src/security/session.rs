@@ -14,6 +14,10 @@ use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, EncodeError, EncryptError, UnbufferedStatus};
 use rustls::{AlertDescription, ClientConfig, Error as TlsError, ServerConfig};
 
+use crate::printable::printable;
+
+/// How much of an error of rustls is shown.
+const ERROR_BYTES_MAX: usize = 200;
 /// How many encrypted bytes are read at once after the handshake, and until then. A chain of certificates
 /// must fit into the latter.
 const INCOMING_BYTES: usize = 64 << 10;
@@ -396,7 +400,8 @@ impl From<TlsError> for SessionError {
                 "it does not speak TLS: does it have a cluster key, too?".to_string()
             }
             TlsError::AlertReceived(alert) => told(*alert),
-            other => format!("TLS failed: {other}"),
+            // Some errors list what the other end has offered.
+            other => format!("TLS failed: {}", printable(&other.to_string(), ERROR_BYTES_MAX)),
         })
     }
 }

@@ -119,3 +119,18 @@ fn no_session_is_resumed_even_if_the_other_end_is_willing() {
     assert!(!resumes(willing_client(), &own.server), "a node gives out tickets");
     assert!(!resumes(own.client.clone(), &willing_server), "a node uses tickets");
 }
+
+#[test]
+fn the_reason_for_refusing_a_certificate_does_not_repeat_its_bytes() {
+    let own = security(&generate_cluster_key().unwrap(), "orchard", 1);
+    let mut certificate = own.own_chain().remove(0);
+    // It now claims to be signed with an unknown algorithm, in both places that name Ed25519 as the signature.
+    let ed25519 = [0x06, 0x03, 0x2b, 0x65, 0x70];
+    let places = certificate.windows(5).enumerate().filter(|(_, bytes)| *bytes == ed25519);
+    let places: Vec<usize> = places.map(|(at, _)| at).collect();
+    for at in [places[0], places[2]] {
+        certificate[at + 4] = 0x7f;
+    }
+    let why = own.node_named_in(&[certificate]).unwrap_err();
+    assert_eq!(why, "its certificate is refused: UnsupportedSignatureAlgorithmContext");
+}

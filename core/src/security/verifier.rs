@@ -15,6 +15,7 @@ use webpki::{EndEntityCert, KeyUsage};
 
 use super::names::NamePattern;
 use crate::ids::NodeId;
+use crate::printable::printable;
 
 /// Whose certificates are accepted, and for which names.
 #[derive(Debug)]
@@ -82,9 +83,8 @@ impl Verifier {
 
 /// A name from the network, for the log.
 fn shown(name: &str) -> String {
-    const SHOWN_MAX: usize = 200;
-    let shown: String = name.chars().take(SHOWN_MAX).collect();
-    format!("{shown:?}")
+    const SHOWN_BYTES_MAX: usize = 200;
+    format!("\"{}\"", printable(name, SHOWN_BYTES_MAX))
 }
 
 fn refusal(error: &webpki::Error) -> Refusal {
@@ -105,7 +105,12 @@ fn refusal(error: &webpki::Error) -> Refusal {
         Error::RequiredEkuNotFoundContext(_) => {
             "its certificate must allow both the use as a client and as a server".to_string()
         }
-        other => format!("its certificate is refused: {other:?}"),
+        other => {
+            // Only the name of the error: its fields hold bytes of the certificate, as many as a stranger likes.
+            let error = format!("{other:?}");
+            let name = error.split(|character: char| !character.is_ascii_alphanumeric()).next();
+            format!("its certificate is refused: {}", name.unwrap_or_default())
+        }
     })
 }
 

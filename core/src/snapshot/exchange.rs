@@ -25,6 +25,7 @@ use super::framed_stream::broken;
 use super::manifest::{decode_blocks, encode_blocks, SnapshotPoint, MEMBERSHIP_BYTES_MAX};
 use crate::error::{Code, Error, Result};
 use crate::ids::{RaftId, Term, Uuid, NUMBER_LIMIT};
+use crate::printable::printable;
 
 /// The longest message in bytes, but for Data.
 pub(super) const CONTROL_BYTES_MAX: usize = MEMBERSHIP_BYTES_MAX + 256;
@@ -212,7 +213,7 @@ impl Message<'_> {
             Message::Done => (DONE, Vec::new()),
             Message::Refused(error) => {
                 let code = error.code.number();
-                let reason = cut(&error.message).to_string();
+                let reason = printable(&error.message, REASON_BYTES_MAX);
                 (REFUSED, WireRefused { code, reason }.encode_to_vec())
             }
         };
@@ -294,7 +295,10 @@ fn decode(body: &[u8]) -> Option<Message<'_>> {
         REFUSED => {
             let WireRefused { code, reason } = WireRefused::decode(rest).ok()?;
             let code = Code::from_number(code).unwrap_or(Code::Internal);
-            let message = format!("the peer broke the snapshot off: {}", cut(&reason));
+            let message = format!(
+                "the peer broke the snapshot off: {}",
+                printable(&reason, REASON_BYTES_MAX)
+            );
             Message::Refused(Error::rejected(code, message))
         }
         _ => return None,
@@ -324,15 +328,6 @@ pub fn watch(body: &[u8]) -> Result<Watched> {
         Message::Data { number, .. } => Watched::Data { number },
         _ => Watched::Other,
     })
-}
-
-/// The beginning of a reason, no longer than what is sent.
-fn cut(reason: &str) -> &str {
-    let mut length = reason.len().min(REASON_BYTES_MAX);
-    while !reason.is_char_boundary(length) {
-        length -= 1;
-    }
-    &reason[..length]
 }
 
 /// The digest in End: the BLAKE3 hash of the names of all blocks, one after the other.

@@ -1,7 +1,8 @@
 //! Listens for connections and accepts them.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use mio::net::{TcpListener, TcpStream};
 
@@ -10,9 +11,11 @@ use super::{resolver, Transport, TransportOptions};
 use crate::error::{Code, Error, Result};
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
-/// How many accepted connections may be waiting for the peer's hello. One more drops the oldest: a real peer
-/// sends its hello within milliseconds, so the oldest is most likely part of a flood.
-pub const HANDSHAKES_MAX: usize = 64;
+/// How many accepted connections may be waiting for the peer's hello. One more drops another: see
+/// [`Transport::least_promising`].
+pub const HANDSHAKES_MAX: usize = 128;
+/// The newest silent connections are not preferred for eviction: the first bytes of a real peer may be on their way.
+const SILENT_SPARED: usize = HANDSHAKES_MAX / 4;
 /// How many accepted connections may be open.
 pub const ACCEPTED_MAX: usize = 1024;
 /// How many connections are accepted before other work gets its turn.
@@ -93,20 +96,13 @@ impl Transport {
     }
 
     fn accepted(&mut self, stream: TcpStream, remote: SocketAddr) {
-        let mut handshakes = 0;
-        let mut accepted = 0;
-        let mut oldest = None;
-        for (slot, connection) in self.slots.iter().enumerate() {
-            let Some(connection) = connection else { continue };
+        let (mut handshakes, mut accepted) = (0, 0);
+        for connection in self.slots.iter().flatten() {
             accepted += usize::from(connection.phase.dialed().is_none());
-            if connection.phase == Phase::AwaitingHello {
-                handshakes += 1;
-                let age = (connection.serial, slot);
-                oldest = Some(oldest.map_or(age, |oldest: (u64, usize)| oldest.min(age)));
-            }
+            handshakes += usize::from(connection.phase == Phase::AwaitingHello);
         }
         if handshakes >= HANDSHAKES_MAX {
-            if let Some(dropped) = oldest.and_then(|(_, slot)| self.remove(slot)) {
+            if let Some(dropped) = self.least_promising().and_then(|slot| self.remove(slot)) {
                 let why = "too many connections that do not introduce themselves";
                 self.refused(dropped.remote, why);
             }
@@ -131,12 +127,33 @@ impl Transport {
         }
     }
 
+    /// The slot of the handshake to give up in a flood. It is one of the host that has the most, and of those the oldest that has sent
+    /// nothing: a distant member needs a round trip for its handshake, but its first bytes arrive with its connection.
+    fn least_promising(&self) -> Option<usize> {
+        let mut by_host: BTreeMap<IpAddr, Vec<(usize, &Connection)>> = BTreeMap::new();
+        for (slot, connection) in self.slots.iter().enumerate() {
+            if let Some(waiting) = connection.as_deref().filter(|c| c.phase == Phase::AwaitingHello)
+            {
+                by_host.entry(waiting.remote.ip()).or_default().push((slot, waiting));
+            }
+        }
+        let most = by_host.values().map(Vec::len).max()?;
+        let mut candidates: Vec<_> =
+            by_host.into_values().filter(|all| all.len() == most).flatten().collect();
+        candidates.sort_unstable_by_key(|(_, connection)| connection.serial);
+        let unheard = || candidates.iter().filter(|(_, connection)| !connection.has_received);
+        let older = unheard().count().saturating_sub(SILENT_SPARED);
+        // What has arrived may not have been read yet.
+        let silent = unheard().take(older).find(|(_, connection)| !connection.has_input());
+        silent.or(candidates.first()).map(|(slot, _)| *slot)
+    }
+
     /// Counts a refused connection and logs the reason.
     pub(super) fn refused(&mut self, remote: SocketAddr, why: &str) {
         self.status.refused_connections += 1;
         #[cfg(test)]
         self.refusals.push(why.to_string());
-        if self.log_limit.allows(self.now_ms, why) {
+        if self.refusal_log_limit.allows(self.now_ms, why) {
             tracing::warn!(%remote, why, "refused a connection");
         }
     }

@@ -94,6 +94,8 @@ pub struct Connection {
     /// The system reported that the peer closed the connection. Keep reading until nothing is left: a read
     /// that does not fill the buffer is then no sign that the socket is empty.
     pub read_closed: bool,
+    /// Anything at all was read from the socket.
+    pub has_received: bool,
     /// Bytes were received or sent since the last check of the timers, so the peer is alive.
     pub moved: bool,
     /// When the timers last found the peer alive; `None` before the first check.
@@ -161,6 +163,7 @@ impl Connection {
             dirty: false,
             unread: false,
             read_closed: false,
+            has_received: false,
             moved: true,
             moved_ms: None,
             deadline_ms: None,
@@ -214,7 +217,7 @@ impl Connection {
                 // SAFETY: recv has initialised the first `bytes` bytes of the spare capacity,
                 // behind `buffer.len()` initialised ones.
                 unsafe { buffer.set_len(length) };
-                self.moved = true;
+                (self.moved, self.has_received) = (true, true);
                 Ok(Read::Some { bytes, more: bytes == asked || self.read_closed })
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Read::Blocked),
@@ -262,7 +265,7 @@ impl Connection {
             Ok(0) => Ok(Some(Read::End)),
             Ok(bytes) => {
                 session.received(bytes);
-                self.moved = true;
+                (self.moved, self.has_received) = (true, true);
                 self.drained = bytes < asked && !self.read_closed;
                 Ok(None)
             }
@@ -273,6 +276,11 @@ impl Connection {
             Err(error) if error.kind() == ErrorKind::Interrupted => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// Whether the socket has bytes that were not read yet.
+    pub fn has_input(&self) -> bool {
+        self.stream.peek(&mut [0]).is_ok_and(|bytes| bytes > 0)
     }
 
     /// Whether the handshake of TLS is in progress.

@@ -1,12 +1,13 @@
-//! Limits log lines about connections: each text at most once in ten minutes, and ten lines a second in all.
-//! Otherwise a remote end could flood the log.
+//! Limits log lines about connections: each text at most once in ten minutes, and in all ten lines a second and a hundred in
+//! ten minutes. Otherwise a remote end could flood the log.
 
 use std::collections::VecDeque;
 
 const LINES_PER_SECOND: u32 = 10;
 /// The same text is logged again after this time.
 const SAID_AGAIN_MS: u64 = 10 * 60 * 1000;
-const REMEMBERED_MAX: usize = 64;
+/// The most lines within that time.
+const LINES_MAX: usize = 100;
 
 #[derive(Default)]
 pub struct LogLimit {
@@ -23,7 +24,7 @@ impl LogLimit {
         while self.said.front().is_some_and(|(at, _)| now_ms >= at + SAID_AGAIN_MS) {
             self.said.pop_front();
         }
-        if self.said.iter().any(|(_, said)| said == what) {
+        if self.said.len() == LINES_MAX || self.said.iter().any(|(_, said)| said == what) {
             return false;
         }
         if self.second != now_ms / 1000 {
@@ -32,9 +33,6 @@ impl LogLimit {
         self.lines += 1;
         if self.lines > LINES_PER_SECOND {
             return false;
-        }
-        if self.said.len() == REMEMBERED_MAX {
-            self.said.pop_front();
         }
         self.said.push_back((now_ms, what.to_string()));
         true
@@ -57,5 +55,15 @@ mod tests {
             (0..1000).filter(|number| limit.allows(now_ms, &format!("stranger {number}")));
         assert_eq!(allowed.count(), LINES_PER_SECOND as usize);
         assert!(limit.allows(now_ms + 1000, "a second later"));
+    }
+
+    #[test]
+    fn a_stranger_that_never_repeats_itself_gets_a_hundred_lines_in_ten_minutes() {
+        let mut limit = LogLimit::default();
+        let allowed = (0..SAID_AGAIN_MS)
+            .step_by(100)
+            .filter(|now_ms| limit.allows(*now_ms, &now_ms.to_string()));
+        assert_eq!(allowed.count(), 100);
+        assert!(limit.allows(SAID_AGAIN_MS, "later"));
     }
 }

@@ -176,6 +176,8 @@ pub struct Transport {
     /// When to check the timers next; 0 for at once.
     next_timers_ms: u64,
     log_limit: LogLimit,
+    /// For what strangers can cause, so that they do not silence the lines about members.
+    refusal_log_limit: LogLimit,
     status: TransportStatus,
     /// Why connections were refused.
     #[cfg(test)]
@@ -233,6 +235,7 @@ impl Transport {
             timers_ms: 0,
             next_timers_ms: 0,
             log_limit: LogLimit::default(),
+            refusal_log_limit: LogLimit::default(),
             status: TransportStatus::default(),
             #[cfg(test)]
             refusals: Vec::new(),

@@ -167,7 +167,7 @@ impl Transport {
     fn bad_frame(&mut self, connection: &Connection, error: &WireError) -> Next {
         self.status.refused_frames += 1;
         let what = format!("{}: {error}", connection.remote.ip());
-        if self.log_limit.allows(self.now_ms, &what) {
+        if self.refusal_log_limit.allows(self.now_ms, &what) {
             let (remote, phase) = (connection.remote, connection.phase);
             tracing::warn!(%remote, ?phase, %error, "refused a frame and dropped its connection");
         }
@@ -295,7 +295,7 @@ impl Transport {
         let other = peer.filter(|peer| !peer.lists(identity.incarnation));
         if let Some(known) = other.and_then(|peer| peer.incarnations.first()) {
             let refuse = handshake::wrong_incarnation(identity, *known);
-            if self.log_limit.allows(self.now_ms, &refuse.sentence) {
+            if self.refusal_log_limit.allows(self.now_ms, &refuse.sentence) {
                 tracing::warn!(%remote, "{}", refuse.sentence);
             }
         }

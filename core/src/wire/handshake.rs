@@ -14,6 +14,7 @@ use crate::directory::{Opening, OPENINGS_MAX};
 use crate::error::{Code, Error};
 use crate::ids::{NodeId, Uuid, ADDRESS_BYTES_MAX};
 use crate::message::PeerIdentity;
+use crate::printable::is_unprintable;
 
 /// The largest body of a handshake frame in bytes.
 pub const HANDSHAKE_BYTES_MAX: usize = 4096;
@@ -300,6 +301,9 @@ fn peer_info(wire: Option<WirePeerInfo>) -> Result<PeerInfo, WireError> {
     if wire.advertised_address.len() > ADDRESS_BYTES_MAX {
         return Err(WireError::new("a handshake with an address that is too long"));
     }
+    if wire.advertised_address.contains(is_unprintable) {
+        return Err(WireError::new("a handshake with control characters in its address"));
+    }
     Ok(PeerInfo {
         cluster: wire.cluster,
         identity: PeerIdentity { node_id: wire.node_id, incarnation },
@@ -498,6 +502,7 @@ mod tests {
             |i| i.cluster = String::new(),
             |i| i.cluster = "x".repeat(129),
             |i| i.advertised_address = "x".repeat(ADDRESS_BYTES_MAX + 1),
+            |i| i.advertised_address = "\u{1b}[2J\nERROR forged:1".to_string(),
         ] {
             let mut bad = somebody(1);
             change(&mut bad);

@@ -57,7 +57,7 @@ fn sentence(text: &str, bytes_max: usize) -> String {
         if sentence.len() + character.len_utf8() > bytes_max {
             break;
         }
-        sentence.push(if character.is_control() { ' ' } else { character });
+        sentence.push(if crate::printable::is_unprintable(character) { ' ' } else { character });
     }
     sentence
 }

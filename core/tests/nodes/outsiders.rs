@@ -93,3 +93,15 @@ fn a_node_that_is_no_member_cannot_occupy_the_threads_that_receive_snapshots() {
     let refused = dial(&folder, outsider, 1, Intent::Control).unwrap_err();
     assert_eq!(refused.code, Code::UnknownMember);
 }
+
+#[test]
+fn slow_members_do_not_keep_the_operator_waiting() {
+    let folder = Folder::with_key();
+    let members = cluster(&folder, 2, |_| Behaviour::default());
+    let slow: Vec<_> = (0..80)
+        .map(|_| dial(&folder, identity_of(&members[1].node), 1, Intent::Control).unwrap())
+        .collect();
+    let answer = libraft::control::ask(&folder.node(1), &["status"]).unwrap().next();
+    assert!(answer.expect("the connection is closed").unwrap().contains("\"groups\""));
+    drop(slow);
+}

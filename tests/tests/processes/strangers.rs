@@ -17,7 +17,7 @@ static ALLOCATOR: Counting = Counting;
 const SEGMENT_BYTES: u64 = 1 << 20;
 const STRANGERS: usize = 5000;
 /// More than a node keeps, so that it drops the oldest.
-const AT_ONCE: usize = 120;
+const AT_ONCE: usize = 240;
 /// The table of connections stays at its largest size. A leak of 53 bytes for each stranger exceeds this.
 const KEPT_BYTES_MAX: usize = 256 << 10;
 

@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use super::super::control::Control;
 use super::super::machine::threads::MachineThreads;
+use super::super::request_slots::RequestSlots;
 use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::snapshots::rate_limit::RateLimit;
 use super::super::snapshots::watched_storage::StorageCalls;
@@ -76,6 +77,7 @@ pub(crate) struct NodeHandle {
     ticked_at: Mutex<Instant>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Control,
+    pub(crate) request_slots: RequestSlots,
     /// The newest events of its groups.
     pub(crate) history: History,
     fork_generation: u64,
@@ -160,6 +162,7 @@ impl NodeHandle {
             status: Mutex::new(status),
             finished_maintenance: Mutex::default(),
             control: Control::default(),
+            request_slots: RequestSlots::default(),
             history: History::default(),
             fork_generation: fork_generation(),
             end: Mutex::default(),

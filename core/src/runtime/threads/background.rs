@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
+use super::super::request_slots;
 use super::super::system::System;
 use crate::error::{Code, Error, Result};
 use crate::lock::{Condvar, Mutex, MutexGuard};
@@ -31,6 +32,8 @@ pub(in crate::runtime) struct Background {
     pub(in crate::runtime) identify: Arc<Jobs>,
     /// Answers `raftctl`, which may wait for something for as long as a person likes.
     pub(in crate::runtime) control: Arc<Jobs>,
+    /// Answers what other nodes pass on. They must not use up the threads that tell whether this node is healthy.
+    pub(in crate::runtime) control_of_peers: Arc<Jobs>,
 }
 
 impl Background {
@@ -43,11 +46,12 @@ impl Background {
             snapshots_in: Jobs::new(system, "libraft-snap-rx", 4),
             backups: Jobs::new(system, "libraft-backup", 2),
             identify: Jobs::new(system, "libraft-peer-id", 2),
-            control: Jobs::new(system, "libraft-control", 16),
+            control: Jobs::new(system, "libraft-control", request_slots::THREADS_MAX),
+            control_of_peers: Jobs::new(system, "libraft-remote", 16),
         }
     }
 
-    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 8] {
+    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 9] {
         [
             &self.log_reads,
             &self.log_maintenance,
@@ -57,6 +61,7 @@ impl Background {
             &self.backups,
             &self.identify,
             &self.control,
+            &self.control_of_peers,
         ]
     }
 }

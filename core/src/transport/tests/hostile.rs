@@ -164,3 +164,47 @@ fn a_connection_that_does_not_introduce_itself_is_closed_after_the_handshake_tim
     assert!(read_to_end(&mut two, stream).is_empty());
     assert_eq!(two.transport.status().refused_connections, 1);
 }
+
+#[test]
+fn silent_connections_do_not_push_out_a_handshake_that_has_begun() {
+    let mut two = Node::with(2, |options| options.handshake_timeout_ms = 600_000);
+    let hello =
+        Hello::new(Node::new(1).transport.peer_info(), Intent::Messages, identity(2)).encode();
+    let mut distant = TcpStream::connect(two.address()).unwrap();
+    distant.write_all(&hello[..5]).unwrap();
+    let mut flood = Vec::new();
+    drive(&mut [&mut two], "a flood", |nodes| {
+        flood.push(TcpStream::connect(nodes[0].address()).unwrap());
+        nodes[0].transport.status().refused_connections >= accept::HANDSHAKES_MAX as u64
+    });
+    distant.write_all(&hello[5..]).unwrap();
+    assert_eq!(type_of_answer(&mut two, distant), Some(FrameKind::Welcome as u8));
+}
+
+#[test]
+fn a_host_that_floods_a_node_pushes_out_only_its_own_connections() {
+    let mut two = Node::with(2, |options| options.handshake_timeout_ms = 600_000);
+    let hello =
+        Hello::new(Node::new(1).transport.peer_info(), Intent::Messages, identity(2)).encode();
+    let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
+    socket.bind(&SocketAddr::from(([127, 0, 0, 2], 0)).into()).unwrap();
+    socket.connect(&two.transport.local_address().into()).unwrap();
+    let (mut distant, mut flood) = (TcpStream::from(socket), Vec::new());
+    drive(&mut [&mut two], "a flood", |nodes| {
+        flood.push(TcpStream::connect(nodes[0].address()).unwrap());
+        flood.last().unwrap().write_all(&hello[..5]).unwrap();
+        nodes[0].transport.status().refused_connections >= accept::HANDSHAKES_MAX as u64
+    });
+    distant.write_all(&hello).unwrap();
+    assert_eq!(type_of_answer(&mut two, distant), Some(FrameKind::Welcome as u8));
+}
+
+/// The type of the first frame that a node sends; `None` if it closes the connection.
+fn type_of_answer(node: &mut Node, mut stream: TcpStream) -> Option<u8> {
+    let reader = std::thread::spawn(move || {
+        let mut header = [0; HEADER_BYTES];
+        stream.read_exact(&mut header).ok().map(|()| header[3])
+    });
+    drive(&mut [node], "the answer", |_| reader.is_finished());
+    reader.join().unwrap()
+}

@@ -1,0 +1,46 @@
+//! Limits the requests of `raftctl` that may take long, so that threads are always left for `status` and `health`.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use crate::error::{Code, Error, Result};
+
+/// How many requests of one kind may run at a time.
+const SLOTS: usize = 16;
+/// The threads that answer the socket: those for both kinds of long requests, and some for short ones.
+pub(super) const THREADS_MAX: usize = 2 * SLOTS + 8;
+
+/// The long requests that run, by kind.
+#[derive(Default)]
+pub(crate) struct RequestSlots {
+    followers: AtomicUsize,
+    calls: AtomicUsize,
+}
+
+/// Frees its slot when it is dropped.
+pub(crate) struct Slot<'a>(&'a AtomicUsize);
+
+impl RequestSlots {
+    /// Takes a slot for a request; `None` if it is a short one. **Errors**: `Busy` if none is free.
+    pub(crate) fn take(&self, words: &[&str]) -> Result<Option<Slot<'_>>> {
+        let (taken, what) = match words {
+            ["events", .., "follow"] => (&self.followers, "follow the events of this node"),
+            ["change" | "transfer" | "skip" | "snapshot" | "backup", ..] => {
+                (&self.calls, "wait for a change, a snapshot or a backup on this node")
+            }
+            _ => return Ok(None),
+        };
+        let slot = Slot(taken);
+        if taken.fetch_add(1, Ordering::Relaxed) < SLOTS {
+            return Ok(Some(slot));
+        }
+        let message =
+            format!("{SLOTS} commands {what} already: end one of them, or try again later");
+        Err(Error::rejected(Code::Busy, message))
+    }
+}
+
+impl Drop for Slot<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
