@@ -12,6 +12,7 @@ mod ask;
 mod bench;
 mod disk;
 mod members;
+mod owner;
 mod snapshot;
 mod status;
 mod stopped;

@@ -14,6 +14,7 @@ use serde_json::{json, Value};
 use crate::arguments::GroupTarget;
 use crate::ask::{ask, group_id};
 use crate::bench::Outcome;
+use crate::owner::become_owner_of;
 use crate::status::absolute;
 use crate::text::{number, shown, size, utc};
 
@@ -111,6 +112,8 @@ pub fn verify(archive: &Path, is_json: bool) -> Outcome<()> {
 }
 
 pub fn prune(archive: &Path, is_json: bool) -> Outcome<()> {
+    // It puts a mark into the archive, which the nodes must be able to read and remove.
+    become_owner_of(&archive.join("backups"))?;
     let archive = &open(archive)?;
     let mut progress = Progress::new("removed");
     let removed = backup::prune(archive, &mut |removed, all| progress.show(removed, all))?;

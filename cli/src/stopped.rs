@@ -2,22 +2,31 @@
 
 use std::io::IsTerminal;
 
-use libraft::stopped::{StoppedGroup, StoppedNode};
+use libraft::stopped::{Inspection, StoppedGroup, StoppedNode};
 use serde_json::{json, Value};
 
 use crate::arguments::StoppedTarget;
 use crate::bench::Outcome;
+use crate::owner::become_owner_of;
 use crate::text::{confirm, explain, print_table, shown, size};
 
 fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
+    become_owner_of(&target.directory.join("identity"))?;
     let (log, snapshots) = (&target.log_directory, &target.snapshot_directory);
     Ok(StoppedNode::open(&target.directory, log.as_deref(), snapshots.as_deref())?)
 }
 
+fn open_for_reading(target: &StoppedTarget) -> Outcome<Inspection> {
+    let (log, snapshots) = (&target.log_directory, &target.snapshot_directory);
+    Ok(Inspection::open(&target.directory, log.as_deref(), snapshots.as_deref())?)
+}
+
 pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
-    let node = open(target)?;
-    let (identity, groups) = (node.identity(), node.groups()?);
+    let node = open_for_reading(target)?;
+    let (identity, groups) = (node.identity().clone(), node.groups()?);
     let mark = node.mark()?.map(|mark| mark.to_string());
+    // Before anything is printed: a closed pipe ends this process, which would leave the temporary files.
+    drop(node);
     if target.json {
         let groups: Vec<Value> = groups.iter().map(json_of).collect();
         let incarnation = identity.incarnation.to_string();
@@ -33,7 +42,7 @@ pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
             println!("! the directory is marked, and the node does not start: {mark}");
         }
     }
-    Ok(node.close()?)
+    Ok(())
 }
 
 fn print(groups: &[StoppedGroup]) {
@@ -106,7 +115,7 @@ fn json_of(group: &StoppedGroup) -> Value {
 }
 
 pub fn verify(target: &StoppedTarget) -> Outcome<()> {
-    let node = open(target)?;
+    let node = open_for_reading(target)?;
     let mut bytes = 0;
     let damage = node.verify(&mut |read| {
         if std::io::stderr().is_terminal() && read / (64 << 20) > bytes / (64 << 20) {
@@ -114,7 +123,7 @@ pub fn verify(target: &StoppedTarget) -> Outcome<()> {
         }
         bytes = read;
     });
-    node.close()?;
+    drop(node);
     if target.json {
         let damage: Vec<&str> = damage.iter().map(|error| error.message.as_str()).collect();
         println!("{}", json!({ "verified_bytes": bytes, "damage": damage }));

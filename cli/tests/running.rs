@@ -1,8 +1,8 @@
 //! `raftctl` on a running cluster, as an operator uses it.
 
 use std::io::{BufRead, BufReader};
-use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
@@ -402,6 +402,89 @@ fn verify_names_a_damaged_file() {
     std::fs::write(&block, b"stale").expect("it can be written");
     let said = cluster.refused(1, &["verify"]);
     assert!(said.contains(&format!("{} is damaged", block.display())), "{said}");
+}
+
+/// Every file and folder in `path`, and `path` itself.
+fn tree(path: &Path) -> Vec<(PathBuf, std::fs::Metadata)> {
+    let mut found = vec![(path.to_path_buf(), path.symlink_metadata().expect("it is there"))];
+    for entry in std::fs::read_dir(path).into_iter().flatten().flatten() {
+        found.extend(tree(&entry.path()));
+    }
+    found.sort_by(|left, right| left.0.cmp(&right.0));
+    found
+}
+
+/// Three closed nodes. Node 1 has a snapshot.
+fn stopped_cluster(name: &str) -> Cluster {
+    let mut cluster = Cluster::start(name);
+    cluster.raftctl(1, &["snapshot"]);
+    for (node, _) in cluster.members.drain(..) {
+        node.close().expect("it closes");
+    }
+    cluster
+}
+
+#[test]
+fn inspect_and_verify_write_nothing_although_a_crash_has_left_files() {
+    let cluster = stopped_cluster("untouched");
+    let directory = cluster.directory(1);
+    for name in ["tmp/left", "log/journal/00000099.segment.new", "snapshots/blocks/left.0.new"] {
+        std::fs::write(directory.join(name), b"half").expect("it can be written");
+    }
+    let state = || -> Vec<_> {
+        let of = |(path, metadata): (PathBuf, std::fs::Metadata)| {
+            let content = std::fs::read(&path).ok();
+            (path, metadata.ctime(), metadata.ctime_nsec(), content)
+        };
+        tree(&directory).into_iter().map(of).collect()
+    };
+    let before = state();
+    assert!(cluster.raftctl(1, &["inspect"]).contains("1, 2, 3"));
+    assert!(cluster.raftctl(1, &["verify"]).ends_with("nothing is damaged\n"));
+    assert!(state() == before, "the directory has changed");
+}
+
+#[test]
+fn no_other_user_may_read_a_file_of_a_node() {
+    let cluster = stopped_cluster("private");
+    for (path, metadata) in tree(&cluster.directory(1)) {
+        assert_eq!(metadata.mode() & 0o077, 0, "{}", path.display());
+    }
+}
+
+/// Only root can give files away. For any other user this shows that a repair keeps the owner.
+#[test]
+fn a_repair_leaves_all_files_to_the_user_of_the_node() {
+    let cluster = stopped_cluster("owner");
+    let directory = cluster.directory(1);
+    let own = directory.metadata().expect("it is there").uid();
+    let owner = if own == 0 { 54_321 } else { own };
+    for (path, _) in tree(&directory) {
+        std::os::unix::fs::chown(path, Some(owner), None).expect("it can be given away");
+    }
+    // That user may not be allowed into the folders above, so the command starts in the directory.
+    for arguments in
+        [&["inspect"][..], &["verify"], &["recover", "--yes"], &["forget-group", "7", "--force"]]
+    {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+        command.args(arguments).env("LIBRAFT_DIRECTORY", "/proc/self/cwd").current_dir(&directory);
+        let output = command.output().expect("raftctl runs");
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        for (path, metadata) in tree(&directory) {
+            assert_eq!(metadata.uid(), owner, "{} after {arguments:?}", path.display());
+        }
+    }
+}
+
+#[test]
+fn a_mark_is_shown_and_lifted_only_by_force() {
+    let cluster = stopped_cluster("mark");
+    let disk = libraft::disk::FileSystem::new(cluster.directory(1));
+    libraft::directory::Mark::RolledBack { told_by: 2 }.store(&disk).expect("it is marked");
+    assert!(cluster.refused(1, &["lift-mark"]).contains("can lose acknowledged writes"));
+    assert!(cluster.raftctl(1, &["inspect"]).contains("node 2 said that it was rolled back"));
+    cluster.raftctl(1, &["lift-mark", "--force"]);
+    cluster.open(1).close().expect("it closes");
 }
 
 #[test]

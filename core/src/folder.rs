@@ -3,9 +3,10 @@
 //! `docs/format.md` describes the bytes. They say where they end, so a snapshot may have other data before and after them.
 
 use std::ffi::OsStr;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 
 use crate::printable::printable;
@@ -95,13 +96,13 @@ fn write_content(
 }
 
 /// Creates `folder` with what [`write_folder`] wrote. All of it is durable on return. The folder must be empty, or not
-/// exist yet. After an error, delete what is in it and begin anew.
+/// exist yet. After an error, delete what is in it and begin anew. Only the user may read what is created.
 ///
 /// **Errors**: those of the disk and of `reader`; `InvalidData` if these are not the bytes of a folder, or if a name
 /// would leave it.
 pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Result<()> {
     let created = missing_folders(folder);
-    at(folder, "create", fs::create_dir_all(folder))?;
+    at(folder, "create", DirBuilder::new().recursive(true).mode(0o700).create(folder))?;
     if at(folder, "list", fs::read_dir(folder))?.next().is_some() {
         let message =
             format!("{} is not empty: a snapshot needs a folder of its own", folder.display());
@@ -120,7 +121,7 @@ pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Resu
             END => break,
             FOLDER => {
                 let path = folder.join(read_name(reader)?);
-                at(&path, "create", fs::create_dir(&path))?;
+                at(&path, "create", DirBuilder::new().mode(0o700).create(&path))?;
                 folders.push(path);
             }
             FILE => {
@@ -172,7 +173,8 @@ fn read_content(
     let mut length = [0; 8];
     reader.read_exact(&mut length)?;
     let mut left = u64::from_le_bytes(length);
-    let mut file = at(path, "create", OpenOptions::new().write(true).create_new(true).open(path))?;
+    let mut file =
+        at(path, "create", OpenOptions::new().write(true).create_new(true).mode(0o600).open(path))?;
     while left > 0 {
         let wanted = buffer.len().min(usize::try_from(left).unwrap_or(usize::MAX));
         reader.read_exact(&mut buffer[..wanted])?;

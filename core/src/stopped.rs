@@ -1,15 +1,20 @@
 //! A node that does not run: what its directory holds, whether that is whole, and how to repair it. `raftctl` uses this.
 
-use std::path::Path;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::directory::{Directory, Identity, Mark};
+use crate::directory::{Access, Claim, Directory, Identity, Mark};
 use crate::disk::FileSystem;
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Term, Uuid};
 use crate::log::{Log, LogOptions, RecoveredGroup};
 use crate::replica::{is_tombstone, recover_alone, tombstone, HeldGroup};
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
+
+mod inspection;
+
+pub use inspection::Inspection;
 
 /// The log keeps records of the node itself under this id, which no group has.
 const OWN_RECORDS: GroupId = 0;
@@ -43,33 +48,27 @@ pub struct StoppedGroup {
 
 impl StoppedNode {
     /// Opens the directory as the node itself would. That completes what a crash has interrupted, and changes nothing else.
+    /// [`Inspection`] changes nothing at all.
     ///
-    /// **Errors**: `NotFound` if there is no node; `DirectoryInUse` if it runs; those of [`crate::Node::open`].
+    /// **Errors**: `NotFound` if there is no node; `DirectoryInUse` if it runs; `PermissionDenied` if this process is root and
+    /// the node ran as another user, who could not read the files that root would create; those of [`crate::Node::open`].
     pub fn open(
         path: &Path,
         log_directory: Option<&Path>,
         snapshot_directory: Option<&Path>,
     ) -> Result<StoppedNode> {
-        let missing = || {
-            let message = format!("{} is not the data directory of a node", path.display());
-            Error::rejected(Code::NotFound, message)
-        };
-        let identity = Identity::find(&FileSystem::new(path.to_path_buf()))?.ok_or_else(missing)?;
-        let Identity { cluster, node_id, incarnation, .. } = identity;
-        let directory = Directory::open(
-            path,
-            log_directory,
-            snapshot_directory,
-            &cluster,
-            node_id,
-            incarnation,
-        )?;
-        let disk = Arc::new(FileSystem::new(directory.log_directory()));
-        let checkpoint_directory = Some(directory.log_directory().join("sled"));
-        let options = LogOptions { checkpoint_directory, ..LogOptions::default() };
+        check_owner(path)?;
+        let directory = open_directory(Access::Write, path, log_directory, snapshot_directory)?;
+        let sled = directory.log_directory().join("sled");
+        StoppedNode::load(directory, sled)
+    }
+
+    fn load(directory: Directory, sled: PathBuf) -> Result<StoppedNode> {
+        let disk = directory.disk(&directory.log_directory());
+        let options = LogOptions { checkpoint_directory: Some(sled), ..LogOptions::default() };
         let (mut log, mut groups) = Log::open(disk, options)?;
         log.keep_oldest(&mut groups);
-        let disk = Arc::new(FileSystem::new(directory.snapshot_directory()));
+        let disk = directory.disk(&directory.snapshot_directory());
         let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);
         let snapshots = SnapshotStore::open(storage, &groups, BlockSizes::default())?;
         groups.retain(|group| group.group_id != OWN_RECORDS && !is_tombstone(group));
@@ -233,4 +232,34 @@ impl StoppedNode {
         self.log.close()?;
         self.directory.release()
     }
+}
+
+fn open_directory(
+    access: Access,
+    path: &Path,
+    log_directory: Option<&Path>,
+    snapshot_directory: Option<&Path>,
+) -> Result<Directory> {
+    let missing = || {
+        let message = format!("{} is not the data directory of a node", path.display());
+        Error::rejected(Code::NotFound, message)
+    };
+    let identity = Identity::find(&FileSystem::new(path.to_path_buf()))?.ok_or_else(missing)?;
+    let Identity { cluster, node_id, incarnation, .. } = identity;
+    let claim = Claim { cluster: &cluster, node_id, new_incarnation: incarnation };
+    Directory::open_for(access, path, log_directory, snapshot_directory, &claim)
+}
+
+/// Refuses root if the node last ran as another user. Every start writes the identity anew, so that user owns it.
+fn check_owner(path: &Path) -> Result<()> {
+    let owner = path.join("identity").symlink_metadata().map_or(0, |metadata| metadata.uid());
+    // SAFETY: takes no arguments, and cannot fail.
+    if owner == 0 || unsafe { libc::geteuid() } != 0 {
+        return Ok(());
+    }
+    let message = format!(
+        "{} belongs to user {owner}, who could not read the files that root would create there: open it as that user",
+        path.display()
+    );
+    Err(Error::rejected(Code::PermissionDenied, message))
 }

@@ -7,6 +7,7 @@
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::disk::open_regular;
@@ -17,8 +18,8 @@ pub(super) struct DirectoryLock {
     /// Close-on-exec, as the standard library opens every file.
     file: fs::File,
     path: PathBuf,
-    /// The process that took the lock.
-    process_id: u32,
+    /// The process that took the lock; `None` for a shared one, which ends when its file is closed.
+    process_id: Option<u32>,
 }
 
 impl DirectoryLock {
@@ -27,20 +28,29 @@ impl DirectoryLock {
         let path = folder.join("lock");
         let failed = |error: io::Error| Error::from_io("lock", path.display(), &error);
         let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(false);
+        options.read(true).write(true).create(true).truncate(false).mode(0o600);
         // The process id is written into this file, so it must not be a link to another one.
         let mut file = open_regular(&mut options, &path).map_err(failed)?;
-        if let Err(error) = flock(&file, libc::LOCK_EX | libc::LOCK_NB) {
-            return Err(match error.kind() {
-                io::ErrorKind::WouldBlock => in_use(folder, &mut file),
-                _ => failed(error),
-            });
-        }
+        try_lock(&mut file, folder, libc::LOCK_EX)?;
+        // Whoever can read the file can lock it, and keep the node from starting. Earlier versions let everybody read it. Some file
+        // systems have no permissions, and refuse this.
+        let _ = file.set_permissions(fs::Permissions::from_mode(0o600));
         // The process id is only for the error message that the next node shows. It need not be durable, and
         // writing it may fail on a full disk.
         let process_id = std::process::id();
         let _ = file.set_len(0).and_then(|()| writeln!(file, "{process_id}"));
-        Ok(DirectoryLock { file, path, process_id })
+        Ok(DirectoryLock { file, path, process_id: Some(process_id) })
+    }
+
+    /// Keeps nodes out of `folder`, but not other readers, and writes nothing. `None` if the folder has no lock: no node runs there.
+    pub(super) fn share(folder: &Path) -> Result<Option<DirectoryLock>> {
+        let path = folder.join("lock");
+        let mut file = match open_regular(OpenOptions::new().read(true), &path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            opened => opened.map_err(|error| Error::from_io("lock", path.display(), &error))?,
+        };
+        try_lock(&mut file, folder, libc::LOCK_SH)?;
+        Ok(Some(DirectoryLock { file, path, process_id: None }))
     }
 
     pub(super) fn release(self) -> Result<()> {
@@ -51,7 +61,7 @@ impl DirectoryLock {
     /// it locked, and unlocking it in the child would take it from the parent. So the parent
     /// unlocks, and the child does not.
     fn unlock(&self) -> io::Result<()> {
-        if self.process_id != std::process::id() {
+        if self.process_id != Some(std::process::id()) {
             return Ok(());
         }
         let _ = self.file.set_len(0);
@@ -63,6 +73,13 @@ impl Drop for DirectoryLock {
     fn drop(&mut self) {
         let _ = self.unlock();
     }
+}
+
+fn try_lock(file: &mut fs::File, folder: &Path, kind: libc::c_int) -> Result<()> {
+    flock(file, kind | libc::LOCK_NB).map_err(|error| match error.kind() {
+        io::ErrorKind::WouldBlock => in_use(folder, file),
+        _ => Error::from_io("lock", folder.join("lock").display(), &error),
+    })
 }
 
 fn flock(file: &fs::File, operation: libc::c_int) -> io::Result<()> {

@@ -17,8 +17,9 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
-use crate::disk::{sync_name, Disk, FileSystem};
+use crate::disk::{sync_name, Disk, FileSystem, Overlay};
 use crate::error::{Code, Error, Result};
 use crate::ids::{NodeId, Uuid};
 
@@ -40,10 +41,39 @@ pub struct Directory {
     path: PathBuf,
     log_path: PathBuf,
     snapshot_path: PathBuf,
-    lock: DirectoryLock,
-    /// `None` if the log is in the data directory, whose lock keeps others out.
-    log_lock: Option<DirectoryLock>,
-    snapshot_lock: DirectoryLock,
+    access: Access,
+    /// That of the data directory first. A log in the data directory has none of its own.
+    locks: Vec<DirectoryLock>,
+}
+
+/// What a directory is opened for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    Write,
+    /// What would be written stays in memory.
+    Read,
+}
+
+impl Access {
+    fn disk(self, path: &Path) -> Arc<dyn Disk> {
+        let disk = Arc::new(FileSystem::new(path.to_path_buf()));
+        match self {
+            Access::Write => disk,
+            Access::Read => Arc::new(Overlay::new(disk)),
+        }
+    }
+
+    /// Opens a folder as a disk, and adds its lock to `locks`.
+    fn open(self, path: &Path, locks: &mut Vec<DirectoryLock>) -> Result<Arc<dyn Disk>> {
+        match self {
+            Access::Write => {
+                create_folder(path)?;
+                locks.push(DirectoryLock::acquire(path)?);
+            }
+            Access::Read => locks.extend(DirectoryLock::share(path)?),
+        }
+        Ok(self.disk(path))
+    }
 }
 
 impl Directory {
@@ -65,10 +95,19 @@ impl Directory {
         new_incarnation: Uuid,
     ) -> Result<Directory> {
         let claim_by = Claim { cluster, node_id, new_incarnation };
+        Directory::open_for(Access::Write, path, log_directory, snapshot_directory, &claim_by)
+    }
+
+    pub(crate) fn open_for(
+        access: Access,
+        path: &Path,
+        log_directory: Option<&Path>,
+        snapshot_directory: Option<&Path>,
+        claim_by: &Claim<'_>,
+    ) -> Result<Directory> {
         claim_by.check()?;
-        let path = absolute(path)?;
-        let data = open_folder(&path)?;
-        let lock = DirectoryLock::acquire(&path)?;
+        let (path, mut locks) = (absolute(path)?, Vec::new());
+        let data = access.open(&path, &mut locks)?;
         let chosen = |directory: Option<&Path>, name: &str| match directory {
             Some(directory) => absolute(directory),
             None => Ok(path.join(name)),
@@ -80,19 +119,19 @@ impl Directory {
         check_apart([("data", &path), ("snapshot", &snapshot_path)], "snapshots")?;
         check_apart([("log", &log_path), ("snapshot", &snapshot_path)], "")?;
         check_apart([("snapshot", &snapshot_path), ("log", &log_path)], "")?;
-        let snapshots = open_folder(&snapshot_path)?;
-        let snapshot_lock = DirectoryLock::acquire(&snapshot_path)?;
+        let snapshots = access.open(&snapshot_path, &mut locks)?;
         let is_apart = without_links(&log_path) != without_links(&path.join("log"));
-        let (log, log_lock) = match is_apart {
-            true => (Some(open_folder(&log_path)?), Some(DirectoryLock::acquire(&log_path)?)),
-            false => (None, None),
-        };
+        let log = is_apart.then(|| access.open(&log_path, &mut locks)).transpose()?;
         if is_apart {
             check_only_log(&path.join("log"), &log_path)?;
         }
-        let log = log.as_ref().map(|log| log as &dyn Disk);
-        let identity = claim(&data, log, &snapshots, &claim_by)?;
-        Ok(Directory { identity, path, log_path, snapshot_path, lock, log_lock, snapshot_lock })
+        let identity = claim(&*data, log.as_deref(), &*snapshots, claim_by)?;
+        Ok(Directory { identity, path, log_path, snapshot_path, access, locks })
+    }
+
+    /// One of its folders as a disk, with the access for which the directory was opened.
+    pub(crate) fn disk(&self, folder: &Path) -> Arc<dyn Disk> {
+        self.access.disk(folder)
     }
 
     pub fn identity(&self) -> &Identity {
@@ -129,10 +168,7 @@ impl Directory {
     /// Releases the directory for other nodes. Dropping does the same, but cannot report an error. Call it
     /// when nothing writes below the directory any more.
     pub fn release(self) -> Result<()> {
-        let Directory { lock, log_lock, snapshot_lock, .. } = self;
-        snapshot_lock.release()?;
-        log_lock.map_or(Ok(()), DirectoryLock::release)?;
-        lock.release()
+        self.locks.into_iter().rev().try_for_each(DirectoryLock::release)
     }
 }
 
@@ -203,8 +239,8 @@ fn without_links(path: &Path) -> PathBuf {
     resolved
 }
 
-/// Opens a folder as a disk. If the folder is missing, it is created durably.
-fn open_folder(path: &Path) -> Result<FileSystem> {
+/// Creates a folder durably, if it is missing.
+fn create_folder(path: &Path) -> Result<()> {
     let disk = FileSystem::new(path.to_path_buf());
     match disk.create_dir(Path::new("")) {
         Ok(()) => {}
@@ -215,7 +251,7 @@ fn open_folder(path: &Path) -> Result<FileSystem> {
         sync_name(path)
             .map_err(|error| Error::from_io("sync the name of", path.display(), &error))?;
     }
-    Ok(disk)
+    Ok(())
 }
 
 #[cfg(test)]

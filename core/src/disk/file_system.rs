@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{self, IoSlice};
 use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ const SLICES_MAX: usize = 1024;
 const STEADY_BYTES: usize = 512 << 10;
 const STEADY_PARTS: usize = 8;
 
-/// A folder of the real file system, with everything below it. Linux only.
+/// A folder of the real file system, with everything below it. Only the user may read the files and folders that it creates.
+/// Linux only.
 #[derive(Clone, Debug)]
 pub struct FileSystem {
     root: PathBuf,
@@ -71,7 +72,7 @@ impl Disk for FileSystem {
     /// Syncs the parent of every folder that it creates. If a power cut removed the folder, everything in it
     /// would be lost too.
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        create_durably(&self.resolve(path)?)
+        create_durably(&self.resolve(path)?, &self.root)
     }
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
@@ -133,7 +134,8 @@ pub fn sync_name(folder: &Path) -> io::Result<()> {
     }
 }
 
-fn create_durably(folder: &Path) -> io::Result<()> {
+/// Folders above `root` may be shared with other users, and get the usual permissions.
+fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
     if folder.is_dir() {
         return Ok(());
     }
@@ -142,8 +144,9 @@ fn create_durably(folder: &Path) -> io::Result<()> {
         Some(parent) => parent,
         None => return Err(io::ErrorKind::NotFound.into()),
     };
-    create_durably(parent)?;
-    match fs::create_dir(folder) {
+    create_durably(parent, root)?;
+    let mode = if folder.starts_with(root) { 0o700 } else { 0o777 };
+    match fs::DirBuilder::new().mode(mode).create(folder) {
         // Another thread may have created it meanwhile.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && folder.is_dir() => {}
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {

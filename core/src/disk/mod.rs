@@ -10,10 +10,12 @@ use std::sync::Arc;
 
 pub mod file_system;
 pub mod memory;
+mod overlay;
 
 pub use file_system::FileSystem;
 pub(crate) use file_system::{open_regular, sync_name};
 pub use memory::MemoryDisk;
+pub(crate) use overlay::Overlay;
 
 /// How [`Disk::open`] opens a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,6 +5,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::PermissionsExt;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::{mpsc, Arc};
@@ -161,6 +162,7 @@ impl CheckpointFolder for SledCheckpoints {
         };
         let file =
             File::options().read(true).write(true).open(folder.join(DATABASE)).map_err(fail)?;
+        make_private(&folder).map_err(fail)?;
         sync_all(&folder, &file).map_err(fail)?;
         if is_kept {
             self.forget(&name).map_err(fail)?;
@@ -225,6 +227,24 @@ fn delete_files(folder: &Path, which: fn(&str) -> bool) -> io::Result<()> {
         let entry = entry?;
         if which(&entry.file_name().to_string_lossy()) {
             fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// Takes the permissions of other users from the files of sled, which creates them all when it opens a database.
+fn make_private(folder: &Path) -> io::Result<()> {
+    let set_mode = |path: &Path, mode| {
+        // Some file systems have no permissions, and refuse this.
+        let _ = fs::set_permissions(path, fs::Permissions::from_mode(mode));
+    };
+    set_mode(folder, 0o700);
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        match entry.file_type()? {
+            kind if kind.is_dir() => set_mode(&entry.path(), 0o700),
+            kind if kind.is_file() => set_mode(&entry.path(), 0o600),
+            _ => {}
         }
     }
     Ok(())

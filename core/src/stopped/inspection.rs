@@ -1,0 +1,116 @@
+//! Examines the directory of a stopped node, and writes nothing to it: it may be the last copy, on a disk that is failing or mounted
+//! read-only.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use super::{StoppedGroup, StoppedNode};
+use crate::directory::{Access, Identity, Mark};
+use crate::disk::open_regular;
+use crate::error::{Code, Error, Result};
+
+/// The directory of a stopped node, open for reading. No node can open it meanwhile, but other inspections can.
+///
+/// It shows what the node would find at its next start. sled cannot read a database without writing to it. So that part of the log is
+/// copied to the temporary directory of the system (`TMPDIR`), until this is dropped.
+pub struct Inspection {
+    node: StoppedNode,
+    /// Deleted after sled has closed it.
+    copy: SledCopy,
+}
+
+impl Inspection {
+    /// **Errors**: those of [`StoppedNode::open`]; `NoSpace` if the copy does not fit into the temporary directory.
+    pub fn open(
+        path: &Path,
+        log_directory: Option<&Path>,
+        snapshot_directory: Option<&Path>,
+    ) -> Result<Inspection> {
+        let directory =
+            super::open_directory(Access::Read, path, log_directory, snapshot_directory)?;
+        let copy = SledCopy::of(directory.log_directory().join("sled"))?;
+        let node = StoppedNode::load(directory, copy.path.clone());
+        Ok(Inspection { node: node.map_err(|error| copy.blame_original(error))?, copy })
+    }
+
+    pub fn identity(&self) -> &Identity {
+        self.node.identity()
+    }
+
+    /// See [`StoppedNode::mark`].
+    pub fn mark(&self) -> Result<Option<Mark>> {
+        self.node.mark()
+    }
+
+    pub fn groups(&self) -> Result<Vec<StoppedGroup>> {
+        self.node.groups()
+    }
+
+    /// See [`StoppedNode::verify`].
+    pub fn verify(&self, progress: &mut dyn FnMut(u64)) -> Vec<Error> {
+        let damage = self.node.verify(progress);
+        damage.into_iter().map(|error| self.copy.blame_original(error)).collect()
+    }
+}
+
+/// A copy of sled's folder, which only this user may enter. Deleted on drop.
+struct SledCopy {
+    original: PathBuf,
+    path: PathBuf,
+}
+
+impl SledCopy {
+    fn of(original: PathBuf) -> Result<SledCopy> {
+        #[allow(clippy::disallowed_methods)] // Other users must not guess the name.
+        let number = getrandom::u64().map_err(|error| {
+            Error::rejected(Code::Io, format!("the system gave no random numbers: {error}"))
+        })?;
+        let path = std::env::temp_dir().join(format!("libraft-inspection-{number:016x}"));
+        let failed = |error| {
+            let mut error =
+                Error::from_io(&format!("copy {} to", original.display()), path.display(), &error);
+            error.message += ". TMPDIR says where the copy is made";
+            error
+        };
+        DirBuilder::new().mode(0o700).create(&path).map_err(failed)?;
+        let copy = SledCopy { original: original.clone(), path: path.clone() };
+        // If it is missing, the log says whether it was needed.
+        if original.try_exists().map_err(failed)? {
+            copy_folder(&original, &path).map_err(failed)?;
+        }
+        Ok(copy)
+    }
+
+    /// Makes an error about damage name the file of the node, and not its copy.
+    fn blame_original(&self, error: Error) -> Error {
+        if error.code != Code::Corrupted {
+            return error;
+        }
+        let (copy, original) = (self.path.to_string_lossy(), self.original.to_string_lossy());
+        Error { message: error.message.replace(&*copy, &original), ..error }
+    }
+}
+
+impl Drop for SledCopy {
+    fn drop(&mut self) {
+        // `drop` cannot report an error, and the system cleans its temporary directory.
+        let _ = fs::remove_dir_all(&self.path);
+    }
+}
+
+fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            fs::create_dir(&target)?;
+            copy_folder(&entry.path(), &target)?;
+        } else {
+            let mut source = open_regular(OpenOptions::new().read(true), &entry.path())?;
+            io::copy(&mut source, &mut File::create_new(target)?)?;
+        }
+    }
+    Ok(())
+}
