@@ -1,0 +1,167 @@
+//! A model of identity and membership, whose every state within some bounds `stateright` visits.
+//!
+//! It restates the rules of `docs/protocol.md` for forming a group, emptied directories and their return, removal, forgetting and
+//! recovery. It shares no code with the library: when a rule changes there, change it here. Each step names the file that it follows.
+//!
+//! Raft itself is coarse. An election is one step. An append copies the leader's whole log, so it also stands for a snapshot. The
+//! entry of a new leader stands for all writes of its term. Every record is durable at once. There is no clock: whatever a timeout
+//! would allow may happen at any time. No step is forced to happen, which covers lost messages, partitions and nodes that are down.
+
+mod formation;
+mod membership;
+mod operator;
+mod properties;
+mod raft;
+mod state;
+
+use stateright::{Model, Property};
+
+use membership::{Change, RaftId};
+pub use properties::{Always, Sometimes};
+pub use state::State;
+
+/// A node, counted from 0.
+pub type NodeId = u8;
+/// A set of nodes or of raft ids, one bit each.
+type Set = u8;
+
+fn set_of(items: impl IntoIterator<Item = u8>) -> Set {
+    items.into_iter().fold(0, |set, item| set | 1 << item)
+}
+
+fn items(set: Set) -> impl Iterator<Item = u8> {
+    (0..8).filter(move |item| set & 1 << item != 0)
+}
+
+/// The rules that can be switched off, to see that the model finds what they prevent.
+#[derive(Clone, Copy, Debug)]
+pub struct Rules {
+    /// A leader with a list of one adds no members.
+    pub list_of_one_refuses_members: bool,
+    /// A group with other members does not start with a list of one.
+    pub list_of_one_refuses_to_start: bool,
+    /// Forgetting a group leaves a tombstone.
+    pub tombstones: bool,
+    /// A message is only for the incarnation that it names.
+    pub incarnations: bool,
+}
+
+impl Rules {
+    pub const ALL: Rules = Rules {
+        list_of_one_refuses_members: true,
+        list_of_one_refuses_to_start: true,
+        tombstones: true,
+        incarnations: true,
+    };
+}
+
+/// What an operator does, or what happens to a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// A node starts with an empty directory, and the same options.
+    Empty,
+    /// An emptied node gets its former directory back: it had only been started without its volume.
+    Remount,
+    /// `raftctl forget-group --force`
+    Forget,
+    /// `raftctl recover`, whether or not a majority is lost.
+    Recover,
+    /// `raftctl add`
+    Add,
+    /// `raftctl remove`
+    Remove,
+    /// A node starts without its list of initial members, or with it again.
+    SwitchList,
+}
+
+/// Where the search begins, and how far it goes.
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    pub rules: Rules,
+    /// The `initial_members` in the options of each node.
+    pub lists: &'static [&'static [NodeId]],
+    /// If not empty, these nodes have formed the group, and the first one leads. Otherwise all directories are empty.
+    pub formed_by: &'static [NodeId],
+    /// Each may happen on any node, at any time.
+    pub operations: &'static [Operation],
+    pub operations_max: u8,
+    /// Elections that a single voter wins by itself are not counted.
+    pub elections_max: u8,
+    /// What must be reached, so that the scenario is known to test something.
+    pub reaches: &'static [Sometimes],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// An initial member sends the incarnations that it has stored.
+    Introduce {
+        from: NodeId,
+        to: NodeId,
+    },
+    /// A leader sends its log to a member. Another voter asks for a pre-vote.
+    Send {
+        from: NodeId,
+        to: RaftId,
+    },
+    Elect {
+        candidate: NodeId,
+        votes: Set,
+    },
+    /// A leader counts who has its log, and acknowledges it.
+    Commit {
+        leader: NodeId,
+    },
+    /// A leader begins or continues a change by itself.
+    Propose {
+        leader: NodeId,
+        change: Change,
+    },
+    /// An operator asks a leader for a change.
+    Ask {
+        leader: NodeId,
+        change: Change,
+    },
+    Operate(Operation, NodeId),
+}
+
+impl Model for Scenario {
+    type State = State;
+    type Action = Step;
+
+    fn init_states(&self) -> Vec<State> {
+        vec![State::first(self)]
+    }
+
+    fn actions(&self, state: &State, steps: &mut Vec<Step>) {
+        for node in state.node_ids() {
+            formation::steps(state, node, steps);
+            raft::steps(self, state, node, steps);
+            operator::steps(self, state, node, steps);
+        }
+    }
+
+    fn next_state(&self, before: &State, step: Step) -> Option<State> {
+        let mut state = before.clone();
+        match step {
+            Step::Introduce { from, to } => formation::introduce(&mut state, from, to),
+            Step::Send { from, to } => raft::send(self.rules, &mut state, from, to),
+            Step::Elect { candidate, votes } => raft::elect(&mut state, candidate, votes),
+            Step::Commit { leader } => raft::commit(self.rules, &mut state, leader),
+            Step::Propose { leader, change } => raft::append(&mut state, leader, change),
+            Step::Ask { leader, change } => {
+                state.operations += 1;
+                raft::append(&mut state, leader, change)
+            }
+            Step::Operate(operation, node) => {
+                state.operations += 1;
+                operator::operate(self, &mut state, operation, node)
+            }
+        }?;
+        Some(state)
+    }
+
+    fn properties(&self) -> Vec<Property<Scenario>> {
+        let always = Always::ALL.into_iter().map(Always::property);
+        always.chain(self.reaches.iter().map(|reached| reached.property())).collect()
+    }
+}

@@ -1,0 +1,133 @@
+//! What an operator does, on any node and at any time, and what the library refuses of it.
+
+use std::sync::Arc;
+
+use crate::membership::Change;
+use crate::state::{Directory, Entry, Phase, Replica, State};
+use crate::{formation, items, raft, set_of, NodeId, Operation, Rules, Scenario, Step};
+
+pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<Step>) {
+    if state.operations == scenario.operations_max {
+        return;
+    }
+    for operation in scenario.operations {
+        match operation {
+            Operation::Add | Operation::Remove => {
+                let changes = changes(scenario.rules, state, *operation, node);
+                steps.extend(changes.into_iter().map(|change| Step::Ask { leader: node, change }));
+            }
+            _ => steps.push(Step::Operate(*operation, node)),
+        }
+    }
+}
+
+/// The additions or removals that a node accepts. The checks that a new majority answers are left out, as with `force`: they keep
+/// a group available, and safety must not depend on them.
+fn changes(rules: Rules, state: &State, operation: Operation, leader: NodeId) -> Vec<Change> {
+    let is_ready = |own: &&Replica| own.leads && own.committed == own.log.len();
+    let Some(own) = state.running(leader).filter(is_ready) else { return Vec::new() };
+    let membership = state.membership(own);
+    let is_refused = rules.list_of_one_refuses_members && state.node(leader).list == 1 << leader;
+    match operation {
+        _ if membership.outgoing != 0 => Vec::new(),
+        Operation::Add if is_refused => Vec::new(),
+        Operation::Add => {
+            let others = state.node_ids().filter(|node| membership.of_node(*node).next().is_none());
+            others.map(|node| Change::AddLearner(state.place(node))).collect()
+        }
+        _ => items(membership.members())
+            .filter(|member| membership.voters != 1 << member)
+            .map(|member| Change::Enter { promoted: 0, removed: 1 << member })
+            .collect(),
+    }
+}
+
+pub fn operate(
+    scenario: &Scenario,
+    state: &mut State,
+    operation: Operation,
+    node: NodeId,
+) -> Option<()> {
+    match operation {
+        Operation::Empty => empty(state, node, scenario.operations.contains(&Operation::Remount)),
+        Operation::Remount => remount(state, node),
+        Operation::Forget => forget(scenario.rules, state, node),
+        Operation::Recover => recover(state, node),
+        Operation::SwitchList => switch_list(scenario, state, node),
+        Operation::Add | Operation::Remove => None,
+    }
+}
+
+fn empty(state: &mut State, node: NodeId, may_come_back: bool) -> Option<()> {
+    if let Some(replica) = state.replica_mut(node) {
+        replica.leads = false;
+    }
+    let own = state.node_mut(node);
+    let fresh = Directory { incarnation: own.incarnations, ..Directory::default() };
+    let former = std::mem::replace(&mut own.directory, fresh);
+    own.unmounted = may_come_back.then(|| Arc::new(former));
+    own.incarnations += 1;
+    formation::start(state, node);
+    Some(())
+}
+
+fn remount(state: &mut State, node: NodeId) -> Option<()> {
+    let own = state.node_mut(node);
+    own.directory = Arc::unwrap_or_clone(own.unmounted.take()?);
+    Some(())
+}
+
+/// `tombstone.rs`
+fn forget(rules: Rules, state: &mut State, node: NodeId) -> Option<()> {
+    if state.node(node).directory.phase == Phase::Waiting {
+        return None;
+    }
+    if let Some(replica) = state.held(node).cloned() {
+        state.formation_mut(replica.formation).forgotten |= 1 << replica.raft_id;
+        let formations = items(replica.former_formations | 1 << replica.formation);
+        let names = formations.map(|formation| (usize::from(formation), replica.raft_id));
+        state.node_mut(node).directory.tombstone.extend(names.filter(|_| rules.tombstones));
+    }
+    formation::start(state, node);
+    Some(())
+}
+
+/// `recovery.rs`
+fn recover(state: &mut State, node: NodeId) -> Option<()> {
+    let old = state.held(node)?.clone();
+    let members = state.membership(&old).members()
+        | state.membership_after(old.formation, &old.log).members();
+    if members & 1 << old.raft_id == 0 {
+        return None;
+    }
+    let founders = state.formations[old.formation].founders.clone();
+    let origin = (old.formation, state.place(node), old.log.len());
+    let mut log = old.log.to_vec();
+    log.push(Entry { term: old.term, author: node, change: Change::Alone(old.raft_id) });
+    let recovered = Replica {
+        former_formations: old.former_formations | 1 << old.formation,
+        term: old.term,
+        committed: log.len(),
+        log: Arc::new(log),
+        ..Replica::new(state.formation_id(&founders, Some(origin)), old.raft_id)
+    };
+    state.node_mut(node).directory.phase = Phase::Member(recovered);
+    raft::lead_alone(state, node)
+}
+
+/// `initial_members.rs`. If the start is refused, the operator goes back to the options that worked.
+fn switch_list(scenario: &Scenario, state: &mut State, node: NodeId) -> Option<()> {
+    let configured = set_of(scenario.lists[usize::from(node)].iter().copied());
+    let list = state.node(node).list ^ configured;
+    let own = state.held(node).filter(|_| configured != 0)?;
+    let has_others = |length| {
+        let membership = state.membership_after(own.formation, &own.log[..length]);
+        length == 0 || items(membership.members()).any(|id| membership.place(id).node != node)
+    };
+    let is_shared = (own.committed..=own.log.len()).any(has_others);
+    if scenario.rules.list_of_one_refuses_to_start && list == 1 << node && is_shared {
+        return None;
+    }
+    state.node_mut(node).list = list;
+    Some(())
+}

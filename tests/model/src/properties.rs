@@ -1,0 +1,167 @@
+//! What must hold in every state, and what some state must show.
+
+use stateright::Property;
+
+use crate::membership::{Change, Membership, LOST};
+use crate::state::{Formation, Replica, State, Stop};
+use crate::{items, set_of, Scenario};
+
+type Condition = fn(&Scenario, &State) -> bool;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Always {
+    /// Not even lost disks or a recovery excuse a loss within one formation.
+    NothingAcknowledgedIsLost,
+    OneLeaderPerTerm,
+    /// Of two groups that were formed separately and have acknowledged writes, one has lost the majority of its disks.
+    OneGroup,
+    /// The manual warns that a former formation goes on if a majority of it starts again as it was. Nothing less may do.
+    NoFormerGroupWithoutItsMajority,
+    OnlyTheLaterFormationStops,
+}
+
+impl Always {
+    pub const ALL: [Always; 5] = [
+        Always::NothingAcknowledgedIsLost,
+        Always::OneLeaderPerTerm,
+        Always::OneGroup,
+        Always::NoFormerGroupWithoutItsMajority,
+        Always::OnlyTheLaterFormationStops,
+    ];
+
+    pub fn property(self) -> Property<Scenario> {
+        let (name, holds): (_, Condition) = match self {
+            Always::NothingAcknowledgedIsLost => {
+                ("nothing acknowledged is lost", |_, state| !state.has_lost_an_entry)
+            }
+            Always::OneLeaderPerTerm => ("a term has one leader", |_, state| {
+                let leaders = || replicas(state).filter(|replica| replica.leads);
+                let term = |leader: &Replica| (leader.formation, leader.term);
+                leaders().all(|one| leaders().filter(|other| term(other) == term(one)).count() == 1)
+            }),
+            Always::OneGroup => ("there is one group", |_, state| {
+                let mut living =
+                    acknowledged(state).filter(|(_, last)| keeps_majority(state, last));
+                let first = living.next().map(|(formation, _)| &formation.founders);
+                living.all(|(formation, _)| Some(&formation.founders) == first)
+            }),
+            Always::NoFormerGroupWithoutItsMajority => {
+                ("a former group needs its majority", |_, state| !state.has_revived_a_formation)
+            }
+            Always::OnlyTheLaterFormationStops => ("only the later formation stops", |_, state| {
+                replicas(state).all(|replica| match replica.stop {
+                    Some(Stop::FormedTwice(by)) => {
+                        let founders = &state.formations[by].founders;
+                        state.formations[..replica.formation]
+                            .iter()
+                            .any(|f| f.founders == *founders)
+                    }
+                    _ => true,
+                })
+            }),
+        };
+        Property::always(name, holds)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sometimes {
+    TheGroupFormsAgainOnEmptyDirectories,
+    AnEmptiedNodeVotesAgain,
+    AForgottenNodeVotesAgain,
+    ARemovedNodeVotesAgain,
+    ANewNodeVotes,
+    AnElectionInAJointConfiguration,
+    ARecoveredGroupGrows,
+    AFormerMemberStops,
+    ASecondFormationStops,
+}
+
+impl Sometimes {
+    pub fn property(self) -> Property<Scenario> {
+        let (name, is_shown): (_, Condition) = match self {
+            Sometimes::TheGroupFormsAgainOnEmptyDirectories => {
+                ("the group forms again", |_, state| {
+                    acknowledged(state)
+                        .filter(|(formation, _)| formation.recovered.is_none())
+                        .count()
+                        > 1
+                })
+            }
+            Sometimes::AnEmptiedNodeVotesAgain => ("an emptied node votes again", |_, state| {
+                has_later_voter(state, |_, last, id| last.place(id).incarnation > 0)
+            }),
+            Sometimes::AForgottenNodeVotesAgain => ("a forgotten node votes again", |_, state| {
+                has_later_voter(state, |_, last, id| {
+                    let node = last.place(id).node;
+                    (0..id)
+                        .map(|old| last.place(old))
+                        .any(|p| (p.node, p.incarnation) == (node, LOST))
+                })
+            }),
+            Sometimes::ARemovedNodeVotesAgain => ("a removed node votes again", |_, state| {
+                has_later_voter(state, |formation, last, id| {
+                    formation.founders.contains(&last.place(id))
+                })
+            }),
+            Sometimes::ANewNodeVotes => ("a new node votes", |_, state| {
+                has_later_voter(state, |formation, last, id| {
+                    formation.founders.iter().all(|founder| founder.node != last.place(id).node)
+                })
+            }),
+            Sometimes::AnElectionInAJointConfiguration => {
+                ("an election in a joint configuration", |_, state| {
+                    replicas(state).any(|replica| {
+                        let is_new = replica.committed < replica.log.len()
+                            && replica
+                                .log
+                                .last()
+                                .is_some_and(|entry| entry.change == Change::Nothing);
+                        replica.leads && is_new && state.membership(replica).outgoing != 0
+                    })
+                })
+            }
+            Sometimes::ARecoveredGroupGrows => ("a recovered group grows", |_, state| {
+                has_later_voter(state, |formation, last, _| {
+                    formation.recovered.is_some() && last.voters.count_ones() > 1
+                })
+            }),
+            Sometimes::AFormerMemberStops => ("a former member stops", |_, state| {
+                replicas(state).any(|replica| replica.stop == Some(Stop::RecoveredWithout))
+            }),
+            Sometimes::ASecondFormationStops => ("a second formation stops", |_, state| {
+                replicas(state).any(|replica| matches!(replica.stop, Some(Stop::FormedTwice(_))))
+            }),
+        };
+        Property::sometimes(name, is_shown)
+    }
+}
+
+fn replicas(state: &State) -> impl Iterator<Item = &Replica> {
+    state.node_ids().filter_map(|node| state.held(node))
+}
+
+/// The formations that have acknowledged entries, each with the membership after them.
+fn acknowledged(state: &State) -> impl Iterator<Item = (&Formation, Membership)> {
+    let all = state.formations.iter().enumerate();
+    all.filter(|(_, formation)| !formation.acknowledged.is_empty())
+        .map(|(id, formation)| (formation, state.membership_after(id, &formation.acknowledged)))
+}
+
+/// A member that was forgotten counts as one that has its disk: forgetting excuses nothing.
+fn keeps_majority(state: &State, membership: &Membership) -> bool {
+    let has_disk = |id: &u8| {
+        let place = membership.place(*id);
+        place.incarnation == LOST || state.place(place.node) == place
+    };
+    membership.is_quorum(set_of(items(membership.members()).filter(has_disk)))
+}
+
+/// Whether a change has been completed that gave a vote to a member which is not an initial one.
+fn has_later_voter(state: &State, is_it: impl Fn(&Formation, &Membership, u8) -> bool) -> bool {
+    acknowledged(state).any(|(formation, last)| {
+        let mut later =
+            items(last.voters).filter(|id| usize::from(*id) >= formation.founders.len());
+        last.outgoing == 0 && later.any(|id| is_it(formation, &last, id))
+    })
+}

@@ -1,0 +1,239 @@
+//! What the nodes hold, and what an observer has seen.
+
+use std::sync::Arc;
+
+use crate::membership::{Change, Membership, Place, RaftId};
+use crate::{formation, raft, set_of, NodeId, Scenario, Set};
+
+pub const NODES_MAX: usize = 4;
+
+/// A position in [`State::formations`].
+pub type FormationId = usize;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct State {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) formations: Arc<Vec<Formation>>,
+    pub(crate) operations: u8,
+    pub(crate) elections: u8,
+    /// A leader lacked an entry that its formation had acknowledged.
+    pub(crate) has_lost_an_entry: bool,
+    /// A formation acknowledged writes after a recovery, with the help of a member that had forgotten it.
+    pub(crate) has_revived_a_formation: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Node {
+    /// Its `initial_members`.
+    pub list: Set,
+    pub directory: Directory,
+    /// The directory that it had before, if that can come back.
+    pub unmounted: Option<Arc<Directory>>,
+    pub incarnations: u8,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Directory {
+    pub incarnation: u8,
+    pub phase: Phase,
+    /// The highest raft id that the node had in each formation that it has forgotten.
+    pub tombstone: Vec<(FormationId, RaftId)>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Phase {
+    #[default]
+    Waiting,
+    Forming(Forming),
+    Member(Replica),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Forming {
+    pub list: Set,
+    /// The incarnations of the initial members, by node.
+    pub stored: [Option<u8>; NODES_MAX],
+    /// The nodes that have stored the same, and all of them.
+    pub complete: Set,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Replica {
+    pub formation: FormationId,
+    pub raft_id: RaftId,
+    /// It has formed the group, and did not join it or recover it.
+    pub is_founder: bool,
+    /// The formations that this replica has left by a recovery.
+    pub former_formations: Set,
+    /// A replica has voted in every term that it knows, since elections are single steps.
+    pub term: u8,
+    pub leads: bool,
+    /// Empty until a replica that was added has its first snapshot.
+    pub log: Log,
+    /// How many entries it knows to be committed. Their changes are in force.
+    pub committed: usize,
+    pub stop: Option<Stop>,
+}
+
+/// Why a replica has stopped for good.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Stop {
+    /// A leader of this formation listed its node under an earlier incarnation.
+    FormedTwice(FormationId),
+    RecoveredWithout,
+}
+
+pub type Log = Arc<Vec<Entry>>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Entry {
+    pub term: u8,
+    /// Tells the entries of two leaders apart, should they ever have the same term.
+    pub author: NodeId,
+    pub change: Change,
+}
+
+/// The first entry of every log, which stands for the snapshot that has the initial members.
+pub const FIRST_ENTRY: Entry = Entry { term: 0, author: 0, change: Change::Nothing };
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Formation {
+    /// The initial members, and for a recovery also [`Formation::recovered`], are what the id is a hash of.
+    pub founders: Vec<Place>,
+    /// The former formation, the directory, and the length of its log.
+    pub recovered: Option<(FormationId, Place, usize)>,
+    /// Only the observer knows this and what follows.
+    pub acknowledged: Log,
+    /// The raft ids whose replica was forgotten.
+    pub forgotten: Set,
+}
+
+impl State {
+    pub(crate) fn first(scenario: &Scenario) -> State {
+        let node = |list: &&[NodeId]| Node {
+            list: set_of(list.iter().copied()),
+            directory: Directory::default(),
+            unmounted: None,
+            incarnations: 1,
+        };
+        let mut state = State {
+            nodes: scenario.lists.iter().map(node).collect(),
+            formations: Arc::default(),
+            operations: 0,
+            elections: 0,
+            has_lost_an_entry: false,
+            has_revived_a_formation: false,
+        };
+        let founders = scenario.formed_by;
+        let places: Vec<Place> = founders.iter().map(|node| state.place(*node)).collect();
+        for node in state.node_ids() {
+            match founders.contains(&node) {
+                true => formation::begin_group(&mut state, node, &places),
+                false => formation::start(&mut state, node),
+            }
+        }
+        if let [leader, _, ..] = *founders {
+            let all = 0..founders.len() as u8;
+            raft::elect(&mut state, leader, set_of(all.clone()));
+            for _ in 0..2 {
+                for to in all.clone().skip(1) {
+                    raft::send(scenario.rules, &mut state, leader, to);
+                }
+                raft::commit(scenario.rules, &mut state, leader);
+            }
+            state.elections = 0;
+        }
+        state
+    }
+
+    pub(crate) fn node_ids(&self) -> std::ops::Range<NodeId> {
+        0..self.nodes.len() as NodeId
+    }
+
+    pub(crate) fn node(&self, node: NodeId) -> &Node {
+        &self.nodes[usize::from(node)]
+    }
+
+    pub(crate) fn node_mut(&mut self, node: NodeId) -> &mut Node {
+        &mut self.nodes[usize::from(node)]
+    }
+
+    pub(crate) fn place(&self, node: NodeId) -> Place {
+        Place { node, incarnation: self.node(node).directory.incarnation }
+    }
+
+    /// The replica of a node, even if it has stopped.
+    pub(crate) fn held(&self, node: NodeId) -> Option<&Replica> {
+        match &self.node(node).directory.phase {
+            Phase::Member(replica) => Some(replica),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn running(&self, node: NodeId) -> Option<&Replica> {
+        self.held(node).filter(|replica| replica.stop.is_none())
+    }
+
+    pub(crate) fn replica_mut(&mut self, node: NodeId) -> Option<&mut Replica> {
+        match &mut self.node_mut(node).directory.phase {
+            Phase::Member(replica) => Some(replica),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn formation_mut(&mut self, id: FormationId) -> &mut Formation {
+        &mut Arc::make_mut(&mut self.formations)[id]
+    }
+
+    /// The same origin gives the same id, as a hash does.
+    pub(crate) fn formation_id(
+        &mut self,
+        founders: &[Place],
+        recovered: Option<(FormationId, Place, usize)>,
+    ) -> FormationId {
+        let is_it = |known: &Formation| known.founders == founders && known.recovered == recovered;
+        self.formations.iter().position(is_it).unwrap_or_else(|| {
+            let (founders, acknowledged) = (founders.to_vec(), Log::default());
+            let formation = Formation { founders, recovered, acknowledged, forgotten: 0 };
+            Arc::make_mut(&mut self.formations).push(formation);
+            self.formations.len() - 1
+        })
+    }
+
+    /// The membership after these entries of a formation.
+    pub(crate) fn membership_after(&self, formation: FormationId, log: &[Entry]) -> Membership {
+        if log.is_empty() {
+            return Membership::default();
+        }
+        let mut membership = Membership::initial(&self.formations[formation].founders);
+        log.iter().for_each(|entry| membership.apply(entry.change));
+        membership
+    }
+
+    /// The membership that is in force on a replica. As in raft-rs, a change takes effect when it is applied.
+    pub(crate) fn membership(&self, replica: &Replica) -> Membership {
+        self.membership_after(replica.formation, &replica.log[..replica.committed])
+    }
+}
+
+impl Replica {
+    /// A replica without a log.
+    pub fn new(formation: FormationId, raft_id: RaftId) -> Replica {
+        Replica {
+            formation,
+            raft_id,
+            is_founder: false,
+            former_formations: 0,
+            term: 0,
+            leads: false,
+            log: Log::default(),
+            committed: 0,
+            stop: None,
+        }
+    }
+
+    /// The term and the index of its last entry.
+    pub fn end(&self) -> (u8, usize) {
+        (self.log.last().map_or(0, |entry| entry.term), self.log.len())
+    }
+}

@@ -1,0 +1,164 @@
+//! Visits every state of some scenarios. With all rules nothing goes wrong; without one, the model finds what that rule prevents.
+//!
+//! `cargo test -p libraft-model -- --nocapture` prints the number of states, and the steps to each failure.
+
+use libraft_model::Operation::{Add, Empty, Forget, Recover, Remount, Remove, SwitchList};
+use libraft_model::Sometimes::*;
+use libraft_model::{Always, Rules, Scenario};
+use stateright::{Checker, HasDiscoveries, Model};
+
+const THREE: &[u8] = &[0, 1, 2];
+
+/// Three initial members, which have formed their group. A return alone takes three configuration entries, so few operations give
+/// long histories.
+const FORMED: Scenario = Scenario {
+    rules: Rules::ALL,
+    lists: &[THREE, THREE, THREE],
+    formed_by: THREE,
+    operations: &[Empty, Remount, Forget, Recover, Add, Remove],
+    operations_max: 2,
+    elections_max: 1,
+    reaches: &[],
+};
+
+/// The first node has only itself in its list, and the others wait to be added.
+const LIST_OF_ONE: Scenario = Scenario {
+    lists: &[&[0], &[], &[]],
+    formed_by: &[],
+    operations: &[SwitchList, Add, Remove, Empty, Forget],
+    operations_max: 4,
+    ..FORMED
+};
+
+/// Asserts that a scenario reaches what it should, and that these properties hold in all of its states.
+fn assert_holds(scenario: Scenario, properties: &[Always]) {
+    let reaches = scenario.reaches;
+    let checker = scenario.checker().spawn_dfs().join();
+    println!("{} states", checker.unique_state_count());
+    properties.iter().for_each(|always| checker.assert_no_discovery(always.property().name));
+    for sometimes in reaches {
+        checker.assert_any_discovery(sometimes.property().name);
+    }
+}
+
+/// Asserts that a scenario breaks a property, and prints the steps that lead there.
+fn assert_breaks(scenario: Scenario, always: Always) {
+    let name = always.property().name;
+    let found = HasDiscoveries::AnyOf([name].into());
+    let checker = scenario.checker().finish_when(found).spawn_bfs().join();
+    println!("not true that {name}: {:?}", checker.assert_any_discovery(name).into_actions());
+}
+
+#[test]
+fn initial_members_form_one_group_whenever_they_are_emptied_or_forget() {
+    let reaches = &[TheGroupFormsAgainOnEmptyDirectories];
+    let operations = &[Empty, Forget];
+    let two =
+        Scenario { lists: &[&[0, 1], &[0, 1]], operations_max: 3, elections_max: 2, ..FORMED };
+    assert_holds(Scenario { formed_by: &[], operations, reaches, ..two }, &Always::ALL);
+    let reaches = &[AnEmptiedNodeVotesAgain, AForgottenNodeVotesAgain];
+    assert_holds(
+        Scenario { formed_by: &[], operations, reaches, elections_max: 2, ..FORMED },
+        &Always::ALL,
+    );
+}
+
+#[test]
+fn any_two_operations_on_a_group_of_three_are_safe() {
+    let reaches = &[
+        AnEmptiedNodeVotesAgain,
+        AForgottenNodeVotesAgain,
+        ARemovedNodeVotesAgain,
+        AnElectionInAJointConfiguration,
+        AFormerMemberStops,
+    ];
+    assert_holds(Scenario { reaches, elections_max: 2, ..FORMED }, &Always::ALL);
+}
+
+#[test]
+fn nodes_may_be_emptied_one_after_another_or_together() {
+    let reaches = &[AnEmptiedNodeVotesAgain, TheGroupFormsAgainOnEmptyDirectories];
+    let operations = &[Empty, Remount];
+    assert_holds(Scenario { operations, operations_max: 3, reaches, ..FORMED }, &Always::ALL);
+}
+
+#[test]
+fn a_node_may_be_removed_forget_and_be_added_again_in_any_order() {
+    let reaches = &[ARemovedNodeVotesAgain, AForgottenNodeVotesAgain];
+    let operations = &[Remove, Forget, Add];
+    assert_holds(Scenario { operations, operations_max: 3, reaches, ..FORMED }, &Always::ALL);
+}
+
+#[test]
+fn a_recovery_is_safe_whatever_is_forgotten_and_added_afterwards() {
+    let (operations, reaches) =
+        (&[Recover, Forget, Add], &[ARecoveredGroupGrows, AFormerMemberStops]);
+    assert_holds(Scenario { operations, operations_max: 3, reaches, ..FORMED }, &Always::ALL);
+}
+
+#[test]
+fn a_fourth_node_joins_safely() {
+    let (lists, reaches) = (&[THREE, THREE, THREE, &[]], &[ANewNodeVotes]);
+    assert_holds(
+        Scenario { lists, reaches, operations: &[Empty, Forget, Recover, Add, Remove], ..FORMED },
+        &Always::ALL,
+    );
+}
+
+#[test]
+fn a_group_that_began_with_a_list_of_one_grows_safely() {
+    let reaches = &[ANewNodeVotes, TheGroupFormsAgainOnEmptyDirectories];
+    assert_holds(Scenario { reaches, ..LIST_OF_ONE }, &Always::ALL);
+}
+
+/// No node can notice this in time: the list is first passed to an empty directory. The manual warns of it.
+#[test]
+fn a_list_of_one_on_an_emptied_member_forms_a_second_group_which_stops_when_the_two_meet() {
+    let scenario =
+        Scenario { lists: &[THREE, THREE, &[2]], operations_max: 3, elections_max: 0, ..FORMED };
+    assert_breaks(scenario.clone(), Always::OneGroup);
+    let others: Vec<Always> = Always::ALL.into_iter().filter(|a| *a != Always::OneGroup).collect();
+    assert_holds(Scenario { reaches: &[ASecondFormationStops], ..scenario }, &others);
+}
+
+/// Neither can this be noticed: no node that is left knows of the emptied ones. The manual says to keep the list up to date.
+#[test]
+fn an_outdated_list_forms_a_second_group_once_all_of_its_nodes_are_emptied() {
+    let scenario = Scenario {
+        lists: &[&[0, 1], &[0, 1], &[]],
+        operations: &[Remove, Empty],
+        operations_max: 4,
+        ..FORMED
+    };
+    assert_breaks(scenario, Always::OneGroup);
+}
+
+#[test]
+fn an_emptied_founder_forms_a_second_group_if_a_list_of_one_may_grow() {
+    let rules = Rules { list_of_one_refuses_members: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, operations: &[Add, Empty], ..LIST_OF_ONE }, Always::OneGroup);
+}
+
+#[test]
+fn an_emptied_founder_forms_a_second_group_if_a_grown_group_starts_with_a_list_of_one() {
+    let rules = Rules { list_of_one_refuses_to_start: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, operations_max: 5, ..LIST_OF_ONE }, Always::OneGroup);
+}
+
+#[test]
+fn without_a_tombstone_a_member_that_has_forgotten_elects_a_stale_one() {
+    let rules = Rules { tombstones: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, ..FORMED }, Always::NothingAcknowledgedIsLost);
+}
+
+#[test]
+fn without_a_tombstone_an_old_node_and_a_forgotten_one_revive_a_group_after_a_recovery() {
+    let rules = Rules { tombstones: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, ..FORMED }, Always::NoFormerGroupWithoutItsMajority);
+}
+
+#[test]
+fn without_incarnations_an_emptied_node_votes_twice_in_a_term() {
+    let rules = Rules { incarnations: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, elections_max: 2, ..FORMED }, Always::OneLeaderPerTerm);
+}
