@@ -145,6 +145,8 @@ bugs! {
     KeepAStateWithASkippedEntry,
     /// A machine that is still opening when the group skips an entry is taken not to have applied it.
     TrustAMachineThatOpens,
+    /// A member that has failed at a skipped entry starts from a snapshot that it once received of a member that applied it.
+    StartFromASnapshotWithASkippedEntry,
     /// A member gets a snapshot from before the group was recovered, or skipped an entry.
     SendASnapshotFromBeforeARepair,
     /// A recovery ignores the configuration entries at the end of the log.

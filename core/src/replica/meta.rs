@@ -86,7 +86,8 @@ pub struct Meta {
     pub last_user_index: Option<Index>,
     /// The ids that the group had before it was recovered from the loss of its majority. Oldest first.
     pub former_formations: Vec<Uuid>,
-    /// If not 0, the machine may have applied the entry at `skipped_index`, which the group skips since this index.
+    /// If not 0, the state machine or a stored snapshot may have the effect of the entry at `skipped_index`, which the group skips
+    /// since this index.
     pub state_since: Index,
     pub skipped_index: Index,
     /// The last entry of the batch at which `apply` failed. Up to here, entries go to the machine one by one, so that the next
@@ -105,6 +106,10 @@ impl Meta {
     /// Of a replica that is no member yet.
     pub fn new(incarnation: Uuid) -> Meta {
         Meta { incarnation, ..Meta::default() }
+    }
+
+    pub fn may_hold_skipped(&self, index: Index) -> bool {
+        (self.skipped_index..self.state_since).contains(&index)
     }
 
     /// Whether the node has forgotten the group, and was not added again since.
@@ -271,6 +276,14 @@ pub fn snapshot_id(formation: Uuid, raft_id: RaftId, boot: u64, counter: u64) ->
     hash.update(raft_id.to_be_bytes());
     hash.update(boot.to_be_bytes());
     hash.update(counter.to_be_bytes());
+    uuid_of(hash)
+}
+
+/// The id of a node's copy of a backup. The backup may have the id of a snapshot that a running group is about to send to this node.
+pub fn restored_snapshot_id(backup: Uuid) -> Uuid {
+    let mut hash = Sha256::new();
+    hash.update(b"libraft restored snapshot");
+    hash.update(backup.0);
     uuid_of(hash)
 }
 

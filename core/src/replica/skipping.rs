@@ -10,10 +10,11 @@
 use super::conf_change::ConfChange;
 use super::core::Replica;
 use super::membership::{Member, Membership};
+use super::meta::Meta;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::{Index, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
-use crate::log::Record;
+use crate::log::{Record, RecoveredGroup};
 use crate::machine::MachineKind;
 use crate::message::Completion;
 
@@ -135,9 +136,12 @@ impl<C> Replica<C> {
             false => self.failed_entry() != Some(index) && !is_on(Bug::TrustAMachineThatOpens),
         };
         let may_have_applied = may_have_applied && !is_on(Bug::KeepAStateWithASkippedEntry);
+        // Any other state machine starts from the snapshot store, which may hold a snapshot of a member that has applied the entry.
+        let starts_from_store = self.options.machine_kind != MachineKind::OnDisk
+            && !is_on(Bug::StartFromASnapshotWithASkippedEntry);
         let meta = &mut self.meta;
         meta.repaired_index = since;
-        if may_have_applied {
+        if may_have_applied || starts_from_store {
             let is_first = meta.state_since == 0;
             meta.skipped_index = if is_first { index } else { meta.skipped_index.min(index) };
             meta.state_since = since;
@@ -151,7 +155,7 @@ impl<C> Replica<C> {
     /// Whether a state at this index may have the effect of a skipped entry. A later one does not: a machine that has applied the
     /// entry gets nothing more once the group has decided.
     pub(super) fn may_hold_skipped(&self, index: Index) -> bool {
-        (self.meta.skipped_index..self.meta.state_since).contains(&index)
+        self.meta.may_hold_skipped(index)
     }
 
     /// The machine was opened or restored, with the state at `index`.
@@ -187,6 +191,12 @@ impl<C> Replica<C> {
         self.persist.requires_sync();
         self.skip_recorded_with = self.persist.next_number();
     }
+}
+
+/// Whether a stored snapshot at `index` may have the effect of an entry that the group skips. The state machine must not start
+/// from it then.
+pub fn may_hold_skipped(group: &RecoveredGroup, index: Index) -> bool {
+    Meta::from_bytes(&group.meta).is_ok_and(|meta| meta.may_hold_skipped(index))
 }
 
 fn has_applied_skipped(index: Index) -> Error {

@@ -12,6 +12,7 @@ use super::store::{
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Uuid};
 use crate::log::RecoveredGroup;
+use crate::replica::may_hold_skipped;
 use crate::storage::Storage;
 
 /// After so many attempts, a manifest that cannot be read counts as damaged.
@@ -212,16 +213,22 @@ fn is_orphaned(group_id: GroupId, recovered: &[RecoveredGroup]) -> bool {
 }
 
 /// Whether a state machine restored from the snapshot can continue with this log. It can if the log contains
-/// the snapshot's last entry, was compacted exactly there, or was reset to this snapshot.
+/// the snapshot's last entry, was compacted exactly there, or was reset to this snapshot. A snapshot that was received and
+/// never installed may come to fit later, so it must not have the effect of an entry that the group has skipped since.
 fn fits(held: &RecoveredGroup, manifest: &Manifest) -> bool {
     let SnapshotPoint { index, term, snapshot, .. } = manifest.point;
     if let Some((unrestored, _)) = held.unrestored {
         return snapshot == unrestored;
     }
+    if may_hold_skipped(held, index) {
+        return false;
+    }
     if index == held.compacted_index {
         return term == held.compacted_term;
     }
-    let inside = index > held.compacted_index && index <= held.last_index;
+    // A backup names no members. If the log does not begin with it, it may be of another history with the same numbers.
+    let is_backup = manifest.point.membership.is_empty();
+    let inside = index > held.compacted_index && index <= held.last_index && !is_backup;
     let run = held.terms.iter().rev().find(|(_, first)| *first <= index);
     inside && run.is_some_and(|(of_run, _)| *of_run == term)
 }

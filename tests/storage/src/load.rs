@@ -391,7 +391,9 @@ impl Load {
     ) -> SnapshotPoint {
         let id = u128::from(self.random.draw()) << 64 | u128::from(log_id);
         let snapshot = Uuid(id.to_be_bytes());
-        let (group_id, membership) = (group.group_id, self.some_bytes());
+        // Only the copy of a backup names no members.
+        let membership = [b"members", &self.some_bytes()[..]].concat().into();
+        let group_id = group.group_id;
         SnapshotPoint { group_id, snapshot, index, term, membership }
     }
 

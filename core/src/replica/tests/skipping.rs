@@ -3,6 +3,7 @@
 use super::world::World;
 use crate::error::{Code, Error};
 use crate::ids::{Index, NodeId};
+use crate::machine::MachineKind;
 use crate::replica::Event;
 use crate::status::Role;
 
@@ -142,6 +143,8 @@ fn assert_all_skip_after_restart_of(world: &mut World, failed: [NodeId; 2]) {
 fn a_machine_that_opens_after_the_decision_does_not_keep_a_skipped_entry() {
     let mut world = World::formed(3);
     let index = with_saved_poison(&mut world, 3);
+    world.node_mut(3).options.machine_kind = MachineKind::OnDisk;
+    world.sync_machine(3);
     world.crash(3);
     let applied_index = world.restart_without_machine(3).unwrap();
     skip_at_leader(&mut world, index);
@@ -209,4 +212,14 @@ fn an_entry_that_nobody_has_failed_at_is_not_skipped_although_a_member_lacks_it(
     let refused = skip(&mut world, 1, index);
     world.settle();
     assert_eq!(world.code(refused).0, Code::InvalidArgument);
+}
+
+#[test]
+fn a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored() {
+    let mut world = World::formed(3);
+    let index = with_saved_poison(&mut world, 3);
+    // Node 2 has received that snapshot, and has lost its power before it could install or delete it.
+    world.node_mut(2).store = world.node(3).store.clone();
+    skip_at_leader(&mut world, index);
+    assert_all_skip_after_restart_of(&mut world, [1, 2]);
 }

@@ -708,6 +708,7 @@ impl World {
         let usable = |stored: &&StoredSnapshot| {
             stored.received.index >= recovered.compacted_index
                 && stored.received.index <= recovered.last_index
+                && !may_hold_skipped(&recovered, stored.received.index)
         };
         // As in the runtime, a machine that keeps nothing starts from the newest snapshot in the store.
         if node.options.machine_kind != MachineKind::OnDisk && recovered.unrestored.is_none() {

@@ -81,8 +81,11 @@ impl EventLoop {
             return hosted.queue.push(Work::BackUp(call, point));
         }
         let newest = self.node.snapshots.newest(group_id).ok().flatten();
-        if newest.is_some_and(|newest| newest.point.index >= index) {
-            return call.copy_newest(kind);
+        match newest.filter(|newest| newest.point.index >= index) {
+            // The group has begun with this backup, and has had no leader yet. A copy would name no members, and could not be restored.
+            Some(newest) if newest.point.membership.is_empty() => return call.finish(no_state()),
+            Some(_) => return call.copy_newest(kind),
+            None => {}
         }
         if let Err(error) = hosted.group.reserve(1, 0) {
             return call.finish(Err(error));

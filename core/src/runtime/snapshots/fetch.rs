@@ -12,7 +12,7 @@ use crate::backup::{Archive, BackupManifest};
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, FEATURE_LEVEL};
 use crate::machine::MachineKind;
-use crate::replica::{InitialState, Membership};
+use crate::replica::{restored_snapshot_id, InitialState, Membership};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint};
 use crate::status::Role;
 use crate::storage::Storage;
@@ -117,12 +117,13 @@ fn copy(
     manifest: BackupManifest,
 ) -> Result<InitialState> {
     let SnapshotPoint { snapshot, index, term, membership, .. } = manifest.snapshot.point.clone();
+    let snapshot = restored_snapshot_id(snapshot);
     let membership = Membership::from_bytes(&membership)?;
     let (last_user_index, machine_version) =
         (membership.last_user_index, membership.machine_version());
     let initial_state = InitialState { snapshot, index, term, last_user_index, machine_version };
     // The members of the old group mean nothing to the new one. Nor do its skipped entries: the new log begins after them.
-    let point = SnapshotPoint { membership: Bytes::new(), ..manifest.snapshot.point };
+    let point = SnapshotPoint { snapshot, membership: Bytes::new(), ..manifest.snapshot.point };
     let Some(mut builder) = begin(node, group, &point)? else { return Ok(initial_state) };
     let mut content = Vec::new();
     for block in manifest.snapshot.blocks.iter() {

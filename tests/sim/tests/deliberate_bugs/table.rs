@@ -131,6 +131,7 @@ pub const TABLE: &[Row] = &[
     row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id")]),
     row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node")]),
     row(Bug::ServeASecondFormation, &[core("replica::tests::rivals", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it")]),
+    row(Bug::StartFromASnapshotWithASkippedEntry, &[core("replica::tests::skipping", "a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored")]),
     row(Bug::MoveBeforeTheRestIsDurable, &[LOG]),
     row(
         Bug::KeepTruncatedInTheCheckpoint,
