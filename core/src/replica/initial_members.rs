@@ -3,11 +3,9 @@
 //! Programs pass the same options at every start, and a list forms a new group whenever all of its nodes have empty directories.
 //! For a list of one, that takes a single lost disk. So a replica never runs with such a list while its group has other members.
 
-use raft::eraftpb::EntryType;
-
 use super::conf_change::ConfChange;
 use super::membership::Membership;
-use super::start::FOLD_BYTES_MAX;
+use super::start::for_each_configuration;
 use super::storage::ReplicaStorage;
 use crate::change::Change;
 use crate::deliberate::{is_on, Bug};
@@ -53,14 +51,10 @@ pub fn check_start(
     };
     // A power cut can lose the commit index of the entry that added a member.
     let mut is_shared = has_others(membership);
-    let mut next = commit + 1;
-    while !is_shared && next <= last_index {
-        let entries = storage.read_now(next, last_index + 1, FOLD_BYTES_MAX)?;
-        for entry in entries.iter().filter(|entry| entry.entry_type != EntryType::EntryNormal) {
-            is_shared |= has_others(&ConfChange::from_bytes(&entry.data)?.1);
-        }
-        next += entries.len() as u64;
-    }
+    for_each_configuration(storage, commit, last_index, |entry| {
+        is_shared |= has_others(&ConfChange::from_bytes(&entry.data)?.1);
+        Ok(())
+    })?;
     if !is_shared || is_on(Bug::GrowFromAListOfOne) {
         return Ok(());
     }

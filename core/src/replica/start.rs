@@ -303,7 +303,7 @@ fn fold<C>(
 }
 
 /// Visits the configuration entries in `(from, to]`, in order.
-fn for_each_configuration(
+pub fn for_each_configuration(
     storage: &ReplicaStorage,
     from: Index,
     to: Index,
