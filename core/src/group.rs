@@ -207,7 +207,7 @@ impl Group {
     }
 
     /// Takes a snapshot of this node's state machine. The call completes when the snapshot is durable, with
-    /// its index.
+    /// its index. It fails with `Timeout` if the state machine has had no state to save for `proposal_timeout_ms`.
     pub fn take_snapshot(&self, completer: Completer) -> Result<()> {
         self.call(completer, |completion| Event::TakeSnapshot { completion })
     }

@@ -347,6 +347,7 @@ impl<C> Replica<C> {
         }
         self.expire_room_waiters();
         self.expire_calls();
+        self.expire_snapshot_calls();
         self.note_leader();
         self.ask_whether_removed();
         self.ask_for_hashes();

@@ -39,6 +39,8 @@ pub struct Snapshots<C> {
     /// `answers` complete with the snapshot that is being taken, `calls` with the next one.
     answers: Vec<C>,
     calls: Vec<C>,
+    /// For how many ticks `calls` have waited for a state machine that has no state, and is not being restored.
+    calls_waited: u64,
     /// The index of the last snapshot, taken or installed.
     last_index: Index,
     /// Bytes of log since then, and in total.
@@ -152,6 +154,7 @@ impl<C> Snapshots<C> {
             taking: None,
             answers: Vec::new(),
             calls: Vec::new(),
+            calls_waited: 0,
             last_index: 0,
             bytes_since: 0,
             bytes_total: 0,
@@ -261,6 +264,27 @@ impl<C> Replica<C> {
             Some(error) => self.out.completions.push((completion, Err(error))),
             None => self.snapshots.calls.push(completion),
         }
+    }
+
+    /// Fails the calls for a snapshot that cannot begin. Saving and restoring have limits of their own. Called at every tick.
+    pub(super) fn expire_snapshot_calls(&mut self) {
+        let snapshots = &mut self.snapshots;
+        let is_busy = snapshots.taking.is_some() || snapshots.installing.is_some();
+        if snapshots.calls.is_empty() || is_busy {
+            snapshots.calls_waited = 0;
+            return;
+        }
+        snapshots.calls_waited += 1;
+        if snapshots.calls_waited * self.options.node.tick_ms
+            < self.options.group.proposal_timeout_ms
+        {
+            return;
+        }
+        let message = format!("no snapshot could be begun in time: {}", self.what_is_missing());
+        let failed =
+            |completion| (completion, Err(Error::rejected(Code::Timeout, message.clone())));
+        self.out.completions.extend(self.snapshots.calls.drain(..).map(failed));
+        self.snapshots.calls_waited = 0;
     }
 
     /// Begins a snapshot if one is due.

@@ -794,3 +794,14 @@ fn an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log() {
     world.run(&[&[1, 2, 3]], 40);
     assert_eq!(world.applied(3), ["a", "b", "c", "d"]);
 }
+
+#[test]
+fn a_call_for_a_snapshot_times_out_while_the_replica_has_no_state() {
+    let mut world = without_state();
+    let completion = world.call(3);
+    world.step(3, Event::TakeSnapshot { completion });
+    world.run(&[&[3]], 100);
+    assert_eq!(world.code(completion), (Code::Timeout, Outcome::Rejected));
+    let message = &world.outcome(completion).as_ref().unwrap_err().message;
+    assert!(message.contains("waits for a snapshot of another member"), "{message}");
+}
