@@ -1506,6 +1506,26 @@ typedef struct {
    * the group first needs a newer one, and the libraft of every member understands it.
    */
   uint64_t feature_level;
+  /**
+   * How many more voters may fail before the group stops, as the leader last said. 0 if there is
+   * no leader.
+   */
+  uint64_t failures_tolerated;
+  /**
+   * Whether this replica serves: it is a member, has a working leader, has caught up, and has no
+   * warning. The health of the node says why not. 1 for yes, 0 for no.
+   */
+  int32_t healthy;
+  /**
+   * Whether the group goes on if this replica stops now. Not for a voter that knows no leader. 1
+   * for yes, 0 for no.
+   */
+  int32_t can_stop;
+  /**
+   * The membership changes that this node was asked for or has decided on, and what they wait
+   * for, as text for people. Empty if there are none. Only a leader has any. Ends with a NUL.
+   */
+  char pending_change[264];
 } libraft_group_status;
 
 /**
@@ -1675,6 +1695,11 @@ typedef struct {
    * reported. Only the leader knows it; on other members it is 0.
    */
   uint64_t feature_level;
+  /**
+   * What is wrong with the member, as words for people that follow its name: "has a full disk".
+   * Empty if nothing is. Only the leader knows it; on other members it is empty. Ends with a NUL.
+   */
+  const char *problem;
 } libraft_member;
 
 /**
@@ -2255,6 +2280,28 @@ int32_t libraft_node_limit_snapshots(libraft_node *node,
 int32_t libraft_node_metrics(libraft_node *node,
                              libraft_bytes **text,
                              libraft_error **error);
+
+/**
+ * Whether the node serves, why not, and whether its groups go on without it. `raftctl health` gives
+ * the same answer. Each output may be NULL.
+ *
+ * `*healthy` is 1 if the node and all of its groups serve: answer a readiness probe with it. It is 0
+ * while no group runs, or while a replica waits to be added, has no working leader, restores, lags,
+ * has not got its vote back after the node was emptied, has a warning, or has failed. It is also 0
+ * if the disk is full or hangs, the snapshot storage hangs, or the certificate has expired.
+ * `*problems` has one line of text for each cause, and is empty if the node is healthy.
+ * `*can_stop` is 1 if every group of the node goes on if the node stops now.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller frees `*problems` with libraft_bytes_free. It does not end with a NUL.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. That the
+ * node is not healthy is no error.
+ */
+int32_t libraft_node_health(libraft_node *node,
+                            int32_t *healthy,
+                            int32_t *can_stop,
+                            libraft_bytes **problems,
+                            libraft_error **error);
 
 /**
  * Replaces the cluster key, or the certificate, while the node runs. Give either `cluster_key` or the

@@ -114,3 +114,15 @@ tests:
               summary: "The disk of a does not answer."
       # A sync that never ends is never counted as slow.
       - {eval_time: 12m, alertname: LibraftDiskSlow, exp_alerts: []}
+  - interval: 1m
+    input_series:
+      # a stays unhealthy. b restarts, and catches up within five minutes.
+      - {series: 'libraft_healthy{instance="a"}', values: '1 0x20'}
+      - {series: 'libraft_healthy{instance="b"}', values: '1x12 0x4 1x4'}
+    alert_rule_test:
+      - eval_time: 17m
+        alertname: LibraftNodeNotHealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a does not serve. `raftctl health` says why."

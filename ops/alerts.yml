@@ -30,6 +30,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Something keeps group {{ $labels.group }} on {{ $labels.instance }} from working normally. Its status says what."
+      - alert: LibraftNodeNotHealthy
+        expr: libraft_healthy == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve. `raftctl health` says why."
       - alert: LibraftLeaderChangesOften
         expr: increase(libraft_group_leader_changes_total[15m]) > 10
         labels: {severity: warning}

@@ -1,6 +1,7 @@
 //! The command line, and its help.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
@@ -19,6 +20,12 @@ use clap_complete::Shell;
 pub struct Arguments {
     #[command(subcommand)]
     pub command: Command,
+    /// Give up after so many seconds, with exit code 1
+    ///
+    /// By default 10 for status, health, members, metrics, events, and each screen of top. Changes, snapshots and backups may take
+    /// as long as they make progress: the node ends them by its own timeouts, and raftctl gives up on a node that is silent for 30 s.
+    #[arg(long, global = true, env = "LIBRAFT_TIMEOUT", value_name = "SECONDS", value_parser = timeout)]
+    pub timeout: Option<Duration>,
 }
 
 /// A running node.
@@ -67,7 +74,16 @@ pub enum Command {
     ///
     /// Says what is wrong. Use it to decide whether a node gets requests (readiness), not whether it is started again: a group
     /// without a majority is no better after a restart.
-    Health(Target),
+    #[command(after_help = "Example, for each node of a rolling restart:
+  raftctl health --can-stop && systemctl restart orders
+  until raftctl health; do sleep 1; done")]
+    Health {
+        #[command(flatten)]
+        target: Target,
+        /// Exit with 0 if every group goes on without this node, whether or not the node itself works
+        #[arg(long)]
+        can_stop: bool,
+    },
     /// Show the members of a group, and how far each is
     Members(GroupTarget),
     /// Show the node and its groups again and again, until Ctrl-C
@@ -324,4 +340,9 @@ fn seconds(text: &str) -> Result<f64, String> {
     let seconds: Option<f64> = text.parse().ok();
     let allowed = seconds.filter(|seconds| (0.01..=3600.0).contains(seconds));
     allowed.ok_or_else(|| "must be from 0.01 to 3600".to_string())
+}
+
+fn timeout(text: &str) -> Result<Duration, String> {
+    let length = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    length.filter(|length| !length.is_zero()).ok_or_else(|| "must be a number above 0".to_string())
 }

@@ -1,11 +1,13 @@
 //! `raftctl`: the command line tool of libraft.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
 
 use arguments::{Arguments, Command, GroupTarget, ManagedSnapshot, Target};
 use bench::Outcome;
+use timeout::Timeout;
 
 mod arguments;
 mod ask;
@@ -17,17 +19,18 @@ mod snapshot;
 mod status;
 mod stopped;
 mod text;
+mod timeout;
 mod top;
 
 fn main() -> ExitCode {
-    let command = Arguments::parse().command;
+    let Arguments { command, timeout } = Arguments::parse();
     // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its own, and
     // must be able to report their errors.
     if !matches!(command, Command::Bench(_)) {
         // SAFETY: no handler is installed, and no other thread runs yet.
         unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };
     }
-    match run(command) {
+    match run(command, timeout) {
         Ok(code) => code,
         Err(error) => {
             eprintln!("raftctl: {error}");
@@ -36,12 +39,14 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(command: Command) -> Outcome<ExitCode> {
+fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
+    let _timeout = Timeout::of(&command, timeout)?;
     match command {
-        Command::Health(target) => return status::health(&target),
+        Command::Health { target, can_stop: false } => return status::health(&target),
+        Command::Health { target, can_stop: true } => return status::can_stop(&target),
         Command::Status(target) => status::show(&target),
         Command::Members(group) => members::show(&group),
-        Command::Top { target, seconds, times } => top::run(&target, seconds, times),
+        Command::Top { target, seconds, times } => top::run(&target, seconds, times, timeout),
         Command::Add { group, node, address, learner } => {
             members::add(&group, node, &address, learner)
         }

@@ -25,7 +25,11 @@ pub fn print(group: &Value) {
     let leads = status["role"] == "leader";
     match leads {
         true => {
-            println!("group {}, led by node {}", status["group_id"], status["leader"]["node_id"])
+            let (leader, tolerated) = (&status["leader"]["node_id"], failures_tolerated(status));
+            println!(
+                "group {}, led by node {leader}; voters that may still fail: {tolerated}",
+                status["group_id"]
+            )
         }
         false => println!(
             "group {}, without its leader, who alone knows how far each member is",
@@ -49,7 +53,10 @@ pub fn print(group: &Value) {
             (number(&member["sent_snapshot_bytes"]), number(&member["sent_snapshot_total_bytes"]));
         let mut row = vec![
             member["node_id"].to_string(),
-            text(&member["role"]).to_string(),
+            match text(&member["problem"]) {
+                "" => text(&member["role"]).to_string(),
+                _ => format!("{}*", text(&member["role"])),
+            },
             behind(&member["match_index"]),
             behind(&member["applied_index"]),
             match (leads, is_leader) {
@@ -68,6 +75,26 @@ pub fn print(group: &Value) {
     }
     print_table(&rows);
     held_back(group).iter().for_each(|line| println!("{line}"));
+    remarks(group).iter().for_each(|line| println!("* {line}"));
+}
+
+/// How many more voters may fail, if a leader has said so.
+pub fn failures_tolerated(status: &Value) -> String {
+    let tolerated = status["failures_tolerated"].as_u64().filter(|_| !status["leader"].is_null());
+    tolerated.map_or("-".to_string(), |count| count.to_string())
+}
+
+/// What is wrong with each member that is not well.
+pub fn sick(group: &Value) -> Vec<String> {
+    let members = group["members"].as_array().into_iter().flatten();
+    let sick = members.filter(|member| !text(&member["problem"]).is_empty());
+    sick.map(|member| format!("node {} {}", member["node_id"], text(&member["problem"]))).collect()
+}
+
+/// The members that are not well, and the changes that are pending.
+pub fn remarks(group: &Value) -> Vec<String> {
+    let pending = Some(text(&group["status"]["pending_change"])).filter(|text| !text.is_empty());
+    sick(group).into_iter().chain(pending.map(|change| format!("pending: {change}"))).collect()
 }
 
 /// The feature level of the group, and that of each member. Only the leader knows them.
@@ -96,7 +123,10 @@ pub fn held_back(group: &Value) -> Vec<String> {
         if newest <= number(&status[field]) {
             continue;
         }
-        let older = members.iter().filter(|member| number(&member[field]) < newest);
+        // Feature levels begin at 1: a member with 0 has not said which it has.
+        let has_said = |member: &&Value| field != "feature_level" || number(&member[field]) > 0;
+        let older =
+            members.iter().filter(has_said).filter(|member| number(&member[field]) < newest);
         let older: Vec<String> = older
             .map(|member| format!("node {} (has {})", member["node_id"], member[field]))
             .collect();
@@ -211,6 +241,8 @@ mod tests {
                 "feature level 2 of libraft waits for node 3 (has 1)"
             ]
         );
+        let with_dead_node = group([member(1, 2, 2), member(2, 2, 2), member(3, 2, 0)]);
+        assert!(held_back(&with_dead_node).is_empty());
         assert!(held_back(&group([member(1, 2, 1), member(2, 2, 1), member(3, 2, 1)])).is_empty());
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use serde_json::{json, Value};
 
@@ -11,13 +12,38 @@ use crate::bench::Outcome;
 use crate::members;
 use crate::text::{number, print_table, size, text, utc};
 
+/// Leaders are asked for this long in all. A node may have thousands of groups.
+const LEADERS_TIME_MAX: Duration = Duration::from_secs(2);
+
 pub fn show(target: &Target) -> Outcome<()> {
     let status = ask(&target.directory, &["status"])?;
-    match target.json {
-        true => println!("{status}"),
-        false => print(&status),
+    if target.json {
+        println!("{status}");
+        return Ok(());
+    }
+    print(&status);
+    for group in as_leaders_see(&target.directory, groups(&status)) {
+        for line in members::remarks(&group) {
+            println!("* group {}: {line}", group["status"]["group_id"]);
+        }
     }
     Ok(())
+}
+
+/// The groups as their leaders see them, which alone know how the members are. A group whose leader is not known, or is not
+/// asked in time, stays as it is.
+pub fn as_leaders_see<'a>(
+    directory: &'a Path,
+    groups: impl IntoIterator<Item = &'a Value> + 'a,
+) -> impl Iterator<Item = Value> + 'a {
+    let begun = Instant::now();
+    groups.into_iter().map(move |group| {
+        let status = &group["status"];
+        let is_led_elsewhere = status["role"] != "leader" && !status["leader"].is_null();
+        let asked = (is_led_elsewhere && begun.elapsed() < LEADERS_TIME_MAX)
+            .then(|| ask(directory, &["group", &status["group_id"].to_string()]));
+        asked.and_then(Result::ok).unwrap_or_else(|| group.clone())
+    })
 }
 
 pub fn print(status: &Value) {
@@ -35,10 +61,19 @@ pub fn print(status: &Value) {
         size(number(&node["journal_bytes"]) + number(&node["checkpoint_bytes"])),
         size(number(&node["snapshot_bytes"]))
     );
-    let mut rows =
-        vec![["GROUP", "ROLE", "LEADER", "TERM", "COMMITTED", "APPLIED", "SNAPSHOT", "MEMBERS"]
-            .map(str::to_string)
-            .to_vec()];
+    let mut rows = vec![[
+        "GROUP",
+        "ROLE",
+        "LEADER",
+        "TERM",
+        "COMMITTED",
+        "APPLIED",
+        "SNAPSHOT",
+        "MEMBERS",
+        "MAY FAIL",
+    ]
+    .map(str::to_string)
+    .to_vec()];
     for group in groups(status) {
         let (members, group) = (group["members"].as_array().map_or(0, Vec::len), &group["status"]);
         rows.push(vec![
@@ -50,6 +85,7 @@ pub fn print(status: &Value) {
             group["applied_index"].to_string(),
             group["snapshot_index"].to_string(),
             members.to_string(),
+            members::failures_tolerated(group),
         ]);
     }
     match rows.len() {
@@ -66,68 +102,70 @@ pub fn print(status: &Value) {
     }
 }
 
-fn groups(status: &Value) -> &[Value] {
+pub fn groups(status: &Value) -> &[Value] {
     status["groups"].as_array().map_or(&[], |groups| groups)
 }
 
 /// What keeps the node or a group from working, as sentences.
-fn problems(status: &Value) -> Vec<String> {
-    let node = &status["node"];
-    let mut problems = Vec::new();
-    if let Some(failure) = node["failure"]["message"].as_str() {
-        problems.push(format!("the node is out of service: {failure}"));
-    }
-    if node["full"] == true {
-        problems.push(format!(
-            "the disk is full: new entries are refused until {} are free",
-            size(number(&node["free_bytes_min"]))
-        ));
-    }
-    if number(&node["disk_wait_ms"]) >= 1000 {
-        problems.push(format!("the disk has not answered for {} ms", node["disk_wait_ms"]));
-    }
-    for group in groups(status) {
-        let group = &group["status"];
-        let id = &group["group_id"];
-        if let Some(failure) = group["failure"]["message"].as_str() {
-            problems.push(format!("group {id} is out of service here: {failure}"));
-            continue;
+fn problems(status: &Value) -> Vec<&str> {
+    match status["health"]["problems"].as_array() {
+        Some(problems) => problems.iter().map(text).collect(),
+        None => {
+            vec!["the libraft of this node is older than raftctl, and does not tell its health"]
         }
-        if let Some(warning) = group["warning"]["message"].as_str() {
-            problems.push(format!("group {id}: {warning}"));
-        }
-        if let Some(progress) = snapshot_progress(group) {
-            problems.push(format!("group {id} is behind, and receives a snapshot: {progress}"));
-        }
-        if group["leader"].is_null() {
-            problems
-                .push(format!("group {id} has no leader that this node knows: nobody can write"));
-        }
-    }
-    problems
-}
-
-/// How much of a snapshot has arrived, if the replica receives one.
-fn snapshot_progress(group: &Value) -> Option<String> {
-    let bytes = number(&group["received_snapshot_bytes"]);
-    match number(&group["received_snapshot_total_bytes"]) {
-        0 => (bytes > 0).then(|| format!("{} so far", size(bytes))),
-        total_bytes => Some(format!("{} of {}", size(bytes), size(total_bytes))),
     }
 }
 
 /// Prints what is wrong. Nothing is wrong if the exit code is 0.
 pub fn health(target: &Target) -> Outcome<ExitCode> {
-    let problems = problems(&ask(&target.directory, &["status"])?);
+    let status = ask(&target.directory, &["status"])?;
+    let (problems, can_stop) = (problems(&status), status["health"]["can_stop"] == true);
     if target.json {
-        println!("{}", json!({ "healthy": problems.is_empty(), "problems": problems }));
+        println!(
+            "{}",
+            json!({ "healthy": problems.is_empty(), "can_stop": can_stop, "problems": problems })
+        );
     } else if problems.is_empty() {
         println!("the node and its groups work");
-    }
-    if !target.json {
+    } else {
         problems.iter().for_each(|problem| println!("{problem}"));
     }
     Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Prints which groups need the node, and why. None does if the exit code is 0.
+pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
+    let status = ask(&target.directory, &["status"])?;
+    let can_stop = status["health"]["can_stop"] == true;
+    let needing = groups(&status).iter().filter(|group| group["status"]["can_stop"] == false);
+    let mut reasons: Vec<String> =
+        as_leaders_see(&target.directory, needing).map(|group| why_needed(&group)).collect();
+    if !can_stop && reasons.is_empty() {
+        reasons.extend(problems(&status).into_iter().map(str::to_string));
+    }
+    if target.json {
+        println!("{}", json!({ "can_stop": can_stop, "reasons": reasons }));
+    } else if can_stop {
+        println!("all groups go on without this node");
+    } else {
+        reasons.iter().for_each(|reason| println!("{reason}"));
+    }
+    Ok(if can_stop { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn why_needed(group: &Value) -> String {
+    let (status, members) = (&group["status"], group["members"].as_array());
+    let voters = members.into_iter().flatten().filter(|member| member["role"] != "learner").count();
+    let sick = members::sick(group);
+    let why = match () {
+        () if status["leader"].is_null() => "it has no leader that this node knows".to_string(),
+        () if voters < 3 => format!("a group of {voters} needs all of its voters"),
+        () if !sick.is_empty() => sick.join("; "),
+        () => {
+            "its leader has not confirmed that the other voters are a working majority".to_string()
+        }
+    };
+    format!("group {} needs this node: {why}", status["group_id"])
 }
 
 pub fn metrics(target: &Target) -> Outcome<()> {

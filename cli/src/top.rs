@@ -7,15 +7,17 @@ use std::time::Duration;
 use crate::arguments::Target;
 use crate::ask::ask;
 use crate::bench::Outcome;
+use crate::timeout::{Timeout, NO_ANSWER, OF_QUESTIONS};
 use crate::{members, status};
 
 /// Moves to the upper left corner, and clears what is below.
 const CLEAR: &str = "\x1b[H\x1b[J";
 
-pub fn run(target: &Target, seconds: f64, times: u64) -> Outcome<()> {
+pub fn run(target: &Target, seconds: f64, times: u64, timeout: Option<Duration>) -> Outcome<()> {
     let pause = Duration::try_from_secs_f64(seconds)?;
     let mut shown = 0;
     loop {
+        let screen = Timeout::start(timeout.unwrap_or(OF_QUESTIONS), NO_ANSWER)?;
         let found = ask(&target.directory, &["status"])?;
         if target.json {
             println!("{found}");
@@ -24,12 +26,12 @@ pub fn run(target: &Target, seconds: f64, times: u64) -> Outcome<()> {
                 print!("{CLEAR}");
             }
             status::print(&found);
-            for group in found["groups"].as_array().into_iter().flatten() {
-                let group_id = group["status"]["group_id"].to_string();
+            for group in status::as_leaders_see(&target.directory, status::groups(&found)) {
                 println!();
-                members::print(&ask(&target.directory, &["group", &group_id])?);
+                members::print(&group);
             }
         }
+        drop(screen);
         std::io::stdout().flush()?;
         shown += 1;
         if shown == times {

@@ -77,7 +77,14 @@ impl Cluster {
 
     fn join(&mut self, node: Node, initial_members: &[InitialMember]) {
         let initial_members = initial_members.to_vec();
-        let options = GroupOptions { group_id: 7, initial_members, ..GroupOptions::default() };
+        // No change ends by its timeout while a test waits.
+        let proposal_timeout_ms = 10 * TIMEOUT.as_millis() as u64;
+        let options = GroupOptions {
+            group_id: 7,
+            initial_members,
+            proposal_timeout_ms,
+            ..GroupOptions::default()
+        };
         let group = node.start_group(options, Box::new(Machine)).expect("the group starts");
         self.members.push((node, group));
     }
@@ -109,6 +116,23 @@ impl Cluster {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
         command.args(arguments).env("LIBRAFT_DIRECTORY", self.directory(node_id));
         command.output().expect("raftctl runs")
+    }
+
+    /// Repeats a command until it prints this text.
+    fn until(&self, node_id: u64, arguments: &[&str], text: &str) -> Output {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let output = self.run(node_id, arguments);
+            if String::from_utf8_lossy(&output.stdout).contains(text) {
+                return output;
+            }
+            assert!(Instant::now() < deadline, "{output:?}");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    fn until_healthy(&self, node_id: u64) {
+        assert!(self.until(node_id, &["health"], "the node and its groups work").status.success());
     }
 
     fn voters(&self, node_id: u64) -> Vec<u64> {
@@ -144,7 +168,7 @@ fn an_operator_sees_and_changes_a_cluster_from_any_of_its_nodes() {
     assert_eq!(cluster.raftctl(follower, &["health"]), "the node and its groups work\n");
     // Only the leader knows how far the members are. The follower has asked it.
     let members = cluster.raftctl(follower, &["members"]);
-    assert!(members.starts_with(&format!("group 7, led by node {leader}\n")), "{members}");
+    assert!(members.starts_with(&format!("group 7, led by node {leader}; ")), "{members}");
     assert_eq!(members.matches(" ms ago").count(), 2, "{members}");
 
     // Node 4 joins, takes the place of another, and leads.
@@ -185,7 +209,8 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
         std::thread::sleep(Duration::from_millis(20));
     }
     let problem = cluster.refused(1, &["health"]);
-    assert!(problem.contains("group 7 has no leader"), "{problem}");
+    assert!(problem.contains("group 7: the group has no leader: node 2 at "), "{problem}");
+    assert!(!problem.contains("addresses"), "no node has moved: {problem}");
     assert!(cluster.refused(1, &["remove", "3"]).contains("no leader"));
     let closed = cluster.refused(2, &["status"]);
     assert!(
@@ -193,6 +218,98 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
         "{closed}"
     );
     assert!(!cluster.directory(2).join("control").exists(), "a closed node has no socket");
+}
+
+#[test]
+fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
+    let cluster = Cluster::start("can-stop");
+    let leader = cluster.leader();
+    let (follower, dead) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    for node_id in 1..=3 {
+        let output = cluster.until(node_id, &["health", "--can-stop"], "go on without this node");
+        assert!(output.status.success());
+    }
+    assert!(cluster.raftctl(follower, &["status"]).contains("3         1\n"));
+    cluster.members[dead as usize - 1].0.close().expect("it closes");
+    for node_id in [leader, follower] {
+        let needed = format!("group 7 needs this node: node {dead} does not answer");
+        assert!(!cluster.until(node_id, &["health", "--can-stop"], &needed).status.success());
+        cluster.until_healthy(node_id);
+        let status = cluster.until(node_id, &["status"], "3         0\n").stdout;
+        let status = String::from_utf8_lossy(&status);
+        assert!(status.contains(&format!("* group 7: node {dead} does not answer")), "{status}");
+        let top = cluster.raftctl(node_id, &["top", "--times", "1"]);
+        assert!(
+            top.contains("may still fail: 0\n") && top.contains(&format!("{dead}  voter*")),
+            "{top}"
+        );
+    }
+}
+
+#[test]
+fn a_node_with_a_wrong_key_says_so() {
+    let mut cluster = Cluster::with_election_ticks("wrong-key", 10);
+    cluster.members.remove(2).0.close().expect("it closes");
+    cluster.key = libraft::generate_cluster_key().expect("a key is made");
+    let node = cluster.open(3);
+    assert_eq!(cluster.refused(3, &["health"]), "no group runs on this node\n");
+    cluster.join(node, &[]);
+    cluster.until(3, &["health"], "it does not use a cluster key that this node has");
+}
+
+#[test]
+fn a_change_is_shown_while_it_waits_and_ends_with_the_raftctl_that_asked_for_it() {
+    let mut cluster = Cluster::start("interrupted");
+    let leader = cluster.leader();
+    let (follower, dead) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    cluster.members[dead as usize - 1].0.close().expect("it closes");
+    let (node, group) = (cluster.open(dead), cluster.members[leader as usize - 1].1.clone());
+    let wait_for_its_end = || {
+        let deadline = Instant::now() + TIMEOUT;
+        while !group.status().expect("it runs").pending_change.is_empty() {
+            assert!(Instant::now() < deadline, "it is still pending");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    };
+    for asked in [leader, follower] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+        command
+            .args(["remove", &follower.to_string(), "--directory"])
+            .arg(cluster.directory(asked));
+        let mut removal = command.spawn().expect("it runs");
+        cluster.until(
+            follower,
+            &["status"],
+            &format!("* group 7: pending: remove node {follower}: "),
+        );
+        removal.kill().and_then(|()| removal.wait()).expect("it is interrupted");
+        wait_for_its_end();
+    }
+    cluster.join(node, &[]);
+    cluster.until_healthy(dead);
+    assert_eq!(cluster.voters(leader), [1, 2, 3]);
+}
+
+#[test]
+fn every_command_gives_up_on_a_node_that_does_not_answer() {
+    let folder =
+        PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("mute-{}", std::process::id()));
+    std::fs::create_dir_all(&folder).expect("it is made");
+    // Through a descriptor, since the path may be too long for a socket.
+    let opened = std::fs::File::open(&folder).expect("it is there");
+    let socket = format!("/proc/self/fd/{}/control", std::os::fd::AsRawFd::as_raw_fd(&opened));
+    let _mute = std::os::unix::net::UnixListener::bind(socket).expect("it listens");
+    for command in
+        ["health", "status", "top", "remove 3", "snapshot", "backup there", "events --follow"]
+    {
+        let mut raftctl = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+        raftctl.args(command.split(' ')).args(["--timeout", "0.1", "--directory"]).arg(&folder);
+        let output = raftctl.output().expect("it runs");
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(said.starts_with("raftctl: timed out after 0.1 s"), "{command}: {said}");
+        assert_eq!(output.status.code(), Some(1));
+    }
+    std::fs::remove_dir_all(&folder).expect("it is removed");
 }
 
 #[test]
@@ -264,20 +381,12 @@ fn a_member_is_not_healthy_while_it_receives_a_snapshot() {
     // At this rate the transfer lasts longer than the test waits.
     sender.limit_snapshots(200_000, 0);
     cluster.raftctl(1, &["add", "--group", "8", "--learner", "2", &address(receiver)]);
-    let health_says = |text: &str| {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            let output = cluster.run(2, &["health"]);
-            if String::from_utf8_lossy(&output.stdout).contains(text) {
-                return output.status;
-            }
-            assert!(Instant::now() < deadline, "{output:?}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    };
-    assert!(!health_says("group 8 is behind, and receives a snapshot: ").success());
+    assert!(!cluster
+        .until(2, &["health"], "group 8: this node receives a snapshot: ")
+        .status
+        .success());
     sender.limit_snapshots(0, 0);
-    assert!(health_says("the node and its groups work").success());
+    cluster.until_healthy(2);
 }
 
 #[test]
@@ -630,6 +739,6 @@ fn an_entry_that_no_machine_can_apply_is_skipped_and_the_group_goes_on() {
     restart(&mut cluster);
     propose(&cluster, "fine").expect("the group goes on");
     for node_id in 1..=3 {
-        cluster.raftctl(node_id, &["health"]);
+        cluster.until_healthy(node_id);
     }
 }

@@ -200,6 +200,11 @@ impl Error {
         Error { code, outcome: Outcome::Rejected, message: message.into(), leader: None }
     }
 
+    /// The error of a membership change whose caller has gone.
+    pub(crate) fn cancelled() -> Error {
+        Error::rejected(Code::Stopped, "the change was given up, since its caller has gone")
+    }
+
     /// An error of a call that may still take effect.
     pub fn unknown(code: Code, message: impl Into<String>) -> Error {
         Error { code, outcome: Outcome::Unknown, message: message.into(), leader: None }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::address::check_dialable;
 use crate::backup::Backup;
+use crate::cancellation::Cancellation;
 use crate::change::Change;
 use crate::error::{Code, Error, Result};
 use crate::event::GroupEvent;
@@ -179,6 +180,16 @@ impl Group {
     /// **Errors** (the completer is then not called): `InvalidArgument`, `AddressInvalid`, `Busy`, `Closed`,
     /// `Stopped`, `Forked`, or the failure of the group.
     pub fn change_membership(&self, changes: Vec<Change>, completer: Completer) -> Result<()> {
+        self.change_membership_until(changes, Cancellation::default(), completer)
+    }
+
+    /// Like [`Group::change_membership`], for a caller that may give up: see [`Group::cancel_change`].
+    pub(crate) fn change_membership_until(
+        &self,
+        changes: Vec<Change>,
+        cancellation: Cancellation,
+        completer: Completer,
+    ) -> Result<()> {
         if changes.is_empty() {
             return Err(Error::rejected(Code::InvalidArgument, "the membership change is empty"));
         }
@@ -190,13 +201,22 @@ impl Group {
         self.check_in_service()?;
         self.handle.reserve(1, 0)?;
         let timeout_ticks = self.handle.proposal_timeout_ticks;
-        let call = Call::One { completer, bytes: 0 };
+        let call = Call::Change { completer, cancellation };
         let key = self.handle.key;
         self.command(Command::ChangeMembership { key, changes, timeout_ticks, call })
     }
 
+    /// Ends a change that still waits. One that the leader has appended to its log goes on.
+    pub(crate) fn cancel_change(&self, cancellation: &Cancellation) {
+        cancellation.cancel();
+        let event = Event::CancelChanges { is_cancelled: Call::is_cancelled };
+        // A node that closes ends all calls.
+        let _ = self.node.command(Command::Event { key: self.handle.key, event });
+    }
+
     /// Hands leadership to another voter. The call completes when another member leads the group. It fails
-    /// with `Timeout` if that takes longer than an election timeout. Only the leader can do this.
+    /// with `Timeout` if the voter does not take over within an election timeout, or cannot lead for two: the
+    /// message then says why. Only the leader can do this.
     pub fn transfer_leadership(&self, to: NodeId, completer: Completer) -> Result<()> {
         let timeout_ticks = self.node.options.election_ticks * 2;
         self.call(completer, |completion| Event::TransferLeadership {

@@ -67,6 +67,9 @@ pub struct libraft_member {
     /// The highest feature level that the member's libraft understands, as the member last
     /// reported. Only the leader knows it; on other members it is 0.
     pub feature_level: u64,
+    /// What is wrong with the member, as words for people that follow its name: "has a full disk".
+    /// Empty if nothing is. Only the leader knows it; on other members it is empty. Ends with a NUL.
+    pub problem: *const c_char,
 }
 
 /// One step of a membership change. See libraft_group_change_membership for an example.
@@ -99,8 +102,8 @@ pub struct libraft_members {
 
 pub struct MembersObject {
     members: Vec<libraft_member>,
-    /// Owns the strings that the members' addresses and texts point to.
-    _strings: Vec<(CString, CString)>,
+    /// Owns the strings that the members point to.
+    _strings: Vec<[CString; 3]>,
 }
 
 // SAFETY: the pointers lead into `_strings`, which is never changed and whose texts do not move.
@@ -110,14 +113,14 @@ unsafe impl Sync for MembersObject {}
 
 impl MembersObject {
     fn new(members: &[Member]) -> MembersObject {
-        // Neither can have a NUL.
-        let string = |text: &str| CString::new(text).unwrap_or_default();
-        let strings: Vec<(CString, CString)> =
-            members.iter().map(|member| (string(&member.address), string(&member.text))).collect();
+        // None of them can have a NUL.
+        let string = |text: &String| CString::new(text.as_str()).unwrap_or_default();
+        let texts = |member: &Member| [&member.address, &member.text, &member.problem].map(string);
+        let strings: Vec<[CString; 3]> = members.iter().map(texts).collect();
         let members = members
             .iter()
             .zip(&strings)
-            .map(|(member, (address, text))| libraft_member {
+            .map(|(member, [address, text, problem])| libraft_member {
                 raft_id: member.raft_id,
                 node_id: member.node_id,
                 incarnation: member.incarnation.0,
@@ -133,6 +136,7 @@ impl MembersObject {
                 text: text.as_ptr(),
                 machine_version: member.machine_version,
                 feature_level: member.feature_level,
+                problem: problem.as_ptr(),
             })
             .collect();
         MembersObject { members, _strings: strings }

@@ -155,6 +155,46 @@ pub unsafe extern "C" fn libraft_node_metrics(
     }
 }
 
+/// Whether the node serves, why not, and whether its groups go on without it. `raftctl health` gives
+/// the same answer. Each output may be NULL.
+///
+/// `*healthy` is 1 if the node and all of its groups serve: answer a readiness probe with it. It is 0
+/// while no group runs, or while a replica waits to be added, has no working leader, restores, lags,
+/// has not got its vote back after the node was emptied, has a warning, or has failed. It is also 0
+/// if the disk is full or hangs, the snapshot storage hangs, or the certificate has expired.
+/// `*problems` has one line of text for each cause, and is empty if the node is healthy.
+/// `*can_stop` is 1 if every group of the node goes on if the node stops now.
+///
+/// **Threads**: any thread; never blocks.
+/// **Ownership**: the caller frees `*problems` with libraft_bytes_free. It does not end with a NUL.
+/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. That the
+/// node is not healthy is no error.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_health(
+    node: *mut libraft_node,
+    healthy: *mut i32,
+    can_stop: *mut i32,
+    problems: *mut *mut libraft_bytes,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let healthy = Out::optional(healthy, "healthy")?;
+            let can_stop = Out::optional(can_stop, "can_stop")?;
+            let problems = Out::optional(problems, "problems")?;
+            let health = handle::get(node)?.node.health()?;
+            if problems.is_wanted() {
+                let lines = health.problems.iter().flat_map(|problem| [problem, "\n"]);
+                problems.set(handle::insert(bytes::Bytes::from(lines.collect::<String>()))?);
+            }
+            healthy.set(health.healthy.into());
+            can_stop.set(health.can_stop.into());
+            Ok(())
+        })
+    }
+}
+
 /// Replaces the cluster key, or the certificate, while the node runs. Give either `cluster_key` or the
 /// other three; those that are not given are NULL. They mean the same as in libraft_node_options.
 /// Nodes that are no longer accepted are disconnected. The connections to all others are renewed one

@@ -84,7 +84,7 @@ inline std::vector<Member> members(const libraft_members *list) {
                        member->applied_index, member->last_contact_ms,
                        member->sent_snapshot_bytes, member->sent_snapshot_total_bytes,
                        member->different_at_index, member->text,
-                       member->machine_version, member->feature_level});
+                       member->machine_version, member->feature_level, member->problem});
   }
   return members;
 }

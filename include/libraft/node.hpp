@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,17 @@
 #include "group.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
+
+/// Whether a node serves, and why not. `raftctl health` gives the same answer.
+struct Health {
+  /// Whether the node and all of its groups serve. Then it can take the place of another one in a
+  /// rolling restart.
+  bool healthy = false;
+  /// Whether every group of the node goes on if the node stops now.
+  bool can_stop = false;
+  /// Why the node is not healthy: one sentence for each cause, for people.
+  std::vector<std::string> problems;
+};
 
 namespace detail {
 
@@ -169,6 +181,28 @@ class Node {
     std::string copy(reinterpret_cast<const char *>(libraft_bytes_data(text)), libraft_bytes_len(text));
     libraft_bytes_free(text);
     return copy;
+  }
+
+  /// Whether the node serves, why not, and whether its groups go on without it. Answer a readiness
+  /// probe with it. Never blocks.
+  ///
+  /// Errors: Code::invalid_handle, Code::forked. That the node is not healthy is no error.
+  Result<Health> health() const {
+    std::int32_t healthy = 0, can_stop = 0;
+    libraft_bytes *text = nullptr;
+    const Result<void> asked = detail::checked([&](libraft_error **error) {
+      return libraft_node_health(handle(), &healthy, &can_stop, &text, error);
+    });
+    if (!asked) {
+      return asked.error();
+    }
+    const std::unique_ptr<libraft_bytes, void (*)(libraft_bytes *)> owned(text, libraft_bytes_free);
+    const std::string lines(reinterpret_cast<const char *>(libraft_bytes_data(text)), libraft_bytes_len(text));
+    Health answer{healthy != 0, can_stop != 0, {}};
+    for (std::size_t begin = 0, end = 0; (end = lines.find('\n', begin)) != lines.npos; begin = end + 1) {
+      answer.problems.push_back(lines.substr(begin, end - begin));
+    }
+    return answer;
   }
 
   /// Replaces the cluster key, or the certificate, while the node runs. Nodes that are no longer

@@ -137,6 +137,17 @@ struct GroupStatus {
   /// Which additions to the log and to the messages between members the group uses. It rises when
   /// the group first needs a newer one, and the libraft of every member understands it.
   std::uint64_t feature_level = 0;
+  /// How many more voters may fail before the group stops, as the leader last said. 0 if there is
+  /// no leader.
+  std::uint64_t failures_tolerated = 0;
+  /// Whether this replica serves: it is a member, has a working leader, has caught up, and has no
+  /// warning. The health of the node says why not.
+  bool healthy = false;
+  /// Whether the group goes on if this replica stops now. Not for a voter that knows no leader.
+  bool can_stop = false;
+  /// The membership changes that this node was asked for or has decided on, and what they wait for,
+  /// as text for people. Empty if there are none. Only a leader has any.
+  std::string pending_change;
 };
 
 /// A member of a group.
@@ -177,6 +188,9 @@ struct Member {
   /// The highest feature level that the member's libraft understands, as the member last reported.
   /// Only the leader knows it; on other members it is 0.
   std::uint64_t feature_level = 0;
+  /// What is wrong with the member, as words for people that follow its name: "has a full disk".
+  /// Empty if nothing is. Only the leader knows it; on other members it is empty.
+  std::string problem;
 };
 
 namespace detail {
@@ -229,6 +243,10 @@ inline GroupStatus group_status(const libraft_group_status &raw) {
   status.compared_index = raw.compared_index;
   status.machine_version = raw.machine_version;
   status.feature_level = raw.feature_level;
+  status.failures_tolerated = raw.failures_tolerated;
+  status.healthy = raw.healthy != 0;
+  status.can_stop = raw.can_stop != 0;
+  status.pending_change = raw.pending_change;
   return status;
 }
 

@@ -436,6 +436,24 @@ static void metrics_tell_the_leader_and_the_calls(void) {
   close_cluster(c);
 }
 
+static void health_tells_whether_a_node_serves_and_why_not(void) {
+  cluster *c = form();
+  int32_t healthy = 0, can_stop = 0;
+  for (int polls = 0; !healthy || !can_stop; polls++) {
+    CHECK(polls < 6000);
+    usleep(10000);
+    OK(libraft_node_health(c->node[0], &healthy, &can_stop, NULL, &failure));
+  }
+  OK(libraft_group_stop(c->group[0], &failure));
+  libraft_bytes *problems = NULL;
+  OK(libraft_node_health(c->node[0], &healthy, NULL, &problems, &failure));
+  const char *expected = "no group runs on this node\n";
+  CHECK(!healthy && libraft_bytes_len(problems) == strlen(expected));
+  CHECK(memcmp(libraft_bytes_data(problems), expected, strlen(expected)) == 0);
+  libraft_bytes_free(problems);
+  close_cluster(c);
+}
+
 static void the_cluster_key_is_changed_while_the_cluster_works(void) {
   cluster *c = form();
   char new_key[LIBRAFT_CLUSTER_KEY_BYTES], keys[2 * LIBRAFT_CLUSTER_KEY_BYTES + 1];
@@ -481,6 +499,7 @@ static void a_node_takes_a_list_of_cluster_keys(void) {
 int main(void) {
   OK(libraft_generate_cluster_key(cluster_key, sizeof cluster_key, &failure));
   RUN(metrics_tell_the_leader_and_the_calls);
+  RUN(health_tells_whether_a_node_serves_and_why_not);
   RUN(the_cluster_key_is_changed_while_the_cluster_works);
   RUN(a_node_takes_a_list_of_cluster_keys);
   RUN(all_members_apply_the_same_whoever_proposes);

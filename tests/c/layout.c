@@ -69,7 +69,7 @@ static void structs_have_the_sizes_and_offsets_of_the_abi(void) {
   AT(libraft_completer, callback, 8);
   AT(libraft_completer, queue, 16);
   AT(libraft_completer, quick, 24);
-  SIZE(libraft_member, 120);
+  SIZE(libraft_member, 128);
   AT(libraft_member, node_id, 8);
   AT(libraft_member, incarnation, 16);
   AT(libraft_member, address, 32);

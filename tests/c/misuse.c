@@ -65,6 +65,7 @@ static void null_is_an_invalid_argument_everywhere(void) {
   EXPECT(E, libraft_snapshot_reader_read_folder(NULL, "never-made", &failure));
   EXPECT(E, libraft_snapshot_reader_info(NULL, NULL, &failure));
   EXPECT(E, libraft_node_limit_snapshots(NULL, 0, 0, &failure));
+  EXPECT(E, libraft_node_health(NULL, NULL, NULL, NULL, &failure));
   EXPECT(E, libraft_node_metrics(NULL, NULL, &failure));
   EXPECT(E, libraft_node_set_credentials(NULL, NULL, NULL, NULL, NULL, &failure));
   EXPECT(E, libraft_generate_cluster_key(NULL, 0, &failure));

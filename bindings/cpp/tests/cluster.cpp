@@ -1,4 +1,5 @@
 // Groups of several nodes.
+#include <thread>
 #include <vector>
 
 #include "harness.hpp"
@@ -97,6 +98,21 @@ TEST_CASE("any member proposes, the leader changes, a newcomer gets the state") 
   ok(libraft::set_log_callback(libraft::LogLevel::off, nullptr));
   const auto wrong = libraft::set_log_callback(static_cast<libraft::LogLevel>(77), nullptr);
   CHECK(wrong.error().code() == Code::invalid_argument);
+}
+
+TEST_CASE("health tells whether a node serves, and why not") {
+  Cluster cluster;
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (!ok(cluster.nodes[0].health()).healthy) {
+    REQUIRE(std::chrono::steady_clock::now() < deadline);
+    std::this_thread::sleep_for(10ms);
+  }
+  const libraft::Health member = ok(cluster.nodes[0].health());
+  CHECK((member.problems.empty() && !member.can_stop));
+  const libraft::Health waiting = ok(cluster.nodes[2].health());
+  CHECK((!waiting.healthy && waiting.can_stop));
+  CHECK(waiting.problems ==
+        std::vector<std::string>{"group 1: this node waits to be added to the group by its leader"});
 }
 
 TEST_CASE("the cluster key is changed while the cluster works") {

@@ -18,6 +18,7 @@ export { DirectoryStorage } from './directory';
 export { LibraftError } from './error';
 export { GroupEvents } from './events';
 export { Group } from './group';
+export type { Health } from './health';
 export { Code, type Leader, type Outcome } from './interface/error';
 export * from './interface/event';
 export type { GroupOptions, InitialMember, NodeOptions } from './interface/options';

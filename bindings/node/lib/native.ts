@@ -5,6 +5,7 @@
  */
 
 import type { Backup } from './backup';
+import type { Health } from './health';
 import type { Code, Leader, Outcome } from './interface/error';
 import type { GroupEvent } from './interface/event';
 import type { SnapshotInfo } from './machine';
@@ -143,6 +144,7 @@ export interface NativeNode {
   forgetGroup(call: number, groupId: bigint): void;
   limitSnapshots(sendBytesPerSecond: number, receiveBytesPerSecond: number): NativeError | null;
   metrics(): string | NativeError;
+  health(): Health | NativeError;
   setCredentials(
     clusterKey: string,
     certificate: string,

@@ -4,6 +4,7 @@ import { ask, bridge, keepAlive, letEnd } from './bridge';
 import type { Credentials } from './credentials';
 import { fromNative, invalidArgument, isNativeError } from './error';
 import { Group } from './group';
+import type { Health } from './health';
 import { MachineHost, STOPPING, type Failure } from './host';
 import type { GroupOptions, NodeOptions } from './interface/options';
 import type { NodeStatus } from './interface/status';
@@ -126,6 +127,16 @@ export class Node implements AsyncDisposable {
     const text = this.#native.metrics();
     if (typeof text !== 'string') throw fromNative(text);
     return text;
+  }
+
+  /**
+   * Whether the node serves, why not, and whether its groups go on without it. Answer a readiness
+   * probe with it. Also works after the node was closed.
+   */
+  health(): Health {
+    const health = this.#native.health();
+    if (isNativeError(health)) throw fromNative(health);
+    return health;
   }
 
   /**

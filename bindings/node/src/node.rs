@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use libraft::lock::{Mutex, MutexGuard};
-use libraft::{Code, Credentials, Error, Node, NodeOptions, Result};
+use libraft::{Code, Credentials, Error, Health, Node, NodeOptions, Result};
 use napi::bindgen_prelude::{BigInt, Either, Object};
 use napi_derive::napi;
 
@@ -17,6 +17,13 @@ use crate::interface::status::NativeNodeStatus;
 use crate::machine::{self, HostId, JsMachine};
 use crate::mailbox::{CallId, Item, Mailbox};
 use crate::options::{id, invalid, size};
+
+#[napi(object, object_from_js = false)]
+pub struct NativeHealth {
+    pub healthy: bool,
+    pub can_stop: bool,
+    pub problems: Vec<String>,
+}
 
 #[napi]
 pub struct NativeNode {
@@ -92,6 +99,16 @@ impl NativeNode {
     pub fn metrics(&self) -> Either<String, NativeError> {
         match self.node.metrics() {
             Ok(text) => Either::A(text),
+            Err(error) => Either::B(error.into()),
+        }
+    }
+
+    #[napi(catch_unwind)]
+    pub fn health(&self) -> Either<NativeHealth, NativeError> {
+        match self.node.health() {
+            Ok(Health { healthy, can_stop, problems }) => {
+                Either::A(NativeHealth { healthy, can_stop, problems })
+            }
             Err(error) => Either::B(error.into()),
         }
     }

@@ -6,7 +6,7 @@ const { test } = require('node:test');
 
 const { Node, generateClusterKey } = require('libraft');
 
-const { Recorder, STABLE, folder, leaderOf, three } = require('./support');
+const { Recorder, STABLE, eventually, folder, leaderOf, three } = require('./support');
 
 test('the cluster key is changed while the cluster works', async (t) => {
   const { nodes, groups } = await three(t, [new Recorder(), new Recorder(), new Recorder()]);
@@ -35,6 +35,15 @@ test('metrics tell the leader and the calls', async (t) => {
   const lines = nodes[leader].metrics().split('\n');
   assert.ok(lines.includes('libraft_group_is_leader{group="1"} 1'));
   assert.ok(lines.includes('libraft_group_call_seconds_count{group="1"} 1'));
+});
+
+test('health tells whether a node serves, and why not', async (t) => {
+  const { nodes, groups } = await three(t, [new Recorder(), new Recorder(), new Recorder()]);
+  const isWell = ({ healthy, canStop }) => healthy && canStop;
+  await eventually('it serves', () => isWell(nodes[0].health()));
+  await groups[0].stop();
+  const problems = ['no group runs on this node'];
+  assert.deepEqual(nodes[0].health(), { healthy: false, canStop: true, problems });
 });
 
 test('a node with a cluster key may listen on every address', async (t) => {

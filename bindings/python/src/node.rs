@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use libraft::runtime::is_library_thread;
-use libraft::{Credentials, GroupOptions};
+use libraft::{Credentials, GroupOptions, Health};
 use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDict, PyTuple, PyType};
 
 use crate::arguments::{number, pem, text, type_name};
@@ -155,6 +156,16 @@ impl Node {
     fn metrics(&self, py: Python<'_>) -> PyResult<String> {
         interpreter::check_process().or_raise(py)?;
         self.open.node.metrics().or_raise(py)
+    }
+
+    /// Whether the node serves, why not, and whether its groups go on without it.
+    ///
+    /// Answer a readiness probe with it. Never blocks, and also works after the node was closed.
+    fn health<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        interpreter::check_process().or_raise(py)?;
+        let Health { healthy, can_stop, problems } = self.open.node.health().or_raise(py)?;
+        CLASS.import(py, "libraft.health", "Health")?.call1((healthy, can_stop, problems))
     }
 
     /// Replaces the cluster key, or the certificate, while the node runs.

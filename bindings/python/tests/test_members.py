@@ -118,6 +118,18 @@ def test_metrics_tell_the_leader_and_the_calls(trio: dict[int, Member]) -> None:
     assert 'libraft_group_call_seconds_count{group="1"} 1' in lines
 
 
+def test_health_tells_whether_a_node_serves_and_why_not(trio: dict[int, Member]) -> None:
+    leader = leader_of(trio)
+    node, other = trio[leader].node, trio[leader % 3 + 1].node
+    wait_for(lambda: node.health() == libraft.Health(healthy=True, can_stop=True, problems=[]))
+    other.close()
+    assert not other.health()
+    assert other.health().problems == ["the node was closed"]
+    wait_for(lambda: not node.health().can_stop)
+    sick = [member.node_id for member in trio[leader].group.members() if member.problem]
+    assert sick == [leader % 3 + 1]
+
+
 def test_the_cluster_key_is_changed_while_the_cluster_works(trio: dict[int, Member]) -> None:
     new = libraft.generate_cluster_key()
     # Accept the new key everywhere, then use it everywhere, then refuse the old one.

@@ -46,7 +46,9 @@ fn unconnected(directory: &Path, error: &io::Error) -> Error {
 
 fn broken(error: &io::Error) -> Error {
     let message = match error.kind() {
-        io::ErrorKind::WouldBlock => "the node does not answer: does its process hang?".to_string(),
+        io::ErrorKind::WouldBlock => {
+            format!("the node has sent nothing for {} s", SILENCE_MAX.as_secs())
+        }
         _ => format!("the connection to the node is lost: {error}"),
     };
     Error::unknown(Code::Io, message)

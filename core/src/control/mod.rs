@@ -22,6 +22,8 @@
 //!
 //! A node that does not lead the group passes `group`, `change`, `transfer` and `skip` on to the leader. The leader takes them only
 //! from members of the group, and takes no other request from another node. Both log who asked for a change.
+//!
+//! A `change` that still waits ends when its client is gone.
 
 use std::io;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -29,6 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::backup::Backup;
+use crate::cancellation::Cancellation;
 use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
 use crate::disk::FileSystem;
@@ -58,6 +61,10 @@ const SHOWN_BYTES_MAX: usize = 512;
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a node says that it still works on the answer. This also tells it whether somebody waits.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
+/// How often a node that waits looks whether its client is still there.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How long a node waits for its leader's view of a group, before it shows its own.
+const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Answers one request. Blocks for as long as that takes.
 pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Origin) {
@@ -127,17 +134,52 @@ impl Client {
         send(&mut *self.stream, bytes).map_err(|error| lost(&error))
     }
 
+    /// Fails if the client is gone. One that has only ended its own direction, as `nc -N` does, still takes a line.
+    fn check_present(&mut self) -> Result<()> {
+        match self.stream.has_input() && !self.has_answer {
+            true => self.line(""),
+            false => Ok(()),
+        }
+    }
+
     /// Waits for the result of a call. Gives up if the client is gone; the call goes on.
     fn wait_for<T>(&mut self, result: &Receiver<Result<T>>) -> Result<T> {
+        let mut said_at = self.stream.now();
         loop {
-            match result.recv_timeout(SIGN_OF_LIFE) {
+            match result.recv_timeout(LOOK_EVERY) {
                 Ok(result) => return result,
-                Err(RecvTimeoutError::Timeout) => self.line("")?,
+                Err(RecvTimeoutError::Timeout) if self.stream.now() < said_at + SIGN_OF_LIFE => {
+                    self.check_present()?
+                }
+                Err(RecvTimeoutError::Timeout) => {
+                    said_at = self.stream.now();
+                    self.line("")?
+                }
                 Err(RecvTimeoutError::Disconnected) => {
                     return Err(Error::unknown(Code::Closed, "the node is closed"));
                 }
             }
         }
+    }
+
+    /// Reads from the leader. Gives up as soon as this client is gone, so that the leader learns of it.
+    fn read_for(
+        &mut self,
+        leader: &mut dyn Stream,
+        buffer: &mut [u8],
+        timeout: Duration,
+    ) -> io::Result<usize> {
+        use io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
+        let deadline = leader.now() + timeout;
+        while leader.now() < deadline {
+            match leader.read(buffer, LOOK_EVERY) {
+                Err(error) if matches!(error.kind(), WouldBlock | TimedOut | Interrupted) => {
+                    self.check_present().map_err(io::Error::other)?
+                }
+                read => return read,
+            }
+        }
+        Err(TimedOut.into())
     }
 }
 
@@ -194,7 +236,10 @@ impl Request<'_> {
             }
             _ => {
                 let words = printable(&self.words.join(" "), SHOWN_BYTES_MAX);
-                Err(refuse(&format!("this node does not know the request '{words}': is raftctl newer than the program?")))
+                Err(refuse(&format!(
+                    "this node does not know the request '{words}': it has libraft {}",
+                    env!("CARGO_PKG_VERSION")
+                )))
             }
         }
     }
@@ -243,8 +288,8 @@ impl Request<'_> {
         let Leader { node_id, address } = leader;
         let reached_at = self.node.peer_addresses.lock().get(node_id).cloned();
         let address = reached_at.as_ref().unwrap_or(address);
-        let dial =
-            Dial { address, intent: Intent::Control, node_id: *node_id, timeout: IO_TIMEOUT };
+        let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
+        let dial = Dial { address, intent: Intent::Control, node_id: *node_id, timeout };
         let (mut stream, _, _guard) = self.node.dial(&dial)?;
         let gone = |what: &dyn std::fmt::Display| {
             let message = format!(
@@ -256,7 +301,9 @@ impl Request<'_> {
         let (mut last, mut passed_bytes) = (None, 0);
         let mut buffer = [0; 4096];
         loop {
-            let count = stream.read(&mut buffer, IO_TIMEOUT).map_err(|error| gone(&error))?;
+            let count = client
+                .read_for(&mut *stream, &mut buffer, timeout)
+                .map_err(|error| gone(&error))?;
             match (count, last) {
                 (0, Some(b'\n')) => return Ok(()),
                 (0, _) => return Err(gone(&"it has closed the connection")),
@@ -286,8 +333,11 @@ impl Request<'_> {
             }
             ["change", _, steps @ ..] => {
                 let steps = steps.chunks(5).map(change).collect::<Result<Vec<Change>>>()?;
-                let done = call(client, |completer| group.change_membership(steps, completer))?;
-                Ok(place(&done))
+                let cancellation = Cancellation::default();
+                let done = call(client, |completer| {
+                    group.change_membership_until(steps, cancellation.clone(), completer)
+                });
+                Ok(place(&done.inspect_err(|_| group.cancel_change(&cancellation))?))
             }
             _ => Err(refuse("the request has too many words or too few")),
         }

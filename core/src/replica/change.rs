@@ -78,6 +78,48 @@ impl<C> Replica<C> {
         self.begin_change(steps, None, timeout_ticks, Stage::Waiting);
     }
 
+    /// Ends the changes whose callers have gone, unless their last entry is in the log.
+    pub(super) fn cancel_changes(&mut self, is_cancelled: fn(&C) -> bool) {
+        let can_end = |call: &ChangeCall<C>| {
+            let is_made = matches!(
+                call.stage,
+                Stage::Proposed { is_last: true, .. } | Stage::Joint { is_last: true }
+            );
+            !is_made && call.completion.as_ref().is_some_and(is_cancelled)
+        };
+        for call in self.take_changes(can_end) {
+            let (group, change) = (self.options.group.group_id, describe_steps(&call.steps));
+            tracing::info!(
+                group,
+                change,
+                "a change of the members is given up, since its caller has gone"
+            );
+            self.complete_change(call.completion, Err(Error::cancelled()));
+        }
+    }
+
+    /// The changes that are not complete, and what each waits for, as text for people.
+    pub(super) fn pending_changes(&self) -> String {
+        let describe = |call: &ChangeCall<C>| {
+            let obstacle = match plan(&self.membership, &call.steps) {
+                Ok(Plan::All(_, next)) => self.obstacle(&call.readiness, &next),
+                _ => None,
+            };
+            let state = match call.stage {
+                Stage::Proposed { index, .. } => format!("entry {index} is not committed yet"),
+                Stage::Joint { .. } => "the joint configuration is not left yet".to_string(),
+                _ => obstacle.unwrap_or_else(|| self.why_no_configuration().to_string()),
+            };
+            format!("{}: {state}", describe_steps(&call.steps))
+        };
+        let changes = self.changes.iter().filter(|call| !call.steps.is_empty());
+        changes.map(describe).collect::<Vec<String>>().join("; ")
+    }
+
+    pub(super) fn changes_count(&self) -> usize {
+        self.changes.len()
+    }
+
     /// Whether a caller has asked for a change of this node that is not complete yet.
     pub(super) fn is_being_changed(&self, node_id: NodeId) -> bool {
         let asked = self.changes.iter().filter(|call| call.completion.is_some());
@@ -285,6 +327,7 @@ impl<C> Replica<C> {
             return Err(Error::rejected(Code::Internal, message));
         }
         self.notice_skipped(&membership, entry.index);
+        self.log_membership(&membership, entry.index);
         self.membership = membership;
         debug_assert!(self.history.back().is_none_or(|(index, _)| *index < entry.index));
         self.history.push_back((entry.index, change.membership().clone()));
@@ -560,4 +603,16 @@ impl<C> Replica<C> {
             self.out.completions.push((completion, failed(Outcome::Unknown)));
         }
     }
+}
+
+fn describe_steps(steps: &[Change]) -> String {
+    let describe = |Change { kind, node_id, address, .. }: &Change| match kind {
+        ChangeKind::AddLearner => format!("add node {node_id} at {address} as a learner"),
+        ChangeKind::AddVoter => format!("add node {node_id} at {address}"),
+        ChangeKind::Promote => format!("promote node {node_id}"),
+        ChangeKind::Demote => format!("demote node {node_id}"),
+        ChangeKind::Remove => format!("remove node {node_id}"),
+        ChangeKind::SetAddress => format!("move node {node_id} to {address}"),
+    };
+    steps.iter().map(describe).collect::<Vec<String>>().join(" and ")
 }

@@ -286,6 +286,7 @@ impl<C> Replica<C> {
                 self.change_membership(change, completion, timeout_ticks);
             }
             Event::BackupFetched { result } => self.backup_fetched(result),
+            Event::CancelChanges { is_cancelled } => self.cancel_changes(is_cancelled),
             Event::SkipEntry { index, completion } => self.skip_entry(index, completion),
             Event::NodeReturned { peer, address } => self.node_returned(peer, address),
             Event::TransferLeadership { to, completion, timeout_ticks } => {

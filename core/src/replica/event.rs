@@ -49,6 +49,10 @@ pub enum Event<C> {
         completion: C,
         timeout_ticks: u64,
     },
+    /// Ends the changes for whose completion `is_cancelled` is true, unless they are being made already.
+    CancelChanges {
+        is_cancelled: fn(&C) -> bool,
+    },
     /// Has the group commit that no state machine applies the entry at `index`. Also works if this replica's machine has failed.
     SkipEntry {
         index: Index,

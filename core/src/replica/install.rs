@@ -155,7 +155,9 @@ impl<C> Replica<C> {
         recorded_with: Option<u64>,
     ) -> Result<()> {
         let SnapshotMeta { snapshot, index, term, membership } = snapshot;
-        self.membership = Membership::from_bytes(&membership)?;
+        let next = Membership::from_bytes(&membership)?;
+        self.log_membership(&next, index);
+        self.membership = next;
         self.membership.check_level(self.options.feature_level)?;
         let understood = self.membership.check_machine_version(self.options.group.machine_version);
         if understood.is_err() && !is_on(Bug::IgnoreTheVersionOfASnapshot) {

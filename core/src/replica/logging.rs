@@ -1,4 +1,4 @@
-//! The log lines of a replica: who leads, when there is no leader, which voters do not answer, and what raft-rs
+//! The log lines of a replica: who leads, when there is no leader, how the membership changes, and what raft-rs
 //! logs.
 //!
 //! raft-rs logs through `slog`; that goes on to `tracing`, with the ids of the group and the replica. What it logs
@@ -11,7 +11,8 @@ use slog::{Drain, Key, Level, Logger, OwnedKVList, Record, Serializer, KV};
 use tracing::{debug, enabled, error, trace, warn};
 
 use super::core::Replica;
-use crate::ids::{GroupId, NodeId, RaftId};
+use super::membership::{ConfiguredRole, Member, Membership};
+use crate::ids::{GroupId, Index, NodeId, RaftId};
 
 /// What was logged last.
 #[derive(Debug, Default)]
@@ -46,6 +47,41 @@ impl<C> Replica<C> {
         }
     }
 
+    /// Logs how `next`, which is in force since `index`, differs from the present membership.
+    pub(super) fn log_membership(&self, next: &Membership, index: Index) {
+        if self.membership.members.is_empty() {
+            return;
+        }
+        let group = self.options.group.group_id;
+        let is_in = |member: &&Member| member.role() != ConfiguredRole::Leaving;
+        for member in next.members.iter().filter(is_in) {
+            let (node, address) = (member.node_id, &member.address);
+            let role = if member.role() == ConfiguredRole::Voter { "voter" } else { "learner" };
+            let what = match self.membership.get(member.raft_id) {
+                None => format!("was added as a {role}, at {address}"),
+                Some(before) if before.role != member.role => format!("is a {role} now"),
+                Some(before) if before.address != *address => format!("has moved to {address}"),
+                Some(_) => continue,
+            };
+            tracing::info!(group, index, "node {node} {what}");
+        }
+        for member in
+            self.membership.members.iter().filter(|member| next.get(member.raft_id).is_none())
+        {
+            let (node, incarnation) = (member.node_id, member.incarnation());
+            match next.of_node(node).next() {
+                None => tracing::info!(group, index, "node {node} was removed"),
+                Some(_) => {
+                    tracing::info!(group, index, %incarnation, "one of the two members of node {node} was removed")
+                }
+            }
+        }
+        for skipped in next.skipped.iter().filter(|entry| !self.membership.skipped.contains(entry))
+        {
+            tracing::warn!(group, index, "the group skips entry {skipped}");
+        }
+    }
+
     pub(super) fn seconds_since(&self, tick: u64) -> f64 {
         ((self.now - tick) * self.options.node.tick_ms) as f64 / 1000.0
     }
@@ -65,9 +101,9 @@ macro_rules! pass_on {
     ($self:ident, $record:ident, $level:ident, $emit:ident) => {
         // Check the level first: building the text costs far more.
         if enabled!(target: "libraft::raft", tracing::Level::$level) {
-            let (group, replica) = ($self.group_id, $self.raft_id);
+            let (group, raft_id) = ($self.group_id, $self.raft_id);
             let text = text($record);
-            $emit!(target: "libraft::raft", group, replica, "{text}");
+            $emit!(target: "libraft::raft", group, raft_id, "raft-rs, which names members by raft id: {text}");
         }
     };
 }

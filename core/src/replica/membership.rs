@@ -177,18 +177,24 @@ impl Membership {
         for member in &self.members {
             let id = member.raft_id;
             if id == 0 || id >= self.next_raft_id || member.node_id == 0 {
-                return Err(invalid(format!("the ids of member {id} are out of range")));
+                return Err(invalid(format!(
+                    "the ids of the member with raft id {id} are out of range"
+                )));
             }
             if Uuid::from_slice(&member.incarnation).is_none() {
-                return Err(invalid(format!("the incarnation of member {id} has a wrong length")));
+                return Err(invalid(format!(
+                    "the incarnation of the member with raft id {id} has a wrong length"
+                )));
             }
             if member.address.len() > ADDRESS_BYTES_MAX
                 || ConfiguredRole::try_from(member.role).is_err()
             {
-                return Err(invalid(format!("address or role of member {id} are out of range")));
+                return Err(invalid(format!(
+                    "address or role of the member with raft id {id} are out of range"
+                )));
             }
             if member.role() == ConfiguredRole::Leaving && !member.outgoing {
-                return Err(invalid(format!("member {id} has no role")));
+                return Err(invalid(format!("the member with raft id {id} has no role")));
             }
         }
         if self.voters().next().is_none() {

@@ -75,6 +75,7 @@ pub struct Condition {
     pub problems: Vec<String>,
     pub can_stop: bool,
     pub failures_tolerated: u64,
+    pub pending_change: String,
 }
 
 /// Changes when the [`Condition`] does in more than the numbers in its sentences. It costs no allocation.
@@ -84,6 +85,7 @@ pub struct ConditionKey {
     problems: u32,
     is_released: bool,
     connections_lost: u64,
+    changes: usize,
 }
 
 impl ConditionKey {
@@ -98,6 +100,7 @@ impl<C> Replica<C> {
             problems: self.problems().map(|problem| self.describe(problem).message).collect(),
             can_stop: self.can_stop(),
             failures_tolerated: self.failures_tolerated(),
+            pending_change: self.pending_changes(),
         }
     }
 
@@ -106,6 +109,7 @@ impl<C> Replica<C> {
             problems: self.problems().fold(0, |bits, problem| bits | 1 << problem as u32),
             is_released: self.leader_report().is_some_and(|report| report.can_stop),
             connections_lost: self.peer_health.connections_lost(),
+            changes: self.changes_count(),
         }
     }
 

@@ -42,7 +42,7 @@ impl<C> Replica<C> {
         }
         let is_stale = envelope.to_incarnation != self.options.incarnation;
         if is_stale && !is_on(Bug::IgnoreTheIncarnation) {
-            return self.drop_message("it is meant for another life of this node");
+            return self.drop_message("it is addressed to another incarnation of this node");
         }
         if let PeerMessage::Refused { code, message } = &envelope.body {
             let member = self.membership.get(from).map(|member| member.identity());
@@ -340,9 +340,7 @@ fn check_message(raft: &RawNode<ReplicaStorage>, from: RaftId, message: &Message
             // raft-rs ignores the commit index in a heartbeat of an earlier term.
             let is_beyond = message.term >= raft.raft.term && message.commit > last_index;
             if is_beyond && !is_on(Bug::TrustACommitBeyondTheLog) {
-                return Err(
-                    "a heartbeat commits what this log does not hold: has this node lost entries?",
-                );
+                return Err("this log lacks entries that the leader has seen it acknowledge");
             }
             Ok(())
         }
@@ -370,7 +368,7 @@ fn check_message(raft: &RawNode<ReplicaStorage>, from: RaftId, message: &Message
 /// Checks the term that a peer says it is in.
 pub fn check_term(raft: &RawNode<ReplicaStorage>, term: Term) -> Check {
     if term > raft.raft.term + TERM_STEP_MAX {
-        return Err("its term is higher than elections can have brought it: is the sender's memory or disk damaged?");
+        return Err("its term is higher than elections can have brought it");
     }
     Ok(())
 }

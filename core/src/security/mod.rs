@@ -266,7 +266,9 @@ impl Current {
             }
         };
         let algorithms = provider.signature_verification_algorithms;
-        let verifier = Arc::new(Verifier { authorities, names: names.clone(), algorithms });
+        let has_cluster_key = matches!(credentials, Credentials::ClusterKey(_));
+        let verifier =
+            Arc::new(Verifier { has_cluster_key, authorities, names: names.clone(), algorithms });
         let expires_seconds = check_own(&verifier, &own.cert, node_id)?;
         let chain = own.cert.clone();
         let own = Arc::new(rustls::sign::SingleCertAndKey::from(own));

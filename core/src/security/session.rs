@@ -393,11 +393,9 @@ impl From<TlsError> for SessionError {
             TlsError::InvalidCertificate(rustls::CertificateError::Other(other)) => {
                 other.0.to_string()
             }
-            TlsError::NoCertificatesPresented => {
-                "it has no certificate: does it have the same cluster key?".to_string()
-            }
+            TlsError::NoCertificatesPresented => "it has no certificate".to_string(),
             TlsError::InvalidMessage(_) => {
-                "it does not speak TLS: does it have a cluster key, too?".to_string()
+                "it does not speak TLS, which this node requires".to_string()
             }
             TlsError::AlertReceived(alert) => told(*alert),
             // Some errors list what the other end has offered.
@@ -407,8 +405,10 @@ impl From<TlsError> for SessionError {
 }
 
 fn told(alert: AlertDescription) -> String {
-    format!(
-        "it refuses the certificate or the version of this node ({alert:?}); its log says why. Do both nodes have \
-         the same cluster key, or the same authorities?"
-    )
+    let what = match alert {
+        AlertDescription::ProtocolVersion => "the TLS version",
+        AlertDescription::HandshakeFailure => "the TLS handshake",
+        _ => "the certificate",
+    };
+    format!("it refuses {what} of this node ({alert:?}); its log says why")
 }

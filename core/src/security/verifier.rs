@@ -21,6 +21,8 @@ use crate::printable::printable;
 #[derive(Debug)]
 pub struct Verifier {
     pub authorities: Vec<TrustAnchor<'static>>,
+    /// The authorities are made from cluster keys.
+    pub has_cluster_key: bool,
     pub names: NamePattern,
     pub algorithms: WebPkiSupportedAlgorithms,
 }
@@ -55,7 +57,8 @@ impl Verifier {
         let Some((own, intermediates)) = chain.split_first() else {
             return Err(Refusal("it has no certificate".to_string()));
         };
-        let certificate = EndEntityCert::try_from(own).map_err(|error| refusal(&error))?;
+        let certificate =
+            EndEntityCert::try_from(own).map_err(|error| refusal(&error, self.has_cluster_key))?;
         certificate
             .verify_for_usage(
                 self.algorithms.all,
@@ -66,7 +69,7 @@ impl Verifier {
                 None,
                 None,
             )
-            .map_err(|error| refusal(&error))?;
+            .map_err(|error| refusal(&error, self.has_cluster_key))?;
         let mut names = certificate.valid_uri_names();
         let (Some(name), None) = (names.next(), names.next()) else {
             let count = certificate.valid_uri_names().count();
@@ -87,17 +90,19 @@ fn shown(name: &str) -> String {
     format!("\"{}\"", printable(name, SHOWN_BYTES_MAX))
 }
 
-fn refusal(error: &webpki::Error) -> Refusal {
+fn refusal(error: &webpki::Error, has_cluster_key: bool) -> Refusal {
     use webpki::Error;
     Refusal(match error {
         Error::UnknownIssuer | Error::InvalidSignatureForPublicKey => {
-            "its certificate comes from another authority: do both nodes have the same cluster key, or the same \
-             authorities?"
-                .to_string()
+            let cause = match has_cluster_key {
+                true => "it does not use a cluster key that this node has",
+                false => "none of `authorities` has signed it",
+            };
+            format!("its certificate comes from another authority: {cause}")
         }
         Error::CertExpired { .. } => "its certificate has expired".to_string(),
         Error::CertNotValidYet { .. } => {
-            "its certificate is not valid yet: is one of the clocks wrong?".to_string()
+            "its certificate is not valid yet, by the clock of this node".to_string()
         }
         Error::CaUsedAsEndEntity => {
             "its certificate is that of an authority, and not that of a node".to_string()

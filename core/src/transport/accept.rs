@@ -55,7 +55,10 @@ pub fn listen_error(given: &str, error: &io::Error) -> Error {
         io::ErrorKind::PermissionDenied => {
             (Code::AddressInvalid, "ports below 1024 need privileges; use a higher one")
         }
-        _ => (Code::AddressInvalid, "is this an address of this machine?"),
+        io::ErrorKind::AddrNotAvailable => {
+            (Code::AddressInvalid, "no interface of this host has that address")
+        }
+        _ => (Code::AddressInvalid, "check `listen_address`"),
     };
     Error::rejected(code, format!("cannot listen on {given}: {error}; {advice}"))
 }

@@ -61,7 +61,8 @@ pub fn dial_blocking<K>(
 }
 
 /// What a node without TLS does when it is dialed with TLS.
-pub const ENDS_HANDSHAKE: &str = "it ended the TLS handshake. Does it have a cluster key, too?";
+pub const ENDS_HANDSHAKE: &str =
+    "it ended the TLS handshake without an answer, as a node without a cluster key does";
 
 /// Also returns which node the other end has proved to be.
 fn secure(
@@ -72,8 +73,7 @@ fn secure(
 ) -> Result<(Box<dyn Stream>, Option<NodeId>)> {
     let Some(security) = security else { return Ok((stream.into(), None)) };
     let refused = |error: &dyn std::fmt::Display| {
-        let message =
-            format!("the node at {address} cannot be trusted, or does not trust this one: {error}");
+        let message = format!("there is no secure connection to the node at {address}: {error}");
         Error::rejected(Code::HandshakeRefused, message)
     };
     let session = security.dialed().map_err(|error| refused(&error))?;

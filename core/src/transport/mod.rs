@@ -309,7 +309,7 @@ impl Transport {
             Err(error) => {
                 if self.log_limit.allows(self.now_ms, &error.to_string()) {
                     let group_id = envelope.group_id;
-                    tracing::error!(to, group_id, %error, "an envelope cannot be sent");
+                    tracing::error!(peer = to, group = group_id, %error, "an envelope cannot be sent");
                 }
                 false
             }

@@ -154,11 +154,11 @@ impl Hello {
             return Err(wrong_incarnation(own.identity, self.expected_incarnation));
         }
         if peer.identity.node_id == own.identity.node_id && self.intent != Intent::Identity {
-            return refuse(format!(
-                "two nodes have the id {}, or the node was given its own address as a peer's: \
-                 every node needs an id of its own",
-                own.identity.node_id,
-            ));
+            let node_id = own.identity.node_id;
+            return refuse(match peer.identity == own.identity && peer.openings == own.openings {
+                true => format!("node {node_id} has dialed itself: it was given its own address as that of another node"),
+                false => format!("two nodes have the id {node_id}: every node needs an id of its own"),
+            });
         }
         let protocol = self.protocol_max.min(PROTOCOL_MAX);
         Ok(Welcome { protocol, peer_info: own.clone() })

@@ -204,6 +204,27 @@ fn a_restore_during_which_the_storage_fails_is_repeated_until_it_succeeds() {
 }
 
 #[test]
+fn a_node_is_not_healthy_while_its_storage_hangs() {
+    let folder = Folder::new();
+    let storage = Gate::new(&folder);
+    let node = open(&folder, 1, &storage);
+    let alone = members_of(std::slice::from_ref(&node));
+    // It goes on applying while it is saved, so nothing else shows the trouble.
+    let member = start(node, &alone, MachineKind::Concurrent);
+    propose(&member.group, "kept").unwrap();
+    let health = || member.node.health().unwrap();
+    eventually("health", || health().healthy.then_some(()));
+    storage.set_shut(true);
+    let (completer, _result) = crate::support::completer();
+    member.group.take_snapshot(completer).unwrap();
+    let hangs = |problem: &String| problem.starts_with("the snapshot storage hangs: `");
+    eventually("the problem", || health().problems.iter().any(hangs).then_some(()));
+    assert!(member.node.metrics().unwrap().contains("\nlibraft_healthy 0\n"));
+    storage.set_shut(false);
+    eventually("health", || health().healthy.then_some(()));
+}
+
+#[test]
 fn a_node_closes_although_its_storage_hangs() {
     let folder = Folder::new();
     let storage = Gate::new(&folder);

@@ -173,6 +173,18 @@ pub struct libraft_group_status {
     /// Which additions to the log and to the messages between members the group uses. It rises when
     /// the group first needs a newer one, and the libraft of every member understands it.
     pub feature_level: u64,
+    /// How many more voters may fail before the group stops, as the leader last said. 0 if there is
+    /// no leader.
+    pub failures_tolerated: u64,
+    /// Whether this replica serves: it is a member, has a working leader, has caught up, and has no
+    /// warning. The health of the node says why not. 1 for yes, 0 for no.
+    pub healthy: i32,
+    /// Whether the group goes on if this replica stops now. Not for a voter that knows no leader. 1
+    /// for yes, 0 for no.
+    pub can_stop: i32,
+    /// The membership changes that this node was asked for or has decided on, and what they wait
+    /// for, as text for people. Empty if there are none. Only a leader has any. Ends with a NUL.
+    pub pending_change: [c_char; 264],
 }
 
 // SAFETY: integers only, the size first.
@@ -209,6 +221,10 @@ impl From<&GroupStatus> for libraft_group_status {
             compared_index: status.compared_index,
             machine_version: status.machine_version,
             feature_level: status.feature_level,
+            failures_tolerated: status.failures_tolerated,
+            healthy: i32::from(status.healthy),
+            can_stop: i32::from(status.can_stop),
+            pending_change: boundary::fixed_text(&status.pending_change),
         }
     }
 }

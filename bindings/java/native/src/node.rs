@@ -143,6 +143,26 @@ pub extern "system" fn Java_io_libraft_NativeNode_metrics<'local>(
     })
 }
 
+/// What `Health.java` reads.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeNode_health<'local>(
+    env: EnvUnowned<'local>,
+    _this: JObject<'local>,
+    pointer: i64,
+) -> JByteArray<'local> {
+    answer(env, |_| {
+        // SAFETY: the caller is the object that owns the pointer.
+        let java: &JavaNode = unsafe { boundary::borrow(pointer) };
+        let health = java.node.health()?;
+        let mut data = boundary::data();
+        data.byte(health.healthy.into());
+        data.byte(health.can_stop.into());
+        data.int(health.problems.len() as i32);
+        health.problems.iter().for_each(|problem| data.text(problem));
+        Ok(Some(data))
+    })
+}
+
 /// `parts` has the four texts of `Credentials.java`.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_NativeNode_setCredentials<'local>(

@@ -122,6 +122,23 @@ export interface GroupStatus {
    * the group first needs a newer one, and the libraft of every member understands it.
    */
   featureLevel: number;
+  /**
+   * How many more voters may fail before the group stops, as the leader last said. 0 if there is no
+   * leader.
+   */
+  failuresTolerated: number;
+  /**
+   * Whether this replica serves: it is a member, has a working leader, has caught up, and has no
+   * warning. The health of the node says why not.
+   */
+  healthy: boolean;
+  /** Whether the group goes on if this replica stops now. Not for a voter that knows no leader. */
+  canStop: boolean;
+  /**
+   * The membership changes that this node was asked for or has decided on, and what they wait for,
+   * as text for people. Empty if there are none. Only a leader has any.
+   */
+  pendingChange: string;
 }
 
 /**
@@ -192,6 +209,11 @@ export interface Member {
    * Only the leader knows it; on other members it is 0.
    */
   featureLevel: number;
+  /**
+   * What is wrong with the member, as words for people that follow its name: "has a full disk".
+   * Empty if nothing is. Only the leader knows it; on other members it is empty.
+   */
+  problem: string;
 }
 
 /**

@@ -77,6 +77,10 @@ pub struct NativeGroupStatus {
     pub compared_index: u64,
     pub machine_version: f64,
     pub feature_level: f64,
+    pub failures_tolerated: f64,
+    pub healthy: bool,
+    pub can_stop: bool,
+    pub pending_change: String,
 }
 
 impl From<GroupStatus> for NativeGroupStatus {
@@ -102,6 +106,10 @@ impl From<GroupStatus> for NativeGroupStatus {
             compared_index: value.compared_index,
             machine_version: value.machine_version as f64,
             feature_level: value.feature_level as f64,
+            failures_tolerated: value.failures_tolerated as f64,
+            healthy: value.healthy,
+            can_stop: value.can_stop,
+            pending_change: value.pending_change,
         }
     }
 }
@@ -122,6 +130,7 @@ pub struct NativeMember {
     pub text: String,
     pub machine_version: f64,
     pub feature_level: f64,
+    pub problem: String,
 }
 
 impl From<Member> for NativeMember {
@@ -141,6 +150,7 @@ impl From<Member> for NativeMember {
             text: value.text,
             machine_version: value.machine_version as f64,
             feature_level: value.feature_level as f64,
+            problem: value.problem,
         }
     }
 }

@@ -34,6 +34,7 @@ from libraft.events import Event, EventKind
 from libraft.exceptions import *  # noqa: F403 - one for each code
 from libraft.futures import Future
 from libraft.futures import finish as _finish_callbacks
+from libraft.health import Health
 from libraft.listener import Events
 from libraft.machine import ConcurrentStateMachine, OnDiskStateMachine, StateMachine
 from libraft.membership import Change
@@ -59,6 +60,7 @@ __all__ = [
     "Future",
     "Group",
     "GroupStatus",
+    "Health",
     "Leader",
     "Member",
     "MemberRole",

@@ -16,6 +16,7 @@ from libraft.credentials import Certificate, ClusterKey
 from libraft.errors import Error
 from libraft.events import Event
 from libraft.futures import Future
+from libraft.health import Health
 from libraft.listener import Events
 from libraft.machine import ConcurrentStateMachine, StateMachine
 from libraft.membership import Change
@@ -448,6 +449,12 @@ class Node:
 
         Answer HTTP requests for `/metrics` with it, with the content type `text/plain;
         version=0.0.4`.
+        """
+
+    def health(self) -> Health:
+        """Whether the node serves, why not, and whether its groups go on without it.
+
+        Answer a readiness probe with it. Never blocks, and also works after the node was closed.
         """
 
     def set_credentials(self, credentials: ClusterKey | Certificate) -> None:

@@ -166,6 +166,25 @@ class GroupStatus:
 
     It rises when the group first needs a newer one, and the libraft of every member understands it.
     """
+    failures_tolerated: int
+    """How many more voters may fail before the group stops, as the leader last said.
+
+    0 if there is no leader.
+    """
+    healthy: bool
+    """Whether this replica serves: it is a member, has a working leader, has caught up, and has no
+    warning.
+
+    The health of the node says why not.
+    """
+    can_stop: bool
+    """Whether the group goes on if this replica stops now. Not for a voter that knows no leader."""
+    pending_change: str
+    """The membership changes that this node was asked for or has decided on, and what they wait
+    for, as text for people.
+
+    Empty if there are none. Only a leader has any.
+    """
 
 
 @dataclass(frozen=True)
@@ -224,4 +243,9 @@ class Member:
     """The highest feature level that the member's libraft understands, as the member last reported.
 
     Only the leader knows it; on other members it is 0.
+    """
+    problem: str
+    """What is wrong with the member, as words for people that follow its name: "has a full disk".
+
+    Empty if nothing is. Only the leader knows it; on other members it is empty.
     """

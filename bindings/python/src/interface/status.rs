@@ -89,6 +89,10 @@ pub fn group_status<'py>(py: Python<'py>, value: &GroupStatus) -> PyResult<Bound
     fields.set_item("compared_index", value.compared_index)?;
     fields.set_item("machine_version", value.machine_version)?;
     fields.set_item("feature_level", value.feature_level)?;
+    fields.set_item("failures_tolerated", value.failures_tolerated)?;
+    fields.set_item("healthy", value.healthy)?;
+    fields.set_item("can_stop", value.can_stop)?;
+    fields.set_item("pending_change", &value.pending_change)?;
     CLASS.import(py, "libraft.status", "GroupStatus")?.call((), Some(&fields))
 }
 
@@ -109,5 +113,6 @@ pub fn member<'py>(py: Python<'py>, value: &Member) -> PyResult<Bound<'py, PyAny
     fields.set_item("text", &value.text)?;
     fields.set_item("machine_version", value.machine_version)?;
     fields.set_item("feature_level", value.feature_level)?;
+    fields.set_item("problem", &value.problem)?;
     CLASS.import(py, "libraft.status", "Member")?.call((), Some(&fields))
 }

@@ -2,7 +2,8 @@
 
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};
-use crate::error::{Code, Error};
+use crate::change::Change;
+use crate::error::{Code, Error, Outcome};
 use crate::ids::{NodeId, Uuid};
 use crate::log::Admission;
 use crate::message::PeerIdentity;
@@ -38,7 +39,7 @@ fn members_under_steady_load_are_healthy_and_each_may_stop() {
         live(&mut world, 2, &[3], &[2]);
         for node_id in 1..=3 {
             let expected =
-                Condition { problems: Vec::new(), can_stop: true, failures_tolerated: 1 };
+                Condition { can_stop: true, failures_tolerated: 1, ..Condition::default() };
             assert_eq!(condition(&world, node_id), expected);
         }
         live(&mut world, 1, &[], &[]);
@@ -183,4 +184,27 @@ fn a_snapshot_that_fails_is_a_warning_and_is_repeated_without_new_entries() {
     assert_eq!(world.status(1).warning.unwrap().code, Code::SaveFailed);
     live(&mut world, 40, &[], &[]);
     assert_eq!((problems(&world, 1), world.status(1).first_index), (String::new(), 4));
+}
+
+#[test]
+fn a_change_that_waits_is_shown_with_its_cause_and_has_no_effect_once_it_is_cancelled() {
+    let mut world = running(3);
+    world.crash(3);
+    let call = world.change(1, vec![Change::remove(2)]);
+    live(&mut world, 15, &[], &[]);
+    let pending = condition(&world, 1).pending_change;
+    assert!(
+        pending.starts_with("remove node 2: ") && pending.contains("node 3 does not answer"),
+        "{pending}"
+    );
+    world.step(1, Event::CancelChanges { is_cancelled: |_| false });
+    assert!(!world.is_done(call), "its caller still waits");
+    world.step(1, Event::CancelChanges { is_cancelled: |_| true });
+    assert_eq!(
+        (world.code(call).1, &*condition(&world, 1).pending_change),
+        (Outcome::Rejected, "")
+    );
+    world.restart(3).unwrap();
+    live(&mut world, 20, &[], &[]);
+    assert_eq!(world.status(2).role, Role::Follower);
 }

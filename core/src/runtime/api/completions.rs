@@ -5,6 +5,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
 use super::group_handle::GroupHandle;
+use crate::cancellation::Cancellation;
 use crate::error::Result;
 use crate::event::GroupEvent;
 use crate::lock::{Condvar, Mutex};
@@ -80,6 +81,11 @@ pub(crate) enum Call {
     Waiting {
         completer: Completer,
     },
+    /// A membership change, which its caller may give up.
+    Change {
+        completer: Completer,
+        cancellation: Cancellation,
+    },
     InBatch {
         batch: Arc<Batch>,
         position: usize,
@@ -107,10 +113,15 @@ pub(crate) enum Delivery {
 }
 
 impl Call {
+    pub(crate) fn is_cancelled(&self) -> bool {
+        matches!(self, Call::Change { cancellation, .. } if cancellation.is_cancelled())
+    }
+
     /// Returns the completion to call now: none while other results of the batch are missing.
     pub(crate) fn finish(self, result: Result<Completion>) -> Option<Delivery> {
         match self {
             Call::One { completer, bytes } => Some(Delivery::One { completer, result, bytes }),
+            Call::Change { completer, .. } => Some(Delivery::One { completer, result, bytes: 0 }),
             Call::Waiting { completer } => Some(Delivery::Waiting { completer, result }),
             Call::InBatch { batch, position } => batch.put(position, result),
         }

@@ -211,6 +211,7 @@ impl GroupHandle {
         (status.healthy, status.can_stop) = (view.problems().is_empty(), view.can_stop());
         if let Some(condition) = &view.condition {
             status.failures_tolerated = condition.failures_tolerated;
+            status.pending_change.clone_from(&condition.pending_change);
         }
         drop(view);
         status.received_snapshot_bytes = received.bytes;

@@ -22,6 +22,8 @@ pub(super) struct WaitingCalls {
 struct MembershipCall {
     number: u64,
     deadline: u64,
+    /// The new nodes, as text for people.
+    nodes: String,
     call: Call,
 }
 
@@ -86,7 +88,7 @@ impl EventLoop {
             self.refuse(key, event, Error::rejected(Code::Timeout, message));
         }
         for waiting in silent {
-            let message = "a node to be added did not say in time who it is: is it running?";
+            let message = format!("{} did not answer in time", waiting.nodes);
             self.complete(key, waiting.call, Err(Error::rejected(Code::Timeout, message)));
         }
     }
@@ -107,7 +109,11 @@ impl EventLoop {
         let number = self.random.next();
         match self.groups.get_mut(&key) {
             Some(hosted) if !matches!(hosted.stage, Stage::Failed) => {
-                let waiting = MembershipCall { number, deadline, call };
+                let added = changes.iter().filter(|change| change.kind.adds());
+                let nodes =
+                    added.map(|change| format!("node {} at {}", change.node_id, change.address));
+                let nodes = nodes.collect::<Vec<String>>().join(" or ");
+                let waiting = MembershipCall { number, deadline, nodes, call };
                 hosted.waiting_calls.for_identities.push(waiting);
             }
             hosted => {
@@ -141,6 +147,9 @@ impl EventLoop {
         completion: Call,
     ) {
         match change {
+            _ if completion.is_cancelled() => {
+                self.complete(key, completion, Err(Error::cancelled()))
+            }
             Ok(change) => {
                 self.step(key, Event::ChangeMembership { change, completion, timeout_ticks })
             }

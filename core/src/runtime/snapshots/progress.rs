@@ -95,7 +95,7 @@ impl Progress {
             peer = node_id,
             bytes,
             total_bytes,
-            "a snapshot does not move: look at the other node, the network and the disks"
+            "the transfer of a snapshot makes no progress"
         );
         self.tell(transfer, GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes });
     }

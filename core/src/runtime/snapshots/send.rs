@@ -133,12 +133,12 @@ impl SnapshotTransfer {
     }
 
     fn report(self, result: Result<()>) {
-        let (to, group) = (self.order.to, self.group_id);
+        let (to, peer, group) = (self.order.to, self.order.peer.node_id, self.group_id);
         let Moved { bytes, total_bytes } = self.progress.ended(result.as_ref().err());
         match &result {
-            Ok(()) => tracing::info!(group, to, bytes, "a snapshot was sent"),
+            Ok(()) => tracing::info!(group, peer, bytes, "a snapshot was sent"),
             Err(error) => {
-                tracing::warn!(group, to, bytes, total_bytes, %error, "a snapshot was not sent");
+                tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent");
             }
         }
         let answer = MachineAnswer::SnapshotSent { to, succeeded: result.is_ok() };

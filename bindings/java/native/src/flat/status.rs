@@ -48,6 +48,10 @@ pub fn group_status(writer: &mut Writer, status: &GroupStatus) {
     writer.long(status.compared_index);
     writer.long(status.machine_version);
     writer.long(status.feature_level);
+    writer.long(status.failures_tolerated);
+    writer.byte(u8::from(status.healthy));
+    writer.byte(u8::from(status.can_stop));
+    writer.text(&status.pending_change);
 }
 
 pub fn leader(writer: &mut Writer, leader: &Leader) {
@@ -70,4 +74,5 @@ pub fn member(writer: &mut Writer, member: &Member) {
     writer.text(&member.text);
     writer.long(member.machine_version);
     writer.long(member.feature_level);
+    writer.text(&member.problem);
 }

@@ -38,6 +38,14 @@ import java.util.UUID;
  * @param featureLevel Which additions to the log and to the messages between members the group
  *     uses. It rises when the group first needs a newer one, and the libraft of every member
  *     understands it.
+ * @param failuresTolerated How many more voters may fail before the group stops, as the leader last
+ *     said. 0 if there is no leader.
+ * @param healthy Whether this replica serves: it is a member, has a working leader, has caught up,
+ *     and has no warning. The health of the node says why not.
+ * @param canStop Whether the group goes on if this replica stops now. Not for a voter that knows no
+ *     leader.
+ * @param pendingChange The membership changes that this node was asked for or has decided on, and
+ *     what they wait for, as text for people. Empty if there are none. Only a leader has any.
  */
 public record GroupStatus(
         long groupId,
@@ -59,7 +67,11 @@ public record GroupStatus(
         long receivedSnapshotTotalBytes,
         long comparedIndex,
         long machineVersion,
-        long featureLevel) {
+        long featureLevel,
+        long failuresTolerated,
+        boolean healthy,
+        boolean canStop,
+        String pendingChange) {
 
     static GroupStatus read(FlatReader reader) {
         return new GroupStatus(
@@ -82,6 +94,10 @@ public record GroupStatus(
                 reader.readLong(),
                 reader.readLong(),
                 reader.readLong(),
-                reader.readLong());
+                reader.readLong(),
+                reader.readLong(),
+                reader.readBoolean(),
+                reader.readBoolean(),
+                reader.readText());
     }
 }

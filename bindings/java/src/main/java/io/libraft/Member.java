@@ -30,6 +30,8 @@ import java.util.UUID;
  *     last told: its {@code machineVersion}.
  * @param featureLevel The highest feature level that the member's libraft understands, as the
  *     member last reported. Only the leader knows it; on other members it is 0.
+ * @param problem What is wrong with the member, as words for people that follow its name: "has a
+ *     full disk". Empty if nothing is. Only the leader knows it; on other members it is empty.
  */
 public record Member(
         long raftId,
@@ -45,7 +47,8 @@ public record Member(
         long differentAtIndex,
         String text,
         long machineVersion,
-        long featureLevel) {
+        long featureLevel,
+        String problem) {
 
     static Member read(FlatReader reader) {
         return new Member(
@@ -62,6 +65,7 @@ public record Member(
                 reader.readLong(),
                 reader.readText(),
                 reader.readLong(),
-                reader.readLong());
+                reader.readLong(),
+                reader.readText());
     }
 }

@@ -47,6 +47,10 @@ final class NativeNode {
         limitSnapshots(pointer, sendBytesPerSecond, receiveBytesPerSecond);
     }
 
+    byte[] health() {
+        return health(pointer);
+    }
+
     byte[] metrics() {
         return metrics(pointer);
     }
@@ -83,6 +87,8 @@ final class NativeNode {
 
     private native void limitSnapshots(
             long pointer, long sendBytesPerSecond, long receiveBytesPerSecond);
+
+    private native byte[] health(long pointer);
 
     private native byte[] metrics(long pointer);
 

@@ -161,6 +161,16 @@ public final class Node implements AutoCloseable {
     }
 
     /**
+     * Whether the node serves, why not, and whether its groups go on without it. Answer a readiness
+     * probe with it. Never blocks, and also works after the node was closed.
+     *
+     * @return the health
+     */
+    public Health health() {
+        return Health.read(FlatReader.answer(handle.health()));
+    }
+
+    /**
      * Replaces the cluster key, or the certificate, while the node runs. Nodes that are no longer
      * accepted are disconnected. The connections to all others are renewed one after another,
      * without an election.

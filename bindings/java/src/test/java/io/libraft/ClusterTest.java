@@ -213,6 +213,18 @@ class ClusterTest {
     }
 
     @Test
+    void healthTellsWhetherANodeServesAndWhyNot() throws InterruptedException {
+        Node node = nodes.get(0);
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
+        while (!node.health().healthy()) {
+            assertTrue(System.nanoTime() < deadline, node.health().toString());
+            Thread.sleep(10);
+        }
+        node.close();
+        assertEquals(new Health(false, true, List.of("the node was closed")), node.health());
+    }
+
+    @Test
     void theClusterKeyIsChangedWhileTheClusterWorks() {
         String fresh = Libraft.generateClusterKey();
         // Accept the new key everywhere, then use it everywhere, then refuse the old one.
