@@ -118,6 +118,8 @@ enum Reason {
     Full,
     /// The machine does not apply.
     Machine,
+    /// Members that lag, or are new, would get no snapshot.
+    Snapshots,
     /// The leader stops, or gives up its vote.
     Leaving,
     /// Another voter has a higher priority.
@@ -228,8 +230,10 @@ impl<C> Replica<C> {
             Reason::Disk(since)
         } else if self.full_since().is_some() {
             Reason::Full
-        } else if self.only_votes || self.machine_stuck_since().is_some() {
+        } else if self.has_no_state() || self.machine_stuck_since().is_some() {
             Reason::Machine
+        } else if self.snapshots.failure.is_some() {
+            Reason::Snapshots
         } else if self.peer_health.has_above(self.options.group.priority) {
             Reason::Preferred
         } else {
@@ -246,6 +250,10 @@ impl<C> Replica<C> {
         if let Some(raft) = self.raft.as_mut() {
             raft.transfer_leader(successor);
         }
+    }
+
+    fn has_no_state(&self) -> bool {
+        self.only_votes || self.snapshots.needs_state
     }
 
     fn log_transfer(&self, successor: RaftId, reason: Reason) {
@@ -363,7 +371,8 @@ impl<C> Replica<C> {
             let suits = match reason {
                 Reason::Disk(since) => peer.acknowledged_at.is_some_and(|at| at >= since),
                 Reason::Full | Reason::Leaving => true,
-                Reason::Machine if self.only_votes && is_well => true,
+                Reason::Snapshots => is_well,
+                Reason::Machine if self.has_no_state() && is_well => true,
                 Reason::Machine => peer.reported.applied_index > self.apply.applied(),
                 Reason::Preferred => {
                     is_well && peer.reported.priority > self.options.group.priority

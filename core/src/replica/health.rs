@@ -156,6 +156,7 @@ impl<C> Replica<C> {
             self.past_commit.follow(committed, self.now, ticks);
         }
         if self.now % ticks == 0 {
+            self.proposals.sample();
             let past = &mut self.past_commit;
             (past.index, past.next_index) = (past.next_index, committed);
         }

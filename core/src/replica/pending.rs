@@ -19,6 +19,9 @@ use crate::error::{Code, Error, Result};
 use crate::ids::{RaftId, Term};
 use crate::message::Completion;
 
+/// A proposal waits for long if it has outlived so many intervals between samples.
+pub const WAIT_SAMPLES: usize = 3;
+
 pub type Done<C> = Vec<(C, Result<Completion>)>;
 
 /// A proposal that has not left.
@@ -65,6 +68,9 @@ pub struct Proposals<C> {
     next_sequence: u64,
     count: u64,
     bytes: u64,
+    /// How many proposals were made in all: now, and at each of the last samples, the oldest first.
+    made: u64,
+    made_before: [u64; WAIT_SAMPLES + 1],
 }
 
 impl<C> Proposals<C> {
@@ -79,7 +85,20 @@ impl<C> Proposals<C> {
             next_sequence: first_sequence,
             count: 0,
             bytes: 0,
+            made: 0,
+            made_before: Default::default(),
         }
+    }
+
+    /// Call it at a fixed interval.
+    pub fn sample(&mut self) {
+        self.made_before.rotate_left(1);
+        self.made_before[WAIT_SAMPLES] = self.made;
+    }
+
+    /// Whether fewer proposals are done than had been made at the oldest sample.
+    pub fn has_waited_for_long(&self) -> bool {
+        self.made - self.count < self.made_before[0]
     }
 
     /// How many proposals are not done.
@@ -113,6 +132,7 @@ impl<C> Proposals<C> {
 
     pub fn enqueue(&mut self, payload: Payload, completion: C, deadline: u64) {
         self.count += 1;
+        self.made += 1;
         self.bytes += payload.len() as u64;
         self.queue_bytes += payload.len() as u64;
         self.queue_deadline_min = self.queue_deadline_min.min(deadline);

@@ -4,6 +4,7 @@
 
 use super::core::{Phase, Replica};
 use super::membership::{ConfiguredRole, Member};
+use super::pending::WAIT_SAMPLES;
 use super::report::Ailment;
 use crate::error::{Code, Error};
 use crate::log::Admission;
@@ -35,6 +36,7 @@ enum Problem {
     Opening,
     Lags,
     Returning,
+    ProposalsWait,
 }
 
 /// Lasting trouble of the replica itself. The first one is the `warning` of its status.
@@ -54,7 +56,7 @@ const WARNINGS: [Problem; 12] = [
 ];
 
 /// What a healthy replica goes through, and what other members cause.
-const NOT_READY: [Problem; 11] = [
+const NOT_READY: [Problem; 12] = [
     Problem::Stopping,
     Problem::NotAdded,
     Problem::Fetching,
@@ -66,6 +68,7 @@ const NOT_READY: [Problem; 11] = [
     Problem::Opening,
     Problem::Lags,
     Problem::Returning,
+    Problem::ProposalsWait,
 ];
 
 /// The health of a replica, and that of its group as far as the replica knows it.
@@ -142,13 +145,26 @@ impl<C> Replica<C> {
     /// What calls are waiting for, as text for people.
     pub(super) fn what_is_missing(&self) -> String {
         let delays = |problem: &Problem| {
-            !matches!(problem, Problem::StateDiffers | Problem::SnapshotsFail | Problem::Returning)
+            !matches!(
+                problem,
+                Problem::StateDiffers
+                    | Problem::SnapshotsFail
+                    | Problem::Returning
+                    | Problem::ProposalsWait
+            )
         };
         let problems = self.problems().filter(delays).map(|problem| self.describe(problem).message);
         let problems: Vec<String> = problems.collect();
+        match problems.is_empty() {
+            true => self.describe_wait(),
+            false => problems.join("; "),
+        }
+    }
+
+    /// What calls are waiting for, if it is no problem of its own yet.
+    fn describe_wait(&self) -> String {
         let (applied, committed) = (self.apply.applied(), self.known_commit_index());
         match self.leader() {
-            _ if !problems.is_empty() => problems.join("; "),
             _ if applied < committed => self.describe(Problem::Lags).message,
             _ if self.is_transferring() => "leadership is being transferred".to_string(),
             Some(leader) if !self.leads() => {
@@ -204,6 +220,11 @@ impl<C> Replica<C> {
             Problem::Restoring => self.is_restoring() && self.machine_stuck_since().is_none(),
             Problem::Opening => !self.apply.is_open && self.machine_stuck_since().is_none(),
             Problem::Lags => has_state() && self.lags() && self.machine_stuck_since().is_none(),
+            Problem::ProposalsWait => {
+                self.proposals.has_waited_for_long()
+                    && self.hears_leader()
+                    && !self.has(Problem::Stalled)
+            }
             Problem::Returning => self.earlier_member().is_some(),
         }
     }
@@ -247,6 +268,16 @@ impl<C> Replica<C> {
             }
             Problem::Opening => said(Code::Busy, "the state machine of this node is still opening"),
             Problem::Lags => said(Code::Busy, &self.describe_own_lag()),
+            Problem::ProposalsWait => {
+                let node = &self.options.node;
+                let seconds =
+                    (WAIT_SAMPLES as u64 * node.election_ticks * node.tick_ms) as f64 / 1000.0;
+                let cause = self.describe_wait();
+                said(
+                    Code::Busy,
+                    &format!("proposals have waited for more than {seconds:.1} s: {cause}"),
+                )
+            }
             Problem::Returning => said(
                 Code::MembershipBusy,
                 "this node was emptied, and has not taken the place of its earlier member yet",
@@ -380,6 +411,9 @@ impl<C> Replica<C> {
         causes.extend(self.overload().map(|overload| overload.message));
         match causes.is_empty() {
             true => "this node leads the group, and a majority has not answered yet".to_string(),
+            false if !self.is_stalled() => {
+                format!("this node leads the group, but {}", causes.join("; "))
+            }
             false => {
                 format!("this node leads the group, but commits nothing: {}", causes.join("; "))
             }

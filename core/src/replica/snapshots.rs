@@ -426,13 +426,17 @@ impl<C> Replica<C> {
         let answers = std::mem::take(&mut self.snapshots.answers);
         let outcome = match result {
             Ok(taken) => {
-                self.snapshots.failure = None;
+                if self.snapshots.failure.take().is_some() {
+                    tracing::info!(group = self.options.group.group_id, "snapshots succeed again");
+                }
                 self.snapshot_is_there(taking, taken.bytes);
                 Ok(Completion { index: taken.index, ..Completion::default() })
             }
             Err(error) => {
                 let group = self.options.group.group_id;
-                tracing::warn!(group, "a snapshot could not be taken: {error}");
+                if self.snapshots.failure.as_ref().is_none_or(|last| last.code != error.code) {
+                    tracing::warn!(group, "a snapshot could not be taken: {error}");
+                }
                 self.snapshots.bytes_since += self.snapshots.bytes_taken;
                 if self.snapshots.is_taking_due {
                     let message =
@@ -440,7 +444,8 @@ impl<C> Replica<C> {
                     self.snapshots.failure = Some(Error::rejected(error.code, message));
                 }
                 let wait = RETRY_ELECTIONS * self.options.node.election_ticks;
-                self.snapshots.not_before = self.now + wait;
+                // A machine in memory must not spend most of its time on attempts that fail late.
+                self.snapshots.not_before = self.now + wait.max(self.now - self.snapshots.begun_at);
                 // The log that is kept for peers may take the space that it needs.
                 self.compact();
                 Err(error)

@@ -194,7 +194,8 @@ fn a_change_that_waits_is_shown_with_its_cause_and_has_no_effect_once_it_is_canc
     live(&mut world, 15, &[], &[]);
     let pending = condition(&world, 1).pending_change;
     assert!(
-        pending.starts_with("remove node 2: ") && pending.contains("node 3 does not answer"),
+        pending.starts_with("remove node 2: ")
+            && pending.contains("node 3 at host3:1 does not answer"),
         "{pending}"
     );
     world.step(1, Event::CancelChanges { is_cancelled: |_| false });
@@ -207,4 +208,39 @@ fn a_change_that_waits_is_shown_with_its_cause_and_has_no_effect_once_it_is_canc
     world.restart(3).unwrap();
     live(&mut world, 20, &[], &[]);
     assert_eq!(world.status(2).role, Role::Follower);
+}
+
+#[test]
+fn a_member_whose_proposals_wait_for_long_is_not_healthy_although_its_leader_is() {
+    let mut world = running(3);
+    let call = world.propose(2, "is lost on its way");
+    world.network.clear();
+    live(&mut world, 25, &[], &[]);
+    assert_eq!(problems(&world, 2), "");
+    live(&mut world, 20, &[], &[]);
+    assert_eq!(
+        problems(&world, 2),
+        "proposals have waited for more than 3.0 s: node 1 leads the group, and has not answered yet"
+    );
+    live(&mut world, 10, &[], &[]);
+    assert!(world.is_done(call) && problems(&world, 2).is_empty());
+}
+
+#[test]
+fn a_leader_whose_snapshots_fail_lets_a_member_lead_that_can_send_one() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        world
+            .add(options_with(node_id, &[1, 2, 3], |group| group.snapshot_log_bytes = 100))
+            .unwrap();
+    }
+    live(&mut world, 5, &[], &[]);
+    world.propose(1, &"a".repeat(100));
+    world.settle_without_machines();
+    world.work(1);
+    world.node_mut(1).work.clear();
+    let result = Err(Error::rejected(Code::SaveFailed, "no memory"));
+    world.step(1, Event::SnapshotTaken { result });
+    live(&mut world, 5, &[], &[]);
+    assert_eq!(world.status(1).role, Role::Follower);
 }
