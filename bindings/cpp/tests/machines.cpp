@@ -166,13 +166,14 @@ TEST_CASE("an entry has the version in force, and members know what the others s
     ok(group.wait_ready(timeout));
     do {
       ok(get(group.propose("before")));
-    } while (ok(group.status()).machine_version != 3);
+    } while (ok(group.members()).at(0).text.empty());
+    CHECK(ok(group.status()).machine_version == 3);
     ok(get(group.propose("after")));
     const auto member = ok(group.members()).at(0);
     CHECK(member.text == "http://here");
     CHECK(member.machine_version == 3);
   }
-  CHECK(machine->versions.front() == 0);
+  CHECK(machine->versions.front() == 3);
   CHECK(machine->versions.back() == 3);
 }
 

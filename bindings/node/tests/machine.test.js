@@ -260,9 +260,10 @@ test('an entry has the version in force, and members know what the others say', 
   const options = { machineVersion: 3, memberText: 'http://here' };
   const { group } = await alone(t, machine, { group: options });
   await group.propose('before');
-  await eventually('the version is in force', () => group.status().machineVersion === 3);
+  assert.equal(group.status().machineVersion, 3);
+  await eventually('the member has introduced itself', () => group.members()[0].text !== '');
   await group.propose('after');
-  assert.deepEqual([versions[0], versions.at(-1)], [0, 3]);
+  assert.deepEqual([versions[0], versions.at(-1)], [3, 3]);
   const [member] = group.members();
   assert.deepEqual([member.text, member.machineVersion], ['http://here', 3]);
 });

@@ -436,10 +436,10 @@ def test_the_version_in_force_and_what_a_member_says(open_node: OpenNode) -> Non
 
     with open_node() as node:
         group = start(node, Versioned(), machine_version=3, member_text="http://here")
-        while group.status().machine_version != 3:
+        assert group.status().machine_version == 3
+        while not group.members()[0].text:
             group.propose(b"before").result()
         group.propose(b"after").result()
         (member,) = group.members()
         assert (member.text, member.machine_version) == ("http://here", 3)
-    assert (versions[0], versions[-1]) == (0, 3)
-    assert versions == sorted(versions)
+    assert set(versions) == {3}

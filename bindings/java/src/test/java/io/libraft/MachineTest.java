@@ -84,9 +84,10 @@ class MachineTest {
         try (OneNode one = new OneNode(OneNode.folder(), ledger, options).ready()) {
             do {
                 one.propose("before");
-            } while (one.group.status().machineVersion() != 3);
+            } while (one.group.members().get(0).text().isEmpty());
+            assertEquals(3, one.group.status().machineVersion());
             one.propose("after");
-            assertEquals(0, versions.get(0));
+            assertEquals(3, versions.get(0));
             assertEquals(3, versions.get(versions.size() - 1));
             Member member = one.group.members().get(0);
             assertEquals("http://here", member.text());
