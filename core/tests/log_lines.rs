@@ -45,6 +45,17 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     wait_for(&["INFO this node leads the group", "group=1"], 1);
     wait_for(&["INFO the group has a new leader", "group=1"], 2);
 
+    // An operator asks a follower for a change, which passes it on.
+    let leading = support::leader(&members) as u64 + 1;
+    let follower = leading % 3 + 1;
+    let words = ["transfer", "1", &leading.to_string()];
+    libraft::control::ask(&folder.node(follower), &words).unwrap().for_each(drop);
+    for asked_by in
+        [format!("(process {})", std::process::id()), format!("asked_by=node {follower}")]
+    {
+        wait_for(&["INFO raftctl asks for a change", &asked_by, "transfer 1"], 1);
+    }
+
     // A stranger opens one connection more than may wait for a handshake. The oldest is dropped.
     let address = members[0].node.status().unwrap().address;
     let silent: Vec<_> = (0..=128).map(|_| TcpStream::connect(&address).unwrap()).collect();

@@ -54,7 +54,7 @@ fn roll_back_node_3(folder: &Folder) {
     let old = reopen(folder, 3, group_options(&[]), Behaviour::default());
     let failure = failure_of(&old.node);
     assert_eq!(failure.code, Code::WrongIdentity, "{failure}");
-    assert!(status(&old.group).failure.is_some(), "its replica goes on");
+    eventually("the end of its replica", || status(&old.group).failure);
     old.node.close().unwrap_err();
     members[0].node.close().unwrap();
 }

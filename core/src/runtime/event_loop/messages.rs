@@ -111,6 +111,8 @@ impl EventLoop {
                     self.node.peer_addresses.lock().insert(peer, address.to_string());
                 }
                 match self.peers.lost.remove(&peer) {
+                    // Any node can have itself dialed, as often as it likes.
+                    false if !self.is_member(peer) => tracing::debug!(node, peer, "connected"),
                     true => tracing::info!(node, peer, "connected again"),
                     false => tracing::info!(node, peer, "connected"),
                 }
@@ -118,7 +120,10 @@ impl EventLoop {
             Inbound::Disconnected { node_id: peer } => {
                 let node = self.node.identity.node_id;
                 self.node.peer_addresses.lock().remove(&peer);
-                if self.peers.lost.insert(peer) && !self.shutdown.has_begun() {
+                if self.is_member(peer)
+                    && self.peers.lost.insert(peer)
+                    && !self.shutdown.has_begun()
+                {
                     tracing::warn!(node, peer, "the connection is lost, and is tried again");
                 }
                 for key in self.keys_of_running_groups() {
@@ -145,6 +150,14 @@ impl EventLoop {
         for key in self.keys_of_running_groups() {
             self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
         }
+    }
+
+    /// Whether a node is a member of some group that runs here.
+    fn is_member(&self, node_id: NodeId) -> bool {
+        self.groups
+            .values()
+            .flat_map(|hosted| &hosted.peers)
+            .any(|(peer, _)| peer.node_id == node_id)
     }
 
     /// Tells the leaders of groups about members that do not answer, but whose nodes do, with another data directory.

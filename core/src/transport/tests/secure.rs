@@ -334,3 +334,21 @@ fn another_node_at_the_address_of_a_member_cannot_mark_a_directory() {
     });
     assert_eq!(mark_of(&one), None);
 }
+
+#[test]
+fn the_directory_that_a_member_left_behind_when_it_moved_is_rolled_back() {
+    let key = generate_cluster_key().unwrap();
+    let (mut moved, mut two) = (node(&key, 1), node(&key, 2));
+    moved.transport.options.openings = opened(&[5, 6]);
+    two.transport.set_peers(&[(identity(1), "127.0.0.1:1".to_string())]);
+    moved.knows(&[&two]);
+    drive(&mut [&mut moved, &mut two], "find it", |nodes| nodes[1].connected_peers() == 1);
+    drop(moved);
+    let mut left = node(&key, 1);
+    left.transport.options.openings = opened(&[5, 7]);
+    left.knows(&[&two]);
+    drive(&mut [&mut left, &mut two], "an answer", |nodes| {
+        mark_of(nodes[0]).is_some() || nodes[0].connected_peers() == 1
+    });
+    assert_eq!(mark_of(&left), Some(crate::directory::Mark::RolledBack { told_by: 2 }));
+}
