@@ -27,7 +27,7 @@ WARNINGS    := -std=c11 -Wall -Wextra -pedantic -Werror
 SYSTEM_LIBS := -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded lint \
+.PHONY: help setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
         conformance-accept exit-matrix fuzz bench bench-snapshots bench-languages sim sim-long soak soak-bindings power-cuts package-python \
         package-node package-java generate header abi-accept third-party install clean
 
@@ -118,6 +118,10 @@ STEPS   ?= 10000
 WITHOUT ?=
 sim: ## one simulated world: SEED=1 STEPS=10000 WITHOUT=loss,kill
 	@$(SIM) --seed $(SEED) --steps $(STEPS) --without "$(WITHOUT)"
+
+MINUTES ?= 20
+test-long: build ## simulate for MINUTES=20, and count how often each short-lived state was reached
+	@$(SIM) --long --minutes $(MINUTES) --steps $(STEPS)
 
 sim-long: ## simulate one world after the other, until stopped
 	@$(SIM) --long --steps $(STEPS)

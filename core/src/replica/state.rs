@@ -42,6 +42,10 @@ pub struct StateSearch {
 }
 
 impl<C> Replica<C> {
+    pub(crate) fn has_offered_state(&self) -> bool {
+        self.snapshots.search.offer.is_some()
+    }
+
     /// Whether a received snapshot may be of use later, and must be kept.
     pub(crate) fn keeps_snapshot(&self, snapshot: Uuid) -> bool {
         let kept = [&self.snapshots.search.offer, &self.snapshots.first];

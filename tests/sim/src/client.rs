@@ -7,13 +7,14 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use libraft::error::{Code, Result};
 use libraft::group::BatchCompleter;
-use libraft::ids::{GroupId, Term};
+use libraft::ids::GroupId;
 use libraft::{Completer, Completion, Error, Group};
 
-use crate::event::{Event, LifeId, MS};
+use crate::event::{Event, LifeId, Time, MS, SECOND};
 use crate::hub::{Hub, Life};
 use crate::machine::{lock, Shared};
 use crate::observation::{Answer, CallId, Observation, Operation};
+use crate::random::Random;
 use crate::registers::Payload;
 
 /// The registers that are in use.
@@ -26,6 +27,41 @@ const CALLBACK_CLIENTS: u64 = 1 << 32;
 pub struct Running {
     pub group: Group,
     pub shared: Shared,
+    /// Its `proposal_timeout_ms`.
+    pub timeout: Time,
+}
+
+/// How the clients of a world behave.
+#[derive(Clone, Copy)]
+pub struct Load {
+    /// The longest time between two calls of a client.
+    pause_max_ms: u64,
+    /// So many of ten calls are reads.
+    reads: u64,
+    /// A client waits for the end of a call before it makes the next one. Then all clients soon wait at a node that hangs.
+    waits: bool,
+}
+
+impl Load {
+    pub fn drawn(random: &mut Random) -> Load {
+        let pause_max_ms = 200 << random.below(3);
+        Load { pause_max_ms, reads: random.between(1, 7), waits: random.once_in(2) }
+    }
+}
+
+/// A call of the operator.
+pub struct Call {
+    pub what: &'static str,
+    /// `None` if it takes as long as its work does.
+    pub timeout: Option<Time>,
+    pub done: Done,
+}
+
+/// When a call must have ended, in the running time of its node.
+struct Deadline {
+    life: Life,
+    group_id: GroupId,
+    at: Time,
 }
 
 #[derive(Default)]
@@ -36,24 +72,28 @@ struct Table {
     /// Calls that have not completed: the life of the node in which they were made, and the client that
     /// waits.
     pending: BTreeMap<CallId, (LifeId, Option<usize>)>,
-    /// The highest term in which a swap of a group was applied.
-    terms: BTreeMap<GroupId, Term>,
+    deadlines: BTreeMap<CallId, Deadline>,
+    /// When a swap of a group was last acknowledged.
+    written_at: BTreeMap<GroupId, Time>,
 }
 
 /// Makes calls. Clones share their state.
 #[derive(Clone)]
 pub struct Caller {
     hub: Hub,
+    load: Load,
     table: Arc<Mutex<Table>>,
 }
 
 /// Called with the result of a call.
 pub type Done = Box<dyn FnOnce(&Result<Completion>) + Send>;
+/// Completes a call.
+pub type Finish = Box<dyn FnOnce(Result<Completion>) + Send>;
 
 impl Caller {
-    pub fn new(hub: &Hub) -> Caller {
+    pub fn new(hub: &Hub, load: Load) -> Caller {
         let table = Table { next_value: 1, ..Table::default() };
-        Caller { hub: hub.clone(), table: Arc::new(Mutex::new(table)) }
+        Caller { hub: hub.clone(), load, table: Arc::new(Mutex::new(table)) }
     }
 
     pub fn runs(&self, life: LifeId, group_id: GroupId, running: Running) {
@@ -97,15 +137,40 @@ impl Caller {
         lock(&self.table).pending.len()
     }
 
-    pub fn applied_term(&self, group_id: GroupId) -> Term {
-        lock(&self.table).terms.get(&group_id).copied().unwrap_or(0)
+    pub fn written_at(&self, group_id: GroupId) -> Time {
+        lock(&self.table).written_at.get(&group_id).copied().unwrap_or(0)
+    }
+
+    /// Reports a call that has outlived its timeout, in a group that runs on a node that `serves`.
+    pub fn overdue(&self, serves: impl Fn(usize) -> bool) -> Option<String> {
+        let Table { deadlines, pending, running, .. } = &mut *lock(&self.table);
+        deadlines.retain(|call, _| pending.contains_key(call));
+        let core = self.hub.core();
+        let (call, Deadline { life, .. }) = deadlines.iter().find(|(_, deadline)| {
+            let Deadline { life, group_id, at } = deadline;
+            core.nodes[life.node].running_time(core.now) > *at
+                && running.contains_key(&(life.id, *group_id))
+                && serves(life.node)
+        })?;
+        Some(format!("call {call} at {} has not ended, long after its timeout", life.place))
+    }
+
+    fn set_timeout(&self, call: CallId, life: &Life, group_id: GroupId, timeout: Time) {
+        let core = self.hub.core();
+        // A skewed clock runs at 70% of the speed, and the library counts in ticks.
+        let at = core.nodes[life.node].running_time(core.now) + timeout * 3 / 2 + SECOND;
+        drop(core);
+        lock(&self.table).deadlines.insert(call, Deadline { life: life.clone(), group_id, at });
     }
 
     /// Lets a client make its next call after a while.
     fn next_turn_of(&self, client: Option<usize>) {
         let Some(client) = client else { return };
         let mut core = self.hub.core();
-        let delay = core.random.skewed(1, 200) * MS;
+        let delay = match self.load.waits {
+            true => core.random.skewed(1, self.load.pause_max_ms) * MS,
+            false => core.random.between(1, self.load.pause_max_ms) * MS,
+        };
         core.after(delay, Event::Client { client });
     }
 
@@ -120,7 +185,11 @@ impl Caller {
         let call = table.next_call;
         table.next_call += 1;
         table.pending.insert(call, (life.id, client));
+        let timeout = table.running.get(&(life.id, group_id)).map(|running| running.timeout);
         drop(table);
+        if let Some(timeout) = timeout.filter(|_| !matches!(operation, Operation::Other(_))) {
+            self.set_timeout(call, life, group_id, timeout);
+        }
         let place = life.place;
         // The calls of a batch overlap, but a client makes only one call at a time. So each call counts as
         // another client's.
@@ -178,9 +247,8 @@ impl Caller {
         match result {
             Ok(completion) => {
                 self.hub.count("swaps applied");
-                let mut table = lock(&self.table);
-                let term = table.terms.entry(group_id).or_default();
-                *term = completion.term.max(*term);
+                let now = self.hub.core().now;
+                lock(&self.table).written_at.insert(group_id, now);
                 Answer::Value(value_of(&completion.result), completion)
             }
             Err(error) => Answer::Failed(error),
@@ -265,7 +333,10 @@ impl Caller {
         self.accepted(life, call, client, proposed)
     }
 
-    fn completer(&self, deliver: impl FnOnce(Result<Completion>) + Send + 'static) -> Completer {
+    pub fn completer(
+        &self,
+        deliver: impl FnOnce(Result<Completion>) + Send + 'static,
+    ) -> Completer {
         match self.draw(2) {
             0 => Completer::new(deliver),
             _ => Completer::quick(deliver),
@@ -273,15 +344,15 @@ impl Caller {
     }
 
     /// Swaps values into several registers at once.
-    pub fn batch(&self, life: &Life, group_id: GroupId, client: usize) {
+    fn batch(&self, life: &Life, group_id: GroupId, client: Option<usize>) {
         let Some(running) = self.running(life.id, group_id) else {
-            return self.next_turn_of(Some(client));
+            return self.next_turn_of(client);
         };
         let count = 2 + self.draw(8) as usize;
         let (mut calls, mut data, mut offsets) = (Vec::new(), Vec::new(), vec![0]);
         for position in 0..count {
             // The client goes on when the last swap has completed.
-            let waits = (position + 1 == count).then_some(client);
+            let waits = client.filter(|_| position + 1 == count);
             let (call, payload) = self.begin_swap(life, group_id, None, self.drawn_padding());
             lock(&self.table).pending.insert(call, (life.id, waits));
             calls.push(call);
@@ -300,7 +371,7 @@ impl Caller {
             for call in calls {
                 self.refused(life, call, &error, None);
             }
-            self.next_turn_of(Some(client));
+            self.next_turn_of(client);
         }
     }
 
@@ -338,24 +409,24 @@ impl Caller {
         &self,
         life: &Life,
         group_id: GroupId,
-        what: &'static str,
-        make: impl FnOnce(&Group, Completer) -> Result<()>,
-        done: Done,
+        Call { what, timeout, done }: Call,
+        make: impl FnOnce(&Group, Finish) -> Result<()>,
     ) {
         let Some(running) = self.running(life.id, group_id) else { return };
         let call = self.begin(life, group_id, None, Operation::Other(what));
+        timeout.inspect(|timeout| self.set_timeout(call, life, group_id, *timeout));
         let (caller, life_then) = (self.clone(), life.clone());
         let done = Arc::new(Mutex::new(Some(done)));
         let done_then = done.clone();
-        let completer = self.completer(move |result| {
+        let finish = Box::new(move |result: Result<Completion>| {
             let done = lock(&done_then).take();
-            if let Some(done) = done {
+            if let Some(done) = done.filter(|_| !life_then.is_over()) {
                 done(&result);
             }
             let answer = result.map_or_else(Answer::Failed, Answer::Done);
             caller.completed(&life_then, call, answer);
         });
-        if let Err(error) = make(&running.group, completer) {
+        if let Err(error) = make(&running.group, finish) {
             self.refused(life, call, &error, None);
             let done = lock(&done).take();
             if let Some(done) = done {
@@ -379,10 +450,14 @@ impl Caller {
 
     /// Makes the next call of a client, to a group that runs in this life.
     pub fn next_call(&self, life: &Life, group_id: GroupId, client: usize) {
+        let waiting = self.load.waits.then_some(client);
         match self.draw(10) {
-            0 => self.batch(life, group_id, client),
-            1..=3 => drop(self.read(life, group_id, Some(client), None)),
-            _ => drop(self.swap(life, group_id, Some(client), None)),
+            0 => self.batch(life, group_id, waiting),
+            drawn if drawn <= self.load.reads => drop(self.read(life, group_id, waiting, None)),
+            _ => drop(self.swap(life, group_id, waiting, None)),
+        }
+        if waiting.is_none() {
+            self.next_turn_of(Some(client));
         }
     }
 }

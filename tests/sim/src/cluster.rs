@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use libraft::directory::{claim, Claim, Identity};
-use libraft::disk::MemoryDisk;
 use libraft::error::{Code, Error, Result};
-use libraft::ids::{GroupId, Index, Uuid};
+use libraft::ids::{GroupId, Index};
 use libraft::log::Record;
 use libraft::runtime::{Environment, Network, SteppedNode, Turn};
 use libraft::snapshot::BlockSizes;
@@ -113,6 +112,7 @@ impl World {
             if let Some(what) = ends.take_in(group_id, record) {
                 observed.hub.count(what);
             }
+            observed.hub.core().watch_record(observed.node, record);
             let record = record.clone();
             observed.tell(move |see| {
                 see(&Observation::Appended { place, group_id, lsn, record: &record });
@@ -215,7 +215,7 @@ impl World {
 
     fn begin_barrier(&mut self, node: usize, barrier: libraft::log::Barrier) {
         let (longest, hangs) = (self.nodes[node].barrier_max, self.nodes[node].disk_hangs);
-        let Some(running) = &mut self.nodes[node].running else { return };
+        let Some(life) = self.nodes[node].life().map(|life| life.id) else { return };
         let mut core = self.hub.core();
         let drawn = core.random.skewed(20, longest);
         let length = if hangs { 3600 * SECOND } else { drawn };
@@ -223,20 +223,24 @@ impl World {
         // leaves all of it, or nothing.
         let at_once = core.random.once_in(2);
         let standby_from = core.now + STANDBY_AFTER;
-        core.after(length, Event::BarrierEnd { node, life: running.life.id });
+        core.after(length, Event::BarrierEnd { node, life });
         drop(core);
         let (barrier, finished) = match at_once {
-            true => (None, Some(barrier.run())),
+            true => (None, self.run_barrier(node, barrier)),
             false => (Some(barrier), None),
         };
-        running.barrier = Some(RunningBarrier { barrier, finished, standby_from });
+        if let Some(running) = &mut self.nodes[node].running {
+            running.barrier = Some(RunningBarrier { barrier, finished, standby_from });
+        }
     }
 
     pub fn barrier_end(&mut self, node: usize, life: LifeId) {
         let Some(running) = self.nodes[node].in_life(life) else { return };
         let Some(RunningBarrier { barrier, finished, .. }) = running.barrier.take() else { return };
-        let finished = finished.or_else(|| barrier.map(|barrier| barrier.run()));
-        let Some(finished) = finished else { return };
+        let finished = finished.or_else(|| self.run_barrier(node, barrier?));
+        let (Some(finished), Some(running)) = (finished, &mut self.nodes[node].running) else {
+            return;
+        };
         self.hub.count("barriers");
         let place = running.life.place;
         if let Some(lsn) = finished.durable_lsn() {
@@ -390,7 +394,7 @@ impl World {
         self.forget_tasks(life);
         self.caller.life_over(life);
         self.hub.core().close_all_of(node, life);
-        self.nodes[node].paused_until = 0;
+        self.hub.core().nodes[node].paused_until = 0;
         self.nodes[node].down_since = self.now();
     }
 
@@ -406,27 +410,6 @@ impl World {
         }
     }
 
-    /// Deletes the directory of a node that is down.
-    pub fn wipe(&mut self, node: usize) {
-        self.lose(node);
-        let mut core = self.hub.core();
-        let mut bytes = [0; 16];
-        bytes[..8].copy_from_slice(&core.random.next().to_le_bytes());
-        bytes[8] = node as u8 + 1;
-        core.counters.count("wiped");
-        core.note(|| format!("node {} is wiped", node + 1));
-        drop(core);
-        let known = &mut self.nodes[node];
-        known.incarnation = Uuid(bytes);
-        known.disk = MemoryDisk::new();
-        known.stores.clear();
-        known.views.clear();
-        known.former_views.clear();
-        (known.image, known.image_of) = (None, None);
-        (known.damaged, known.set_back) = (false, false);
-        known.lost_objects = None;
-    }
-
     /// A fault may take blocks of snapshots that have arrived at a node. If it `lasts`, it may also take those that arrive until
     /// the next call of this.
     pub fn may_lose_blocks(&mut self, node: usize, lasts: bool) {
@@ -439,7 +422,6 @@ impl World {
     pub fn lose(&mut self, node: usize) {
         let place = self.nodes[node].place();
         if self.lost.insert(place) {
-            self.nodes[node].lost_at = Some(self.nodes[node].down_since);
             self.hub.tell(move |see| see(&Observation::Lost { place }));
         }
     }

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::ops::Range;
 use std::process::ExitCode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use crate::moments::Reached;
 use crate::observation::Violation;
 use crate::report::Report;
 use crate::runner::{minimise, once_failed, run_many, run_one, Sum};
@@ -15,7 +16,7 @@ const USAGE: &str = "\
 sim --seed N [--steps K] [--without KIND,KIND] [--quiet]            one world, with its transcript
 sim --seeds A..B [--steps K] [--without KIND,KIND] [--failures N]   many worlds, on all cores
 sim --seed N --state-mib M [--quiet]                                a state of this size goes to a new member
-sim --long [--steps K]                                              worlds until stopped";
+sim --long [--minutes M] [--steps K]                                worlds until stopped, or for so long";
 /// If many worlds fail, smaller ones are searched only for this many of them.
 const MINIMISED: usize = 3;
 
@@ -28,6 +29,8 @@ struct Order {
     one: bool,
     long: bool,
     quiet: bool,
+    /// No world begins after this time.
+    time_max: Duration,
     /// A run of many worlds ends when this many have failed.
     failures_max: usize,
 }
@@ -46,8 +49,9 @@ pub fn main(arguments: &[String]) -> ExitCode {
 fn parse(arguments: &[String]) -> Option<Order> {
     let (seeds, without) = (0..0, BTreeSet::new());
     let (one, long, quiet) = (false, false, false);
+    let (steps, time_max, failures_max) = (10_000, Duration::MAX, 20);
     let mut order =
-        Order { seeds, steps: 10_000, state_mib: 0, without, one, long, quiet, failures_max: 20 };
+        Order { seeds, steps, state_mib: 0, without, one, long, quiet, time_max, failures_max };
     let mut arguments = arguments.iter();
     while let Some(argument) = arguments.next() {
         match argument.as_str() {
@@ -60,6 +64,9 @@ fn parse(arguments: &[String]) -> Option<Order> {
                 order.seeds = from.parse().ok()?..to.parse().ok()?;
             }
             "--long" => (order.seeds, order.long) = (0..u64::MAX, true),
+            "--minutes" => {
+                order.time_max = Duration::from_secs(60 * arguments.next()?.parse::<u64>().ok()?);
+            }
             "--steps" => order.steps = arguments.next()?.parse().ok()?,
             "--state-mib" => order.state_mib = arguments.next()?.parse().ok()?,
             "--failures" => order.failures_max = arguments.next()?.parse().ok()?,
@@ -112,11 +119,13 @@ fn show_many(order: &Order) -> ExitCode {
     let begun = Instant::now();
     let known = once_failed().map(|(settings, _)| settings).filter(|_| order.long);
     let worlds = known.chain(order.seeds.clone().map(|seed| order.settings(seed)));
+    let worlds = worlds.take_while(|_| begun.elapsed() < order.time_max);
     let sum = run_many(worlds, order.failures_max, |sum, report| {
         tell(report);
         progress(sum, begun);
     });
     print!("{}", sum.counters);
+    print!("\n{}", Reached { counters: &sum.counters, worlds: &sum.worlds_with });
     let (worlds, failed) = (sum.worlds, sum.failed.len());
     println!("{worlds} worlds in {:.1} s, {failed} failed", begun.elapsed().as_secs_f64());
     for report in sum.failed.iter().take(MINIMISED).filter(|_| !order.quiet) {

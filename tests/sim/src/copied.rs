@@ -25,7 +25,9 @@ impl World {
         let demands: [&Demand<'_>; 2] =
             [&|world| world.not_yet(settled_at), &|world| world.not_at_rest()];
         self.demand(&demands, settled_at + 10 * SECOND, judge);
-        if self.is_broken() || self.votes_alone(original) {
+        let place = self.nodes[original].place();
+        let is_member = self.members(1).is_some_and(|members| members.contains(&place));
+        if self.is_broken() || !is_member || self.votes_alone(original) {
             return;
         }
         let (copy, is_old) = self.copy(original);
@@ -45,7 +47,7 @@ impl World {
     fn votes_alone(&self, node: usize) -> bool {
         let place = self.nodes[node].place();
         let mut views = self.nodes.iter().flat_map(|node| node.views.values());
-        views.any(|halves| halves.iter().any(|half| half[..] == [place]))
+        views.any(|view| view.has_lone_voter(place))
     }
 
     /// Copies the directory of a node, and opens the copy at another address. Returns the number of the new
@@ -71,7 +73,7 @@ impl World {
         (copy.disk, copy.stores) = copied;
         // With the same storage it would delete the snapshots of the original.
         copy.storage = self.nodes[original].storage.as_ref().map(ObjectStore::image);
-        copy.is_copy = true;
+        (copy.is_copy, copy.machine_version) = (true, self.nodes[original].machine_version);
         let place = copy.place();
         self.nodes.push(copy);
         self.hub.count("copies run beside their original");

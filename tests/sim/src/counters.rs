@@ -33,6 +33,11 @@ impl Counters {
         }
     }
 
+    /// Counts once what has happened in another world, however often.
+    pub fn count_each(&mut self, other: &Counters) {
+        other.0.keys().for_each(|what| self.count(what));
+    }
+
     /// Adds the counts of another world.
     pub fn add_all(&mut self, other: &Counters) {
         for (what, count) in &other.0 {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::moments::Moment;
 use crate::network::Arrival;
 
 /// Microseconds of simulated time.
@@ -31,10 +32,12 @@ pub enum Event {
     Later { node: usize, life: LifeId, body: Box<dyn FnOnce() + Send> },
     /// A client makes its next call.
     Client { client: usize },
-    /// The operator of a group checks whether there is something to do.
+    /// The operator of a group does the next thing.
     Operator { group: usize },
     /// The next fault begins.
     Trouble,
+    /// A fault hits a node that has reached a short-lived state.
+    Strike { moment: Moment, node: usize },
     /// The next fault of a storage of the program begins.
     StorageTrouble,
     /// A fault that lasted for a while ends.
@@ -61,7 +64,11 @@ pub enum Relief {
     Backup {
         node: usize,
     },
-    /// The peers had enough time to notice that a directory is an older image.
+    /// A node that has started without its volume gets it back.
+    Volume {
+        node: usize,
+    },
+    /// The operator empties a directory that is an older image.
     OldImage {
         node: usize,
     },

@@ -1,30 +1,9 @@
 //! The faults of nodes, links, disks and clocks: how they begin, and how they end.
 
-use crate::event::{Event, LifeId, Relief, Time, MS, SECOND};
+use crate::event::{Event, Relief, Time, MS, SECOND};
 use crate::network::{Link, Weather};
-use crate::settings::Fault;
+use crate::settings::{Family, Fault};
 use crate::world::{World, BARRIER_MAX};
-
-/// Faults that begin at some moment. The others are there all the time.
-const MOMENTS: [Fault; 17] = [
-    Fault::Partition,
-    Fault::SlowLink,
-    Fault::Disconnect,
-    Fault::PowerCut,
-    Fault::Kill,
-    Fault::Restart,
-    Fault::SlowDisk,
-    Fault::FullDisk,
-    Fault::WriteError,
-    Fault::SyncError,
-    Fault::BitFlip,
-    Fault::Wipe,
-    Fault::OldImage,
-    Fault::ClockSkew,
-    Fault::ClockJump,
-    Fault::Pause,
-    Fault::StopGroup,
-];
 
 impl World {
     /// Decides what the network does to messages all the time.
@@ -33,12 +12,16 @@ impl World {
         let mut drawn = || self.random.pick(&often).copied().unwrap_or(100);
         let (lost, doubled, reordered) = (drawn(), drawn(), drawn());
         let delay_max = self.random.between(1, 30) * MS;
-        let when = |fault, once_in| if self.faults.contains(&fault) { once_in } else { 0 };
+        let (nodes, usual_max) = (self.nodes.len(), self.random.skewed(1, 60) * MS);
+        let links = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
+        let delays = links.map(|link| (link, self.random.skewed(0, usual_max))).collect();
+        let when = |fault, once_in| if self.has(fault) { once_in } else { 0 };
         let weather = Weather {
             lost_once_in: when(Fault::Loss, lost),
             doubled_once_in: when(Fault::Duplication, doubled),
             reordered_once_in: when(Fault::Reordering, reordered),
             delay_max,
+            delays,
         };
         self.hub.core().net.weather = weather;
     }
@@ -48,26 +31,30 @@ impl World {
         if self.healing {
             return;
         }
-        let calm = self.random.between(10 * MS, self.calm_max);
+        let calm = self.random.between(10 * MS, self.swarm.calm_max);
         self.hub.core().after(calm, Event::Trouble);
-        let node = self.random.below(self.nodes.len() as u64) as usize;
-        // One of all faults is drawn, so that leaving one out changes little else.
-        let Some(fault) = self.random.pick(&MOMENTS).copied() else { return };
-        if !self.has(fault) {
-            return;
+        let node = self.any_node();
+        if let Some(fault) = self.swarm.pick(Family::Trouble, &mut self.random) {
+            self.begin_trouble(fault, node);
         }
-        let lasts = self.random.skewed(50, 8_000) * MS;
-        self.begin_trouble(fault, node, lasts);
     }
 
-    fn begin_trouble(&mut self, fault: Fault, node: usize, lasts: Time) {
+    pub fn begin_trouble(&mut self, fault: Fault, node: usize) {
+        let lasts = self.swarm.lasts(&mut self.random);
         self.hub.note(|| format!("trouble: {fault} at node {} for {} ms", node + 1, lasts / 1000));
-        let frozen = self.now() < self.frozen_until;
         match fault {
-            Fault::Partition => self.partition(lasts),
+            Fault::Partition if self.random.once_in(2) => self.isolate(node, lasts),
+            Fault::Partition => {
+                let side: Vec<bool> = self.nodes.iter().map(|_| self.random.once_in(2)).collect();
+                let both_ways = !self.random.once_in(4);
+                self.partition(&side, both_ways, lasts);
+            }
             Fault::SlowLink => self.slow_link(node, lasts),
+            Fault::Stall => {
+                self.hub.count("stalled connections");
+                self.hub.core().stall(node, lasts / 2, lasts);
+            }
             Fault::Disconnect => self.disconnect(node),
-            Fault::PowerCut | Fault::Kill | Fault::Restart | Fault::Wipe if frozen => {}
             Fault::PowerCut => self.down(node, true, lasts),
             Fault::Kill => self.down(node, false, lasts),
             Fault::Restart => drop(self.close(node, lasts / 10)),
@@ -92,20 +79,21 @@ impl World {
                 self.relief(lasts, Relief::Disk { node });
             }
             Fault::BitFlip => self.nodes[node].flip |= self.close(node, SECOND),
-            Fault::Wipe if self.can_lose(node) => {
-                self.crash(node, false, lasts);
-                self.wipe(node);
-            }
-            Fault::OldImage => self.set_back(node),
             Fault::ClockSkew => self.skew(node, lasts),
             Fault::ClockJump => self.jump(node),
-            Fault::Pause => {
-                self.hub.count("pauses");
-                let until = self.now() + lasts;
-                self.nodes[node].paused_until = until;
-            }
-            Fault::StopGroup => self.stop_some_group(node, lasts),
+            Fault::Pause => self.pause(node, lasts),
             _ => {}
+        }
+    }
+
+    /// The process stands still. What is sent to it meanwhile arrives afterwards, on each connection at its own pace.
+    fn pause(&mut self, node: usize, lasts: Time) {
+        let mut core = self.hub.core();
+        let now = core.now;
+        if core.nodes[node].paused_until < now {
+            core.counters.count("pauses");
+            core.nodes[node].pause(now, lasts);
+            core.stall(node, lasts, SECOND);
         }
     }
 
@@ -116,7 +104,10 @@ impl World {
     /// Ends a fault.
     pub fn relieve(&mut self, relief: Relief) {
         match relief {
-            Relief::Links => self.hub.core().net.heal(),
+            Relief::Links => {
+                let now = self.now();
+                self.hub.core().net.heal(now);
+            }
             Relief::Disk { node } => self.heal_disk(node),
             Relief::Clock { node } => {
                 let mut core = self.hub.core();
@@ -125,11 +116,9 @@ impl World {
             }
             Relief::Backup { node } if !self.healing => self.set_back(node),
             Relief::Backup { .. } => {}
-            Relief::OldImage { node } => self.empty_set_back(node),
-            // While the peers witness that a node's image is old, none of them may end.
-            Relief::Kill { .. } if self.now() < self.frozen_until => {
-                self.relief(self.frozen_until - self.now(), relief);
-            }
+            Relief::Volume { node } => self.mount_volume(node),
+            Relief::OldImage { node } if self.nodes[node].set_back => self.empty(node),
+            Relief::OldImage { .. } => {}
             Relief::Kill { node, life } => {
                 if self.nodes[node].in_life(life).is_some() {
                     self.down(node, false, SECOND);
@@ -181,17 +170,19 @@ impl World {
         true
     }
 
-    fn partition(&mut self, lasts: Time) {
+    pub fn isolate(&mut self, node: usize, lasts: Time) {
+        let side: Vec<bool> = self.nodes.iter().map(|other| other.index == node).collect();
+        self.partition(&side, true, lasts);
+    }
+
+    fn partition(&mut self, side: &[bool], both_ways: bool, lasts: Time) {
         self.hub.count("partitions");
-        let count = self.nodes.len();
-        let side: Vec<bool> = (0..count).map(|_| self.random.once_in(2)).collect();
-        // The partition blocks both directions, or only one.
-        let ways = self.random.below(4);
         let mut core = self.hub.core();
-        for from in 0..count {
-            for to in (0..count).filter(|to| side[from] != side[*to]) {
-                if ways > 0 || side[from] {
-                    core.net.link(from, to).blocked = true;
+        let until = core.now + lasts;
+        for from in 0..side.len() {
+            for to in (0..side.len()).filter(|to| side[from] != side[*to]) {
+                if both_ways || side[from] {
+                    *core.net.link(from, to) = Link { blocked: true, until, ..Link::default() };
                 }
                 let within = 100 * MS + core.random.below(3 * SECOND);
                 for connection in core.connections_between(from, to) {
@@ -205,11 +196,12 @@ impl World {
 
     fn slow_link(&mut self, node: usize, lasts: Time) {
         self.hub.count("slow links");
-        let other = self.random.below(self.nodes.len() as u64) as usize;
+        let other = self.any_node();
         let link = Link {
             blocked: false,
             byte_ns: self.random.skewed(1, 100_000),
             delay: self.random.skewed(1, 500) * MS,
+            until: self.now() + lasts,
         };
         *self.hub.core().net.link(node, other) = link;
         self.relief(lasts, Relief::Links);
@@ -217,7 +209,7 @@ impl World {
 
     fn disconnect(&mut self, node: usize) {
         self.hub.count("disconnects");
-        let other = self.random.below(self.nodes.len() as u64) as usize;
+        let other = self.any_node();
         let mut core = self.hub.core();
         for connection in core.connections_between(node, other) {
             core.close(connection, 100 * MS);
@@ -252,15 +244,6 @@ impl World {
         core.turn_at(node, now);
     }
 
-    fn stop_some_group(&mut self, node: usize, lasts: Time) {
-        let Some(running) = &self.nodes[node].running else { return };
-        let groups: Vec<u64> = running.groups.keys().copied().collect();
-        let Some(group_id) = self.random.pick(&groups).copied() else { return };
-        if running.groups.get(&group_id).is_some_and(|hosted| !hosted.stopping) {
-            self.stop_group(node, group_id, lasts / 4);
-        }
-    }
-
     /// Flips a bit in a file of a node that was closed in order.
     pub fn flip_bit(&mut self, node: usize) {
         if !std::mem::take(&mut self.nodes[node].flip) || !self.can_lose(node) {
@@ -282,78 +265,5 @@ impl World {
             self.hub.count("flipped bits");
             self.nodes[node].damaged = true;
         }
-    }
-
-    /// Puts an older image of a node's directory back. Raft does not promise to survive that, so the node's
-    /// peers must refuse it. They remember the node only while they run, so none of them may end before the
-    /// directory is emptied.
-    fn set_back(&mut self, node: usize) {
-        let Some(life) = self.nodes[node].life().cloned() else { return };
-        if self.nodes[node].image.is_none() {
-            return self.copy_while_running(node, life.id);
-        }
-        if !self.can_lose(node) || !self.is_witnessed(&life) {
-            return;
-        }
-        let known = &mut self.nodes[node];
-        let (Some((disk, stores)), image_of) = (known.image.take(), known.image_of.take()) else {
-            return;
-        };
-        if image_of.is_some_and(|(of, _)| of == life.id) {
-            self.hub.count("images of the same life put back");
-        }
-        self.hub.count("older images put back");
-        self.crash(node, false, SECOND);
-        self.lose(node);
-        let known = &mut self.nodes[node];
-        (known.disk, known.stores, known.set_back) = (disk, stores, true);
-        self.may_lose_blocks(node, false);
-        self.frozen_until = self.now() + 6 * SECOND;
-        self.relief(5 * SECOND, Relief::OldImage { node });
-    }
-
-    /// Copies the directory of a running node, like a careless backup.
-    fn copy_while_running(&mut self, node: usize, life: LifeId) {
-        let known = &mut self.nodes[node];
-        let Some(running) = &known.running else { return };
-        let position = running.stepped.log_status().appended_lsn;
-        let stores = known.stores.iter().map(|(id, store)| (*id, store.after_crash(None)));
-        known.image = Some((known.disk.image(), stores.collect()));
-        known.image_of = Some((life, position));
-        let after = self.random.between(1_000, 6_000) * MS;
-        self.relief(after, Relief::Backup { node });
-    }
-
-    /// Whether every other node has met this one during its present life, at its listed address. Only then do
-    /// all of them notice that an image is put back.
-    fn is_witnessed(&self, life: &crate::hub::Life) -> bool {
-        let core = self.hub.core();
-        let heard = |other: usize| {
-            let other = (other, core.nodes[other].life);
-            let mut connections = core.net.connections.values();
-            other.1 != 0
-                && connections.any(|known| {
-                    known.from == other
-                        && known.to == (life.node, life.id)
-                        && known.carries_messages()
-                })
-        };
-        let would_notice = |other: usize| match self.nodes[life.node].image_of {
-            Some((of, position)) if of == life.id => {
-                core.net.remembers(other, life.node, life.id, position)
-            }
-            _ => true,
-        };
-        let mut others = (0..self.nodes.len()).filter(|other| *other != life.node);
-        others.all(|other| heard(other) && would_notice(other))
-    }
-
-    fn empty_set_back(&mut self, node: usize) {
-        if !self.nodes[node].set_back {
-            return;
-        }
-        self.crash(node, false, SECOND);
-        self.wipe(node);
-        self.frozen_until = 0;
     }
 }

@@ -6,19 +6,20 @@ use std::sync::{Arc, Mutex};
 use libraft::snapshot::Manifest;
 use libraft::{Completion, Role};
 
+use crate::behaviour::Behaviour;
 use crate::event::{LifeId, Time, SECOND};
-use crate::illness::Patient;
+use crate::illness::Ward;
 use crate::machine::lock;
+use crate::moments::Aim;
 use crate::network::Weather;
 use crate::node::Node;
-use crate::observation::{Judge, Violation};
+use crate::observation::{Judge, Place, Violation};
+use crate::truth::place_of;
 use crate::world::World;
 
 /// How long a healed world may take until every group has made progress.
 pub const PROGRESS_WITHIN: Time = 300 * SECOND;
-/// How many swaps one healthy member proposes beside an ill one, and how large they are: more than an ill
-/// leader has room for.
-const SWAPS_BESIDE: u64 = 24;
+/// How large the swaps beside an ill node are.
 const PADDING_BESIDE: usize = 12_000;
 /// How many calls of one probe may be pending.
 const UNDERWAY_MAX: u64 = 2;
@@ -43,6 +44,11 @@ impl Probe {
     pub fn new(swaps: u64) -> Probe {
         Probe(Arc::new(Mutex::new(Probed { swaps, reads: 1, underway: 0, life: None })))
     }
+
+    pub fn awaits_swap(&self) -> bool {
+        let probed = lock(&self.0);
+        probed.underway > 0 && probed.swaps > 0
+    }
 }
 
 /// A condition that a healed world must reach. Returns what is still missing, if anything is.
@@ -52,40 +58,31 @@ impl World {
     /// Ends all faults, and then requires progress.
     pub fn heal(&mut self, judge: &mut dyn Judge) {
         self.hub.note(|| "the world is healed".to_string());
+        self.end_faults();
+        self.let_formations_meet(judge);
         let last_life = self.last_life;
-        self.begin_healing();
-        let until = self.now() + PROGRESS_WITHIN;
-        let probes = self.probes();
-        let begin: [&Demand<'_>; 3] =
-            [&|world| world.not_restarted(last_life), &|world| world.not_replaced(), &|world| {
-                world.not_recovered()
-            }];
-        self.demand(&begin, until, judge);
-        if let Some(patient) = self.patient.filter(|_| !self.is_broken()) {
-            self.serve_beside(patient, judge);
+        self.restart_all();
+        self.wait_for(&|world| world.not_restarted(last_life), judge);
+        self.wait_until_all_serve(judge);
+        if self.random.once_in(2) && !self.is_broken() {
+            self.serve_beside_ill_nodes(judge);
+            self.wait_until_all_serve(judge);
         }
-        let until = self.now() + PROGRESS_WITHIN;
-        let end: [&Demand<'_>; 5] = [
-            &|world| world.not_replaced(),
-            &|world| world.not_probed(&probes, None),
-            &|world| world.not_equal(),
-            &|world| world.not_compared(),
-            &|world| world.not_deleted(),
-        ];
-        self.demand(&end, until, judge);
-        if let Some(node) = self.joins_quietly.filter(|_| !self.is_broken()) {
+        self.wait_for(&|world| world.not_compared(), judge);
+        self.wait_for(&|world| world.not_upgraded(), judge);
+        self.wait_for(&|world| world.not_healthy(), judge);
+        self.wait_for(&|world| world.not_deleted(), judge);
+        let node = self.any_node();
+        if self.random.once_in(4) && !self.is_broken() {
             self.join_and_lose_state(node, judge);
         }
         if !self.is_broken() {
             self.delete_later(judge);
         }
-        if let Some(original) = self.copied.filter(|_| !self.is_broken()) {
-            self.run_beside(original, judge);
-        } else if let Some(repair) = self.repair.filter(|_| !self.is_broken()) {
-            self.repair(repair, judge);
+        if self.random.once_in(4) && !self.is_broken() {
+            self.run_beside(node, judge);
         }
-        let until = self.now() + PROGRESS_WITHIN;
-        self.demand(&[&|world| world.not_closed()], until, judge);
+        self.wait_for(&|world| world.not_closed(), judge);
         let unnamed = self.nodes.iter().find_map(unnamed_block);
         if let Some(what) = unnamed.filter(|_| !self.is_broken()) {
             self.hub.break_rule(Violation { rule: "space", what });
@@ -97,31 +94,24 @@ impl World {
         self.nodes.iter().map(|_| self.groups.iter().map(|_| Probe::new(1)).collect()).collect()
     }
 
-    /// One node is ill, and all others must serve.
-    fn serve_beside(&mut self, patient: Patient, judge: &mut dyn Judge) {
-        // A node that restarts must know the end of the last membership change. Otherwise it needs the
-        // majority before it.
-        let settled_at = self.now() + SETTLED_AFTER;
-        let not_settled = |world: &mut World| {
-            (world.now() < settled_at).then(|| "time does not pass".to_string())
+    /// Every member must complete a swap and a read. Then the clients stop, and all states must be equal.
+    pub fn wait_until_all_serve(&mut self, judge: &mut dyn Judge) {
+        let probes = self.probes();
+        let not_served = |world: &mut World| {
+            let missing = world.not_repaired().or_else(|| world.not_recovered());
+            missing.or_else(|| world.not_probed(&probes, None))
         };
-        self.demand(&[&not_settled], settled_at + SECOND, judge);
-        self.fall_ill(patient);
-        // One healthy node proposes more than an ill leader has room for, so a leader that does not hand over
-        // gets stuck.
-        let loaded = self.nodes.iter().position(|node| patient.spares(node.index));
-        let probe = |node: &Node| match Some(node.index) == loaded {
-            true => Probe::new(SWAPS_BESIDE),
-            false => Probe::new(1),
-        };
-        let probes: Vec<Vec<Probe>> = self
-            .nodes
-            .iter()
-            .map(|node| self.groups.iter().map(|_| probe(node)).collect())
-            .collect();
-        let until = self.now() + patient.served_within();
-        self.demand(&[&|world| world.not_probed(&probes, Some(patient))], until, judge);
-        self.recover(patient);
+        self.wait_for(&not_served, judge);
+        self.quiet = true;
+        self.wait_until_equal(judge);
+    }
+
+    pub fn wait_until_equal(&mut self, judge: &mut dyn Judge) {
+        self.wait_for(&|world| world.not_repaired().or_else(|| world.not_equal()), judge);
+    }
+
+    pub fn wait_for(&mut self, demand: &Demand<'_>, judge: &mut dyn Judge) {
+        self.demand(&[demand], self.now() + PROGRESS_WITHIN, judge);
     }
 
     /// Runs the world until nothing is missing.
@@ -141,11 +131,12 @@ impl World {
         }
     }
 
-    fn begin_healing(&mut self) {
+    fn end_faults(&mut self) {
         self.healing = true;
         {
             let mut core = self.hub.core();
-            core.net.heal();
+            core.net.heal(Time::MAX);
+            core.aim = Aim::default();
             core.net.weather = Weather { delay_max: 1_000, ..Weather::default() };
             let now = core.now;
             core.nodes.iter_mut().for_each(|clock| clock.set_rate(now, 1_000_000));
@@ -155,13 +146,20 @@ impl World {
                 storage.heal();
             }
             self.heal_disk(node);
+        }
+    }
+
+    /// Gives every node its own volume and the newest program.
+    fn restart_all(&mut self) {
+        for node in 0..self.nodes.len() {
+            self.mount_volume(node);
             let known = &mut self.nodes[node];
-            (known.paused_until, known.flip) = (0, false);
-            known.behaviour = Default::default();
+            (known.machine_version, known.flip) = (self.newest_program, false);
+            let applies_poison = known.behaviour.applies_poison;
+            known.behaviour = Behaviour { applies_poison, ..Behaviour::default() };
             // Every node is restarted, because that also ends the callbacks that misbehave.
             if known.set_back {
-                self.crash(node, false, SECOND);
-                self.wipe(node);
+                self.empty(node);
             } else if self.random.once_in(2) || !self.close(node, SECOND) {
                 self.crash(node, false, SECOND);
             }
@@ -175,39 +173,9 @@ impl World {
         Some(format!("node {} does not restart", node.index + 1))
     }
 
-    /// Reports a lost member that is not replaced yet, or a node that does not serve.
-    pub fn not_replaced(&mut self) -> Option<String> {
-        let down = self.nodes.iter().find(|node| !node.serves());
-        if let Some(node) = down {
-            return Some(format!("node {} does not serve", node.index + 1));
-        }
-        for plan in &self.groups {
-            let group_id = plan.options.group_id;
-            let Some(members) = self.members(group_id) else {
-                return Some(format!("group {group_id} has no leader"));
-            };
-            let lost = members.iter().find(|place| self.lost.contains(place));
-            if let Some(lost) = lost {
-                return Some(format!("group {group_id} still has the member {lost:?}"));
-            }
-        }
-        None
-    }
-
     /// The members of a group, as its leader reports them.
-    pub fn members(&self, group_id: u64) -> Option<Vec<crate::observation::Place>> {
-        let led = self.nodes.iter().filter_map(|node| {
-            let group = self.caller.running(node.life()?.id, group_id)?.group;
-            let status = group.status().ok()?;
-            let members = group.members().ok()?;
-            (status.role == Role::Leader).then_some((status.term, members))
-        });
-        let (_, members) = led.max_by_key(|(term, _)| *term)?;
-        let place = |member: &libraft::Member| crate::observation::Place {
-            node_id: member.node_id,
-            incarnation: member.incarnation,
-        };
-        Some(members.iter().map(place).collect())
+    pub fn members(&self, group_id: u64) -> Option<Vec<Place>> {
+        Some(self.led(group_id as usize - 1)?.members.iter().map(place_of).collect())
     }
 
     /// The nodes that are members of a group, or what is missing.
@@ -219,15 +187,11 @@ impl World {
     }
 
     /// Reports a member on which a group has not completed its swaps and its read.
-    pub fn not_probed(
-        &mut self,
-        probes: &[Vec<Probe>],
-        patient: Option<Patient>,
-    ) -> Option<String> {
+    pub fn not_probed(&mut self, probes: &[Vec<Probe>], ward: Option<&Ward>) -> Option<String> {
         let mut missing = None;
         for (at, plan) in self.groups.iter().enumerate() {
             let group_id = plan.options.group_id;
-            if patient.is_some_and(|patient| !self.has_majority(&patient, group_id)) {
+            if ward.is_some_and(|ward| (0..self.nodes.len()).all(|n| !ward.expects(n, group_id))) {
                 continue;
             }
             let members = match self.member_nodes(group_id) {
@@ -235,11 +199,12 @@ impl World {
                 Err(what) => return Some(what),
             };
             for node in members {
-                if patient.is_some_and(|patient| !patient.spares(node.index)) {
+                if ward.is_some_and(|ward| !ward.expects(node.index, group_id)) {
                     continue;
                 }
                 // Without its storage, such a member cannot receive the snapshot that it needs.
-                let lacks_storage = patient.is_some_and(|patient| patient.lacks_storage(node));
+                let lacks_storage =
+                    ward.is_some_and(|ward| ward.has_silent_storages) && node.storage.is_some();
                 if lacks_storage && self.needs_snapshot(node, group_id) {
                     continue;
                 }
@@ -257,13 +222,12 @@ impl World {
                 missing.get_or_insert_with(|| {
                     format!("group {group_id} does not serve at node {}", node.index + 1)
                 });
-                let padding = patient.map(|_| PADDING_BESIDE);
+                let padding = ward.map(|_| PADDING_BESIDE);
                 for _ in underway..UNDERWAY_MAX.min(left) {
                     self.probe(node, group_id, probe, padding);
                 }
             }
         }
-        self.quiet = missing.is_none() && patient.is_none();
         missing
     }
 
@@ -322,6 +286,11 @@ impl World {
                 let running = node.life().and_then(|life| self.caller.running(life.id, group_id));
                 let Some(running) = running else { continue };
                 let registers = lock(&running.shared).clone();
+                let skips = running.group.status().is_ok_and(|s| plan.notebook.skips(s.formation));
+                if skips && registers.is_poisoned() {
+                    let node = node.index + 1;
+                    return Some(format!("group {group_id}: node {node} keeps a skipped entry"));
+                }
                 let (known, at) = first.get_or_insert((registers.clone(), node.index + 1));
                 if *known != registers {
                     let (here, there) = (registers.applied, known.applied);
@@ -361,6 +330,15 @@ impl World {
             }
         }
         None
+    }
+
+    /// Reports a group that does not use the version that all its programs have.
+    fn not_upgraded(&self) -> Option<String> {
+        let version = self.newest_program;
+        let is_old =
+            |group: &usize| self.led(*group).is_none_or(|led| led.status.machine_version < version);
+        let group = (0..self.groups.len()).find(is_old)?;
+        Some(format!("group {} does not use version {version}", group + 1))
     }
 
     /// Reports a block that no snapshot needs any more, or a storage that may still get one.

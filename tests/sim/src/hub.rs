@@ -4,11 +4,15 @@
 //! A world runs in one thread. The mutex exists because the traits of the core require it. No thread ever
 //! waits for it, because it is never held while code of the core or a judge runs.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
+use libraft::ids::{GroupId, Index};
+
 use crate::counters::Counters;
 use crate::event::{Event, LifeId, Queue, Time};
+use crate::moments::Aim;
 use crate::network::Net;
 use crate::observation::{Judge, Observation, Place, Violation};
 use crate::random::Random;
@@ -31,6 +35,11 @@ pub struct Core {
     pub trace: Trace,
     pub net: Net,
     pub nodes: Vec<NodeClock>,
+    pub aim: Aim,
+    /// When the leadership of a group was last offered to a node.
+    pub offered_leadership: BTreeMap<(usize, GroupId), Time>,
+    /// The entries at which a machine has failed because they are poisoned.
+    pub poisoned: BTreeSet<(GroupId, Index)>,
     told: Vec<(Time, Told)>,
     /// The lines of the transcript, if one is wanted.
     lines: Option<Vec<String>>,
@@ -50,6 +59,13 @@ pub struct NodeClock {
     rate: u64,
     /// A fault may take blocks of snapshots that arrive now.
     pub may_lose_blocks: bool,
+    /// Its process is paused until then.
+    pub paused_until: Time,
+    /// The length of all its pauses, the present one included.
+    paused_for: Time,
+    /// Its next barrier holds a change of the membership.
+    pub writes_change: bool,
+    pub apply_fails: bool,
 }
 
 const EVEN_RATE: u64 = 1_000_000;
@@ -64,6 +80,9 @@ impl Hub {
             trace: if trace { Trace::new() } else { Trace::off() },
             net: Net::new(nodes),
             nodes: (0..nodes).map(|_| NodeClock::new(0)).collect(),
+            aim: Aim::default(),
+            offered_leadership: BTreeMap::new(),
+            poisoned: BTreeSet::new(),
             told: Vec::new(),
             lines: transcript.then(Vec::new),
             violation: None,
@@ -192,7 +211,21 @@ impl NodeClock {
             shown_at: now,
             rate: EVEN_RATE,
             may_lose_blocks: false,
+            paused_until: 0,
+            paused_for: 0,
+            writes_change: false,
+            apply_fails: false,
         }
+    }
+
+    pub fn pause(&mut self, now: Time, length: Time) {
+        self.paused_until = now + length;
+        self.paused_for += length;
+    }
+
+    /// The simulated time without that in which the node was paused.
+    pub fn running_time(&self, now: Time) -> Time {
+        now.max(self.paused_until).saturating_sub(self.paused_for)
     }
 
     pub fn shows(&self, now: Time) -> Time {

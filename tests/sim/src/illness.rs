@@ -1,33 +1,73 @@
-//! One node is ill and all others are healthy. Then every group that has a majority without it must go on.
+//! Some nodes are dead or ill, each in a different way, and stay so. Every group that has a majority without them must go on.
 //!
-//! The other faults of a world begin and end. This one stays until the other nodes have served.
+//! The other faults of a world begin and end. These stay until the other nodes have served.
 
 use std::path::Path;
 
 use libraft::disk::Disk;
+use libraft::ids::GroupId;
 
 use crate::event::{Event, Time, MS, SECOND};
-use crate::node::Node;
-use crate::random::Random;
+use crate::heal::{Probe, SETTLED_AFTER};
+use crate::observation::{Judge, Violation};
 use crate::world::World;
+
+/// With a healthy majority, no more election timeouts pass without a write.
+const RESUMES_WITHIN_ELECTIONS: u64 = 10;
+/// After so many election timeouts all members know who is ill, and it lasts for so many.
+const KNOWN_AFTER_ELECTIONS: u64 = 4;
+const LASTS_ELECTIONS: u64 = 8;
+/// How many swaps one healthy member proposes: more than an ill leader has room for.
+const SWAPS_BESIDE: u64 = 24;
 
 /// What can be wrong with a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Illness {
+    Dead,
+    CutOff,
     /// Its disk does not answer.
     HungDisk,
     FullDisk,
     /// The callbacks of its machines do not return.
     StuckMachines,
-    /// It has just started, and its machines are still opening or being restored. Another node is away.
+    /// `apply` fails.
+    FailedMachines,
+    /// It has just started, and its machines are still opening or being restored.
     Opening,
-    /// Its machines have lost the state that they kept on the disk. Another node is away.
+    /// Its machines have lost the state that they kept on the disk.
     WithoutState,
-    /// Files of its snapshots are damaged or lost. Another node is away.
+    /// Files of its snapshots are damaged or lost.
     DamagedSnapshots,
-    /// No storage of the program answers, on any node. Either all nodes run and must serve; or this one has just started, and
-    /// another one is away.
-    SilentStorages,
+    /// It has just started, while the storages are silent.
+    Restarted,
+}
+
+use Illness::*;
+
+impl Illness {
+    /// A replica needs only its log to vote.
+    fn votes(self) -> bool {
+        matches!(self, FailedMachines | Opening | WithoutState | DamagedSnapshots | Restarted)
+    }
+
+    fn loses_state(self) -> bool {
+        matches!(self, WithoutState | DamagedSnapshots)
+    }
+
+    fn counter(self) -> &'static str {
+        match self {
+            Dead => "nodes that stay dead",
+            CutOff => "nodes that stay cut off",
+            HungDisk => "nodes with a disk that hangs",
+            FullDisk => "nodes with a disk that stays full",
+            StuckMachines => "nodes whose machines do not return",
+            FailedMachines => "nodes whose machines have failed",
+            Opening => "nodes whose machines take long to open",
+            WithoutState => "nodes whose machines lost their state",
+            DamagedSnapshots => "nodes with damaged snapshots",
+            Restarted => "nodes that start without their storage",
+        }
+    }
 }
 
 /// What happens to an object of a snapshot.
@@ -39,118 +79,191 @@ pub enum Damage {
     Flipped,
 }
 
-/// The node that is ill, and the one that is away at the same time.
-#[derive(Clone, Copy, Debug)]
-pub struct Patient {
-    pub illness: Illness,
-    pub node: usize,
-    pub away: Option<usize>,
+/// What is wrong at the same time.
+#[derive(Clone, Debug, Default)]
+pub struct Ward {
+    patients: Vec<(usize, Illness)>,
+    /// No storage of the program answers, on any node.
+    pub has_silent_storages: bool,
+    /// The healthy nodes end once, perhaps while they are asked for their state.
+    pub kills_others: bool,
+    /// The groups that must serve, and whether they have a healthy majority. The others need the votes of ill members.
+    serving: Vec<(GroupId, bool)>,
 }
 
-impl Patient {
-    pub fn drawn(random: &mut Random, nodes: usize) -> Option<Patient> {
-        use Illness::{DamagedSnapshots, FullDisk, HungDisk, Opening, StuckMachines, WithoutState};
-        let all = [HungDisk, FullDisk, StuckMachines, Opening, WithoutState, DamagedSnapshots];
-        let illness = *random.pick(&all)?;
-        let node = random.below(nodes as u64) as usize;
-        let other = (node + 1 + random.below(nodes as u64 - 1) as usize) % nodes;
-        // An illness that only makes a member slow is not enough: the group must survive another missing
-        // member.
-        let has_away = matches!(illness, Opening | WithoutState | DamagedSnapshots);
-        let away = has_away.then_some(other);
-        random.once_in(2).then_some(Patient { illness, node, away })
+impl Ward {
+    pub fn illness(&self, node: usize) -> Option<Illness> {
+        self.patients.iter().find(|(patient, _)| *patient == node).map(|(_, illness)| *illness)
     }
 
-    /// In a world with storages of the program: they may all stop answering.
-    pub fn without_storages(random: &mut Random, nodes: usize) -> Option<Patient> {
-        let node = random.below(nodes as u64) as usize;
-        let other = (node + 1 + random.below(nodes as u64 - 1) as usize) % nodes;
-        let away = random.once_in(2).then_some(other);
-        let illness = Illness::SilentStorages;
-        random.once_in(2).then_some(Patient { illness, node, away })
+    pub fn serving(&self) -> impl Iterator<Item = (GroupId, bool)> + '_ {
+        self.serving.iter().copied()
     }
 
-    /// How long the groups may take until they serve.
-    pub fn served_within(&self) -> Time {
-        match self.illness {
-            // A machine in memory waits for the storage for half a minute, and may do so once for each of a few calls.
-            Illness::SilentStorages => 120 * SECOND,
-            _ => 40 * SECOND,
-        }
-    }
-
-    pub fn lacks_storage(&self, node: &Node) -> bool {
-        self.illness == Illness::SilentStorages && node.storage.is_some()
-    }
-
-    /// Whether nothing is wrong with any node itself.
-    fn is_nobody_ill(&self) -> bool {
-        self.illness == Illness::SilentStorages && self.away.is_none()
-    }
-
-    /// Whether a node must serve.
-    pub fn spares(&self, node: usize) -> bool {
-        self.is_nobody_ill() || node != self.node && Some(node) != self.away
-    }
-
-    /// Whether a node can vote.
-    fn votes(&self, node: usize) -> bool {
-        let is_up = node != self.node || self.away.is_some() || self.is_nobody_ill();
-        Some(node) != self.away && is_up
+    /// Whether a node must serve a group.
+    pub fn expects(&self, node: usize, group_id: GroupId) -> bool {
+        self.illness(node).is_none() && self.serving.iter().any(|(id, _)| *id == group_id)
     }
 }
 
 impl World {
-    pub fn fall_ill(&mut self, patient: Patient) {
-        let Patient { illness, node, away } = patient;
-        self.hub.note(|| format!("node {} is ill: {illness:?}, away: {away:?}", node + 1));
-        self.hub.count(match illness {
-            Illness::HungDisk => "nodes with a disk that hangs",
-            Illness::FullDisk => "nodes with a disk that stays full",
-            Illness::StuckMachines => "nodes whose machines do not return",
-            Illness::Opening => "nodes whose machines take long to open",
-            Illness::WithoutState => "nodes whose machines lost their state",
-            Illness::DamagedSnapshots => "nodes with damaged snapshots",
-            Illness::SilentStorages => "storages that do not answer",
-        });
-        if matches!(illness, Illness::FullDisk | Illness::SilentStorages) {
+    /// Makes nodes ill until the others have served, and then well again.
+    pub fn serve_beside_ill_nodes(&mut self, judge: &mut dyn Judge) {
+        // A node that restarts must know the end of the last membership change. Otherwise it needs the majority before it.
+        self.run_for(SETTLED_AFTER, judge);
+        let ward = self.drawn_ward();
+        self.fall_ill(&ward);
+        let (begun, election) = (self.now(), self.election_timeout());
+        // A machine in memory waits for the storage for half a minute, and may do so once for each of a few calls.
+        let within = if ward.has_silent_storages { 120 * SECOND } else { 40 * SECOND };
+        let mut swaps = SWAPS_BESIDE;
+        while self.now() < begun + LASTS_ELECTIONS * election && !self.is_broken() {
+            let (probes, asked_at) = (self.loaded_probes(&ward, swaps), self.now());
+            let not_served = |world: &mut World| {
+                world.require_writes(&ward, &probes, asked_at);
+                world.not_probed(&probes, Some(&ward))
+            };
+            self.demand(&[&not_served], asked_at + within, judge);
+            self.run_for(election, judge);
+            swaps = 1;
+        }
+        let known = begun + KNOWN_AFTER_ELECTIONS * election;
+        self.demand(&[&|world| world.not_diagnosed(&ward, known)], self.now() + within, judge);
+        self.get_well(&ward);
+    }
+
+    /// A minority of the first group's voters is ill. If one of them can still vote, another node may be dead as well.
+    fn drawn_ward(&mut self) -> Ward {
+        let mut nodes = self.random.sample((0..self.nodes.len()).collect(), self.nodes.len());
+        let leader =
+            self.led(0).and_then(|led| led.status.leader).filter(|_| self.random.once_in(2));
+        let voters = self.voters(0);
+        let is_leader = |node: usize| leader.as_ref().is_some_and(|l| l.node_id == node as u64 + 1);
+        nodes.sort_by_key(|node| (!is_leader(*node), !voters.contains(node)));
+        let mut ward = Ward::default();
+        let illnesses =
+            if self.nodes.iter().any(|node| node.storage.is_some()) && self.random.once_in(2) {
+                ward.has_silent_storages = true;
+                if self.random.once_in(2) {
+                    vec![Restarted, Dead]
+                } else {
+                    Vec::new()
+                }
+            } else {
+                let mut all = vec![Dead, CutOff, HungDisk, FullDisk, StuckMachines, FailedMachines];
+                all.extend([Opening, WithoutState, DamagedSnapshots]);
+                let mut drawn = self.random.sample(all, (voters.len().max(3) - 1) / 2);
+                if drawn.iter().any(|illness| illness.votes()) && self.random.once_in(2) {
+                    drawn.push(Dead);
+                }
+                drawn
+            };
+        ward.patients = nodes.into_iter().zip(illnesses).collect();
+        ward.kills_others = ward.patients.iter().any(|(_, illness)| illness.loses_state())
+            && self.random.once_in(3);
+        for group in 0..self.groups.len() {
+            let voters = self.voters(group);
+            let count = |counts: fn(Option<Illness>) -> bool| {
+                voters.iter().filter(|voter| counts(ward.illness(**voter))).count()
+            };
+            let healthy = count(|illness| illness.is_none());
+            if healthy > 0 && count(|illness| illness.is_none_or(Illness::votes)) > voters.len() / 2
+            {
+                ward.serving
+                    .push((self.groups[group].options.group_id, healthy > voters.len() / 2));
+            }
+        }
+        ward
+    }
+
+    /// One healthy voter of each group proposes `swaps` times, and each other member once.
+    fn loaded_probes(&self, ward: &Ward, swaps: u64) -> Vec<Vec<Probe>> {
+        let loaded = |group| self.voters(group).into_iter().find(|n| ward.illness(*n).is_none());
+        let probe = |node, group| Probe::new(if loaded(group) == Some(node) { swaps } else { 1 });
+        let of_node = |node| (0..self.groups.len()).map(|group| probe(node, group)).collect();
+        (0..self.nodes.len()).map(of_node).collect()
+    }
+
+    /// A healthy majority never leaves its clients waiting for long.
+    fn require_writes(&self, ward: &Ward, probes: &[Vec<Probe>], asked_at: Time) {
+        let is_disturbed = ward.has_silent_storages || ward.kills_others;
+        for (group_id, _) in ward.serving.iter().filter(|(_, healthy)| *healthy && !is_disturbed) {
+            let waits = probes.iter().any(|of_node| of_node[*group_id as usize - 1].awaits_swap());
+            let waited = self.now() - self.caller.written_at(*group_id).max(asked_at);
+            if waits && waited > RESUMES_WITHIN_ELECTIONS * self.election_timeout() {
+                let what =
+                    format!("group {group_id} takes no write for {} ms: {ward:?}", waited / MS);
+                self.hub.break_rule(Violation { rule: "availability", what });
+            }
+        }
+    }
+
+    fn fall_ill(&mut self, ward: &Ward) {
+        self.hub.note(|| format!("ill, with nodes counted from 0: {ward:?}"));
+        if ward.has_silent_storages {
+            self.hub.count("storages that do not answer");
+            let storages = self.nodes.iter().filter_map(|node| node.storage.as_ref());
+            storages.for_each(|storage| storage.set_silent(true));
+        }
+        if ward.has_silent_storages || ward.patients.iter().any(|(_, ill)| *ill == FullDisk) {
             (0..self.nodes.len()).for_each(|node| self.may_lose_blocks(node, true));
         }
-        let known = &mut self.nodes[node];
-        match illness {
-            Illness::HungDisk => known.disk_hangs = true,
-            Illness::FullDisk => known.disk.set_capacity(Some(known.disk.used_bytes())),
-            Illness::StuckMachines => known.machines_are_stuck = true,
-            Illness::Opening => known.machines_are_stuck = true,
-            Illness::SilentStorages => {
-                let storages = self.nodes.iter().filter_map(|node| node.storage.as_ref());
-                storages.for_each(|storage| storage.set_silent(true));
+        // Some member of each group must keep the state.
+        let keeps_state = |node: &usize| ward.illness(*node).is_none_or(|ill| !ill.loses_state());
+        let may_lose_state =
+            (0..self.groups.len()).all(|at| self.voters(at).iter().any(keeps_state));
+        for (node, illness) in ward.patients.iter().copied() {
+            self.hub.count(illness.counter());
+            match illness {
+                Dead => self.crash(node, false, 3600 * SECOND),
+                Opening | WithoutState | DamagedSnapshots | Restarted => {
+                    self.crash(node, false, SECOND)
+                }
+                _ => {}
             }
-            Illness::WithoutState | Illness::DamagedSnapshots => {}
+            let known = &mut self.nodes[node];
+            match illness {
+                CutOff => self.isolate(node, 3600 * SECOND),
+                HungDisk => known.disk_hangs = true,
+                FullDisk => known.disk.set_capacity(Some(known.disk.used_bytes())),
+                StuckMachines | Opening => known.machines_are_stuck = true,
+                FailedMachines => self.hub.core().nodes[node].apply_fails = true,
+                WithoutState if may_lose_state => known.stores.clear(),
+                DamagedSnapshots if may_lose_state => {
+                    let damages = [Damage::None, Damage::Lost, Damage::Flipped, Damage::Flipped];
+                    self.damage_snapshots(node, &damages);
+                }
+                _ => {}
+            }
         }
-        // A group with a single member would lose its state for good.
-        let group_ids = self.groups.iter().map(|plan| plan.options.group_id);
-        let is_alone = |id: &u64| self.members(*id).is_none_or(|members| members.len() == 1);
-        let held_alone: Vec<u64> = group_ids.filter(is_alone).collect();
-        if let Some(away) = away {
-            self.crash(away, false, 3600 * SECOND);
-            self.crash(node, false, SECOND);
-        }
-        if illness == Illness::DamagedSnapshots && held_alone.is_empty() {
-            let damages = [Damage::None, Damage::Lost, Damage::Flipped, Damage::Flipped];
-            self.damage_snapshots(node, &damages);
-        }
-        if illness == Illness::WithoutState {
-            self.nodes[node].stores.retain(|group_id, _| held_alone.contains(group_id));
-        }
-        let asks = matches!(illness, Illness::WithoutState | Illness::DamagedSnapshots);
-        if asks && self.random.once_in(2) {
-            // The members that are asked for the state end before they answer, and come back.
+        if ward.kills_others {
             self.hub.count("nodes restarted while they were asked for state");
-            let asked: Vec<usize> =
-                (0..self.nodes.len()).filter(|other| patient.spares(*other)).collect();
             let after = self.random.between(1_000, 4_000) * MS;
-            asked.into_iter().for_each(|asked| self.schedule_kill(asked, after));
+            let healthy = (0..self.nodes.len()).filter(|node| ward.illness(*node).is_none());
+            healthy.for_each(|node| self.schedule_kill(node, after));
+        }
+    }
+
+    fn get_well(&mut self, ward: &Ward) {
+        self.hub.note(|| "all nodes are well again".to_string());
+        self.hub.core().net.heal(Time::MAX);
+        for node in 0..self.nodes.len() {
+            if let Some(storage) = &self.nodes[node].storage {
+                storage.set_silent(false);
+            }
+            self.may_lose_blocks(node, false);
+        }
+        for (node, _) in ward.patients.iter().copied() {
+            let known = &mut self.nodes[node];
+            (known.disk_hangs, known.machines_are_stuck) = (false, false);
+            known.disk.set_capacity(None);
+            let event = match known.life() {
+                Some(life) => Event::BarrierEnd { node, life: life.id },
+                None => Event::Open { node },
+            };
+            self.hub.core().after(0, event);
+            self.hub.core().nodes[node].apply_fails = false;
+            self.pump(node);
         }
     }
 
@@ -189,39 +302,5 @@ impl World {
                 self.hub.count("damaged files of snapshots");
             }
         }
-    }
-
-    pub fn recover(&mut self, patient: Patient) {
-        let Patient { node, away, .. } = patient;
-        let known = &mut self.nodes[node];
-        known.disk_hangs = false;
-        known.machines_are_stuck = false;
-        known.disk.set_capacity(None);
-        for node in 0..self.nodes.len() {
-            if let Some(storage) = &self.nodes[node].storage {
-                storage.set_silent(false);
-            }
-            self.may_lose_blocks(node, false);
-        }
-        let life = self.nodes[node].life().map(|life| life.id);
-        if let Some(life) = life {
-            self.hub.core().after(0, Event::BarrierEnd { node, life });
-        }
-        if let Some(away) = away {
-            self.hub.core().after(0, Event::Open { node: away });
-        }
-        self.pump(node);
-    }
-
-    /// Whether a group has a majority of voters that can vote, and at least one of them is healthy and can
-    /// lead.
-    pub fn has_majority(&self, patient: &Patient, group_id: u64) -> bool {
-        let views = self.nodes.iter().filter_map(|node| node.views.get(&group_id));
-        views.flatten().all(|half| {
-            let well =
-                half.iter().filter(|voter| patient.votes(voter.node_id as usize - 1)).count();
-            let leads = half.iter().any(|voter| patient.spares(voter.node_id as usize - 1));
-            half.is_empty() || well > half.len() / 2 && leads
-        })
     }
 }

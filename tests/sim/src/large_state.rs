@@ -29,7 +29,7 @@ const PAGE_BYTES: usize = 512;
 impl World {
     /// Turns a world that has not begun into one without faults, with one group of three on-disk machines.
     pub fn give_large_state(&mut self, state_mib: u64) {
-        self.faults.clear();
+        (self.swarm, self.hub.core().aim) = Default::default();
         self.groups.truncate(1);
         let plan = &mut self.groups[0];
         (plan.initial, plan.one_voter, plan.priorities) = (vec![0, 1, 2], false, Vec::new());

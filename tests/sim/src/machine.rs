@@ -1,12 +1,13 @@
 //! The state machines of a world: one type for all three kinds.
 
 use std::io::{Read, Write};
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use libraft::ids::{GroupId, Index};
 use libraft::machine::{
-    Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
+    AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
     SnapshotReader, SnapshotWriter,
 };
 use libraft::StateMachine;
@@ -22,8 +23,8 @@ use crate::trace::Trace;
 
 /// The padding of a saved state consists of sections of this size.
 const SECTION_BYTES: usize = 4096;
-/// The counter of the calls of `apply` that failed at [`Payload::POISON`].
-pub const POISON_FAILURES: &str = "failures at a poisoned entry";
+/// What `apply` says when it fails at [`Payload::POISON`].
+pub const POISONED: &str = "the command is poisoned";
 
 /// The registers of a running machine, which clients may read.
 pub type Shared = Arc<Mutex<Registers>>;
@@ -72,8 +73,8 @@ impl Store {
 pub struct RegisterMachine {
     pub life: Life,
     pub group_id: GroupId,
-    /// The newest version of itself that it understands.
-    pub version: u64,
+    /// From the version that every program of the world has, to the newest that it understands.
+    pub versions: RangeInclusive<u64>,
     pub shape: MachineShape,
     pub behaviour: Behaviour,
     pub shared: Shared,
@@ -107,17 +108,13 @@ impl RegisterMachine {
         }
     }
 
-    /// Shows the judge what has happened to the state. A poisoned state is outside the history of the group, and must be replaced.
-    fn tell(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
-        if !lock(&self.shared).is_poisoned() {
-            self.life.tell(told);
-        }
-    }
-
-    fn apply_one(&self, entry: libraft::machine::AppliedEntry) -> Bytes {
-        if entry.machine_version > self.version {
-            let (place, version) = (self.life.place, self.version);
-            let what = format!("{place} understands version {version}, and is given {entry:?}");
+    fn apply_one(&self, entry: AppliedEntry) -> Bytes {
+        if !self.versions.contains(&entry.machine_version) {
+            let AppliedEntry { index, machine_version, .. } = entry;
+            let (place, versions) = (self.life.place, &self.versions);
+            let what = format!(
+                "{place} expects {versions:?}, and entry {index} has version {machine_version}"
+            );
             self.life.hub.break_rule(Violation { rule: "version", what });
         }
         let mut registers = lock(&self.shared);
@@ -125,9 +122,11 @@ impl RegisterMachine {
         let hash = registers.hash;
         drop(registers);
         let (place, group_id) = (self.life.place, self.group_id);
-        self.tell(move |see| {
-            see(&Observation::Applied { place, group_id, entry: &entry, result, hash });
-        });
+        if !Payload::is_poison(&entry.data) {
+            self.life.tell(move |see| {
+                see(&Observation::Applied { place, group_id, entry: &entry, result, hash });
+            });
+        }
         Bytes::copy_from_slice(&result.to_le_bytes())
     }
 
@@ -136,8 +135,8 @@ impl RegisterMachine {
         let registers = self.registers();
         let bytes = self.saved_bytes(&registers);
         let (place, group_id, content) = (self.life.place, self.group_id, hash_of(&bytes));
-        let (applied, hash) = (registers.applied, registers.hash);
-        self.tell(move |see| {
+        let (applied, hash) = (registers.swapped, registers.hash);
+        self.life.tell(move |see| {
             see(&Observation::Saved { place, group_id, applied, hash, content });
         });
         bytes
@@ -182,10 +181,11 @@ impl StateMachine for RegisterMachine {
             false => Default::default(),
         };
         let (place, group_id, kind) = (self.life.place, self.group_id, self.shape.kind);
-        let applied = registers.applied;
+        let (applied_index, applied) = (registers.applied, registers.swapped);
         *lock(&self.shared) = registers;
-        self.tell(move |see| see(&Observation::MachineOpened { place, group_id, kind, applied }));
-        self.answer(reply, Ok(Opened { applied_index: applied }));
+        self.life
+            .tell(move |see| see(&Observation::MachineOpened { place, group_id, kind, applied }));
+        self.answer(reply, Ok(Opened { applied_index }));
     }
 
     fn apply(&mut self, request: Apply) {
@@ -196,10 +196,13 @@ impl StateMachine for RegisterMachine {
             return self.answer(request.reply, Err(failure));
         }
         let Apply { entries, reply } = request;
-        let has_poison = entries.iter().any(|entry| Payload::is_poison(&entry.data));
-        if has_poison && !self.behaviour.applies_poison {
-            self.life.hub.count(POISON_FAILURES);
-            return self.answer(reply, Err(MachineError::new("the command is poisoned")));
+        let poison = entries.iter().find(|entry| Payload::is_poison(&entry.data));
+        if let Some(poison) = poison.filter(|_| !self.behaviour.applies_poison) {
+            self.life.hub.core().poisoned.insert((self.group_id, poison.index));
+            return self.answer(reply, Err(MachineError::new(POISONED)));
+        }
+        if self.life.hub.core().nodes[self.life.node].apply_fails {
+            return self.answer(reply, Err(MachineError::new("the node is out of memory")));
         }
         let results = entries.into_iter().map(|entry| self.apply_one(entry)).collect();
         if self.is_on_disk() {
@@ -254,13 +257,13 @@ impl StateMachine for RegisterMachine {
             return self.answer(reply, Err(MachineError::new("this is no saved state")));
         };
         let (place, group_id, content) = (self.life.place, self.group_id, hash_of(&bytes));
-        let (applied, hash): (Index, u64) = (registers.applied, registers.hash);
+        let (applied, hash): (Index, u64) = (registers.swapped, registers.hash);
         if self.is_on_disk() {
             self.store.put(registers.clone());
             self.store.sync();
         }
         *lock(&self.shared) = registers;
-        self.tell(move |see| {
+        self.life.tell(move |see| {
             see(&Observation::Restored { place, group_id, applied, hash, content });
         });
         self.answer(reply, Ok(()));

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use libraft::disk::{Disk, MemoryDisk, OpenMode};
+use libraft::error::Code;
 use libraft::ids::{GroupId, NodeId, RaftId, Uuid};
 use libraft::log::{Barrier, FinishedBarrier, Lsn};
 use libraft::runtime::SteppedNode;
@@ -17,8 +18,10 @@ use crate::hub::Life;
 use crate::machine::Store;
 use crate::object_store::ObjectStore;
 use crate::observation::Place;
-use crate::storages::LostObjects;
+use crate::operator::Shelved;
+use crate::storages::LostState;
 use crate::tasks::Purpose;
+use crate::truth::View;
 
 pub type Work = Box<dyn FnOnce() + Send>;
 pub type Spawned = Arc<Mutex<Vec<(Purpose, Work)>>>;
@@ -32,11 +35,11 @@ pub struct Node {
     pub stores: BTreeMap<GroupId, Store>,
     /// Where it keeps its snapshots, if not on its disk.
     pub storage: Option<ObjectStore>,
-    pub lost_objects: Option<LostObjects>,
+    pub lost_state: Option<LostState>,
+    /// Its real volume, while it runs without it.
+    pub shelved: Option<Shelved>,
     pub options: NodeOptions,
     pub running: Option<Running>,
-    /// Its process is paused until then.
-    pub paused_until: Time,
     /// How long a barrier may take at most.
     pub barrier_max: Time,
     /// A barrier that begins now never ends.
@@ -50,9 +53,6 @@ pub struct Node {
     pub machine_version: u64,
     /// The time since which it is not open.
     pub down_since: Time,
-    /// When it last went down and lost its directory. It must wait until it is added to the groups that
-    /// existed then.
-    pub lost_at: Option<Time>,
     /// A file was damaged while it was down, so it may refuse to open.
     pub damaged: bool,
     /// An older image of its directory was put back. The directory counts as lost, and will be emptied.
@@ -67,11 +67,7 @@ pub struct Node {
     pub is_copy: bool,
     /// It was the only voter of a group at some time.
     pub has_voted_alone: bool,
-    /// The voters of its groups, as it last reported them: the two halves.
-    pub views: BTreeMap<GroupId, [Vec<Place>; 2]>,
-    /// The last other voters of a group, and when they were replaced. A node that restarts soon afterwards may go back to them,
-    /// because its commit index was not durable.
-    pub former_views: BTreeMap<GroupId, (Time, [Vec<Place>; 2])>,
+    pub views: BTreeMap<GroupId, View>,
 }
 
 /// A life of a node.
@@ -127,11 +123,13 @@ pub struct Seen {
     role: libraft::Role,
     leader: Option<NodeId>,
     failed: bool,
+    warning: Option<Code>,
+    pub has_offer: bool,
     pub voters: [Vec<RaftId>; 2],
 }
 
 impl Seen {
-    pub fn of(status: &GroupStatus, voters: [Vec<RaftId>; 2]) -> Seen {
+    pub fn of(status: &GroupStatus, voters: [Vec<RaftId>; 2], has_offer: bool) -> Seen {
         let numbers = [
             status.raft_id,
             status.term,
@@ -142,7 +140,8 @@ impl Seen {
             status.snapshot_index,
         ];
         let leader = status.leader.as_ref().map(|leader| leader.node_id);
-        Seen { numbers, role: status.role, leader, failed: status.failure.is_some(), voters }
+        let (failed, warning) = (status.failure.is_some(), status.warning.as_ref().map(|w| w.code));
+        Seen { numbers, role: status.role, leader, failed, warning, has_offer, voters }
     }
 }
 

@@ -92,13 +92,16 @@ pub enum Observation<'a> {
     /// The directory is lost for good, or was replaced by an older image. Nothing that was durable has to be
     /// there.
     Lost { place: Place },
-    /// The operator has made a stopped node the only member of a group, with these durable records. Its log is the history of the
-    /// group from now on.
-    Recovered { place: Place, group_id: GroupId, records: Vec<Record> },
-    /// The groups were recovered without this node. What it does is no part of their history.
-    LeftBehind { place: Place },
-    /// The operator has deleted all groups of a stopped node.
-    Forgot { place: Place },
+    /// A member has told a node that its directory is an older image.
+    ToldOfRollback { place: Place },
+    /// The operator has made a stopped node the only member of a group, with these records. `held` is its log afterwards.
+    Recovered { place: Place, records: Vec<Record>, held: Held },
+    /// The operator has deleted a group on a stopped node. `held` is what is left of it.
+    Forgot { place: Place, group_id: GroupId, held: Option<Held> },
+    /// The operator wants the initial members to form a group again: empty, or from the backup of a formation at an index.
+    FormsAnew { group_id: GroupId, backup: Option<(Uuid, Index)> },
+    /// The operator forces a change of the membership that names this node.
+    Forced { group_id: GroupId, node_id: NodeId },
     /// The status of a group after a turn of its node, and its voters there: the incoming and the outgoing
     /// half.
     Status { place: Place, group_id: GroupId, status: &'a GroupStatus, voters: [Vec<RaftId>; 2] },
@@ -129,24 +132,6 @@ pub enum Observation<'a> {
     Completed { call: CallId, answer: Answer },
     /// A limit of the library, and how much of it is in use.
     Bound { place: Place, what: &'static str, used: u64, limit: u64 },
-}
-
-impl Observation<'_> {
-    /// The node whose log, replica or state machine this is about.
-    pub fn replica_at(&self) -> Option<Place> {
-        match self {
-            Observation::Opened { place, .. }
-            | Observation::Appended { place, .. }
-            | Observation::Durable { place, .. }
-            | Observation::Status { place, .. }
-            | Observation::MachineOpened { place, .. }
-            | Observation::Applied { place, .. }
-            | Observation::Saved { place, .. }
-            | Observation::Restored { place, .. }
-            | Observation::BlockArrived { place, .. } => Some(*place),
-            _ => None,
-        }
-    }
 }
 
 /// A rule that was broken.

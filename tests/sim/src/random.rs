@@ -38,6 +38,12 @@ impl Random {
         }
     }
 
+    /// `count` of the choices, or all if there are fewer, in a random order.
+    pub fn sample<T>(&mut self, mut choices: Vec<T>, count: usize) -> Vec<T> {
+        let count = count.min(choices.len());
+        (0..count).map(|_| choices.swap_remove(self.below(choices.len() as u64) as usize)).collect()
+    }
+
     /// Mostly small numbers, and rarely large ones up to `most`: 2 to the power of an evenly drawn number.
     pub fn skewed(&mut self, least: u64, most: u64) -> u64 {
         let magnitude = self.below(u64::from((most - least + 1).ilog2()) + 1);

@@ -52,12 +52,19 @@ pub struct Registers {
     pub hash: u64,
     /// The last entry that was applied.
     pub applied: Index,
+    /// The last one that was not [`Payload::POISON`]. That leaves no trace but in its register, so the checks can follow a
+    /// machine whether or not it has applied it.
+    pub swapped: Index,
 }
 
 impl Registers {
     /// Applies an entry and returns what was in its register before.
     pub fn apply(&mut self, index: Index, term: Term, payload: &[u8]) -> u64 {
         self.applied = index;
+        if Payload::is_poison(payload) {
+            return self.values.insert(Payload::POISON.key, Payload::POISON.value).unwrap_or(0);
+        }
+        self.swapped = index;
         self.hash = [index, term].into_iter().fold(self.hash, mixed);
         for word in payload.chunks(8) {
             let mut bytes = [0; 8];
@@ -80,9 +87,10 @@ impl Registers {
     }
 
     pub fn encode(&self) -> Bytes {
-        let mut bytes = BytesMut::with_capacity(16 + self.values.len() * 9);
+        let mut bytes = BytesMut::with_capacity(24 + self.values.len() * 9);
         bytes.put_u64_le(self.hash);
         bytes.put_u64_le(self.applied);
+        bytes.put_u64_le(self.swapped);
         for (key, value) in &self.values {
             bytes.put_u8(*key);
             bytes.put_u64_le(*value);
@@ -92,12 +100,13 @@ impl Registers {
 
     /// `None` for bytes that `encode` does not make.
     pub fn decode(mut bytes: &[u8]) -> Option<Registers> {
-        if bytes.len() < 16 || bytes.len() % 9 != 16 % 9 {
+        if bytes.len() < 24 || bytes.len() % 9 != 24 % 9 {
             return None;
         }
         let mut registers = Registers {
             hash: bytes.get_u64_le(),
             applied: bytes.get_u64_le(),
+            swapped: bytes.get_u64_le(),
             ..Registers::default()
         };
         while bytes.has_remaining() {

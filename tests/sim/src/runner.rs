@@ -16,6 +16,8 @@ use crate::settings::{Fault, Settings};
 pub struct Sum {
     pub worlds: u64,
     pub counters: Counters,
+    /// In how many worlds each counter was not 0.
+    pub worlds_with: Counters,
     /// The worlds that broke a rule, in the order in which they ended.
     pub failed: Vec<Report>,
 }
@@ -50,6 +52,7 @@ pub fn run_many(
                     let mut sum = lock(&sum);
                     sum.worlds += 1;
                     sum.counters.add_all(&report.counters);
+                    sum.worlds_with.count_each(&report.counters);
                     seen(&sum, &report);
                     if report.violation.is_some() {
                         sum.failed.push(report);
@@ -77,7 +80,7 @@ pub fn minimise(report: &Report) -> Settings {
     if !fails(&smallest) {
         smallest = report.settings.clone();
     }
-    for fault in Fault::ALL {
+    for fault in Fault::ALL.iter().copied() {
         let mut smaller = smallest.clone();
         if smaller.without.insert(fault) && fails(&smaller) {
             smallest = smaller;

@@ -3,81 +3,56 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// A kind of fault. The seed decides which of them a world has. A failing world can be made smaller by
-/// leaving some out.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fault {
-    Loss,
-    Duplication,
-    Reordering,
-    Partition,
-    SlowLink,
-    Disconnect,
-    PowerCut,
-    Kill,
-    Restart,
-    SlowDisk,
-    FullDisk,
-    WriteError,
-    SyncError,
-    BitFlip,
-    Wipe,
-    OldImage,
-    ClockSkew,
-    ClockJump,
-    Pause,
-    SlowCallback,
-    FailingCallback,
-    PendingCallback,
-    Reentrant,
-    Membership,
-    Transfer,
-    Snapshot,
-    StopGroup,
-    FailingStorage,
-    SlowStorage,
-    LostObject,
-    DamagedObject,
+/// When a kind of fault happens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Family {
+    /// All the time.
+    Constant,
+    /// It begins at some moment: see `faults.rs`.
+    Trouble,
+    /// The operator does it: see `operator.rs`.
+    Action,
+    /// Faults are aimed at short-lived states: see `moments.rs`.
+    Aim,
+    /// Only where nodes have a storage of the program: see `storages.rs`.
+    Storage,
+}
+
+macro_rules! faults {
+    ($($family:ident: $($fault:ident)+;)+) => {
+        /// A kind of fault, or of action of the operator. The seed decides which of them a world has. A failing
+        /// world can be made smaller by leaving some out.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Fault {
+            $($($fault,)+)+
+        }
+
+        impl Fault {
+            pub const ALL: &[Fault] = &[$($(Fault::$fault,)+)+];
+
+            pub fn family(self) -> Family {
+                match self {
+                    $($(Fault::$fault)|+ => Family::$family,)+
+                }
+            }
+        }
+    };
+}
+
+faults! {
+    Constant: Loss Duplication Reordering SlowCallback FailingCallback PendingCallback Reentrant;
+    Trouble: Partition SlowLink Stall Disconnect PowerCut Kill Restart SlowDisk FullDisk WriteError
+        SyncError BitFlip ClockSkew ClockJump Pause;
+    Action: Membership ForcedChange Transfer Snapshot Query StopGroup Wipe LostMajority MissingVolume
+        OldImage LostState Forget Recover Backup Restore Upgrade Skip;
+    Aim: Aim;
+    Storage: FailingStorage SlowStorage LostObject DamagedObject;
 }
 
 impl Fault {
-    pub const ALL: [Fault; 31] = [
-        Fault::Loss,
-        Fault::Duplication,
-        Fault::Reordering,
-        Fault::Partition,
-        Fault::SlowLink,
-        Fault::Disconnect,
-        Fault::PowerCut,
-        Fault::Kill,
-        Fault::Restart,
-        Fault::SlowDisk,
-        Fault::FullDisk,
-        Fault::WriteError,
-        Fault::SyncError,
-        Fault::BitFlip,
-        Fault::Wipe,
-        Fault::OldImage,
-        Fault::ClockSkew,
-        Fault::ClockJump,
-        Fault::Pause,
-        Fault::SlowCallback,
-        Fault::FailingCallback,
-        Fault::PendingCallback,
-        Fault::Reentrant,
-        Fault::Membership,
-        Fault::Transfer,
-        Fault::Snapshot,
-        Fault::StopGroup,
-        Fault::FailingStorage,
-        Fault::SlowStorage,
-        Fault::LostObject,
-        Fault::DamagedObject,
-    ];
-
-    /// Those of storages of the program, which only some worlds have.
-    pub const OF_STORAGES: [Fault; 4] =
-        [Fault::FailingStorage, Fault::SlowStorage, Fault::LostObject, Fault::DamagedObject];
+    pub fn of(family: Family) -> Vec<Fault> {
+        Fault::ALL.iter().copied().filter(|fault| fault.family() == family).collect()
+    }
 
     /// The name on the command line: `slow-disk`.
     pub fn name(self) -> String {
@@ -92,7 +67,7 @@ impl Fault {
     }
 
     pub fn from_name(name: &str) -> Option<Fault> {
-        Fault::ALL.into_iter().find(|fault| fault.name() == name)
+        Fault::ALL.iter().copied().find(|fault| fault.name() == name)
     }
 }
 
@@ -131,7 +106,7 @@ mod tests {
 
     #[test]
     fn every_kind_of_trouble_is_found_by_its_name() {
-        for fault in Fault::ALL {
+        for fault in Fault::ALL.iter().copied() {
             assert_eq!(Fault::from_name(&fault.name()), Some(fault));
         }
         assert_eq!(Fault::SlowDisk.name(), "slow-disk");

@@ -7,22 +7,22 @@ use std::collections::BTreeMap;
 
 use libraft::ids::{GroupId, Index};
 
-use crate::event::{Event, LifeId, MS};
+use crate::event::{Event, LifeId, MS, SECOND};
 use crate::illness::Damage;
 use crate::machine::lock;
 use crate::node::Node;
 use crate::object_store::ObjectStore;
 use crate::observation::Place;
 use crate::random::Random;
-use crate::settings::Fault;
+use crate::settings::{Family, Fault};
 use crate::world::World;
 
-/// A node whose storage has lost or changed objects. It notices that when it starts again.
-pub struct LostObjects {
+/// A node whose snapshots or on-disk states are lost or damaged. It notices that when it starts again.
+pub struct LostState {
     /// The life in which they were lost.
     life: LifeId,
-    /// What its machines had applied by then.
-    applied: BTreeMap<GroupId, Index>,
+    /// What it knew to be committed by then.
+    committed: BTreeMap<GroupId, Index>,
 }
 
 /// Gives some nodes a storage: all the same one, or each another. Returns whether there is one.
@@ -46,13 +46,13 @@ impl World {
             return;
         }
         let now = self.now();
-        let random = &mut self.storage_random;
+        let random = &mut self.random;
         let calm = random.between(500, 8_000) * MS;
         self.hub.core().after(calm, Event::StorageTrouble);
-        let fault = *random.pick(&Fault::OF_STORAGES).unwrap_or(&Fault::FailingStorage);
+        let fault = self.swarm.pick(Family::Storage, random);
         let node = random.below(self.nodes.len() as u64) as usize;
         let until = now + random.skewed(100, 60_000) * MS;
-        let Some(storage) = self.nodes[node].storage.clone().filter(|_| self.has(fault)) else {
+        let (Some(fault), Some(storage)) = (fault, self.nodes[node].storage.clone()) else {
             return;
         };
         self.hub.note(|| format!("trouble: {fault} at the storage of node {}", node + 1));
@@ -73,16 +73,35 @@ impl World {
 
     /// The storage of a node loses or changes objects of its snapshots. The node ends soon, and gets its state from others.
     fn lose_objects(&mut self, node: usize, fault: Fault) {
-        let Some(life) = self.nodes[node].life().map(|life| life.id) else { return };
-        if self.nodes[node].lost_objects.is_some() || !self.can_lose(node) {
-            return;
+        if self.begin_loss(node) {
+            let damage = if fault == Fault::LostObject { Damage::Lost } else { Damage::Flipped };
+            self.damage_snapshots(node, &[Damage::None, damage]);
+            let after = self.random.between(10, 3_000) * MS;
+            self.schedule_kill(node, after);
         }
-        let applied = self.applied_by(node);
-        let damage = if fault == Fault::LostObject { Damage::Lost } else { Damage::Flipped };
-        self.damage_snapshots(node, &[Damage::None, damage]);
-        self.nodes[node].lost_objects = Some(LostObjects { life, applied });
-        let after = self.storage_random.between(10, 3_000) * MS;
-        self.schedule_kill(node, after);
+    }
+
+    /// The operator deletes the states of a node's machines, and some files of its snapshots, but not its log.
+    pub fn lose_state(&mut self, node: usize) {
+        if self.begin_loss(node) {
+            self.hub.count("states deleted");
+            self.crash(node, false, SECOND);
+            self.nodes[node].stores.clear();
+            self.damage_snapshots(node, &[Damage::None, Damage::Lost]);
+        }
+    }
+
+    /// Returns whether a node may lose its state now, and takes note that it does.
+    fn begin_loss(&mut self, node: usize) -> bool {
+        let known = &self.nodes[node];
+        let Some(life) = known.life().map(|life| life.id) else { return false };
+        let may = known.lost_state.is_none() && self.can_lose(node);
+        if may {
+            let committed = known.views.iter().map(|(id, view)| (*id, view.commit)).collect();
+            self.nodes[node].lost_state = Some(LostState { life, committed });
+            self.destroys_states = true;
+        }
+        may
     }
 
     /// What the machines of a node have applied.
@@ -99,10 +118,10 @@ impl World {
         applied.collect()
     }
 
-    /// Reports a node that has not got back the state that its storage has lost.
+    /// Reports a node that has not got back the state that it has lost.
     pub fn not_recovered(&mut self) -> Option<String> {
         for node in 0..self.nodes.len() {
-            let Some(lost) = &self.nodes[node].lost_objects else { continue };
+            let Some(lost) = &self.nodes[node].lost_state else { continue };
             let (life, applied) = (self.nodes[node].life(), self.applied_by(node));
             let place = self.nodes[node].place();
             let has_state = |(group_id, before): (&GroupId, &Index)| {
@@ -111,11 +130,12 @@ impl World {
                 self.members(*group_id).is_some_and(is_removed)
                     || applied.get(group_id).is_some_and(|applied| applied >= before)
             };
-            if life.is_none_or(|life| life.id == lost.life) || !lost.applied.iter().all(has_state) {
+            if life.is_none_or(|life| life.id == lost.life) || !lost.committed.iter().all(has_state)
+            {
                 return Some(format!("node {} has not got its state again", node + 1));
             }
-            self.hub.count("states got back after a storage lost them");
-            self.nodes[node].lost_objects = None;
+            self.hub.count("lost states got back");
+            self.nodes[node].lost_state = None;
         }
         None
     }

@@ -69,11 +69,19 @@ impl fmt::Display for Observation<'_> {
                 let held: Vec<String> = held.iter().map(Held::to_string).collect();
                 write!(f, "{place} opens: {}", held.join("; "))
             }
-            Observation::Recovered { place, group_id, .. } => {
-                write!(f, "{place} is made the only member of group {group_id}")
+            Observation::ToldOfRollback { place } => write!(f, "{place} is told of its rollback"),
+            Observation::Recovered { place, held, .. } => {
+                write!(f, "{place} is made the only member of {held}")
             }
-            Observation::LeftBehind { place } => write!(f, "{place} is no member any more"),
-            Observation::Forgot { place } => write!(f, "{place} forgets its groups"),
+            Observation::Forgot { place, group_id, .. } => {
+                write!(f, "{place} forgets group {group_id}")
+            }
+            Observation::FormsAnew { group_id, backup } => {
+                write!(f, "group {group_id} is to form anew, from the backup {backup:?}")
+            }
+            Observation::Forced { group_id, node_id } => {
+                write!(f, "a change of node {node_id} in group {group_id} is forced")
+            }
             Observation::Appended { place, group_id, lsn, record } => {
                 write!(f, "{place} appends {lsn} for group {group_id}: ")?;
                 show_record(f, record)
@@ -168,6 +176,9 @@ fn show_status(
     write!(f, ", voters {incoming:?}")?;
     if !outgoing.is_empty() {
         write!(f, " and {outgoing:?}")?;
+    }
+    if let Some(warning) = &status.warning {
+        write!(f, ", warns: {warning}")?;
     }
     match &status.failure {
         Some(error) => write!(f, ", failed: {error}"),

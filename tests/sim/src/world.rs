@@ -1,26 +1,29 @@
 //! A world is made from a seed, runs event by event, and is healed at its end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use libraft::disk::MemoryDisk;
 use libraft::error::Code;
+use libraft::ids::{Index, NodeId, RaftId, Uuid};
 use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
-use crate::client::{Caller, Running as RunningGroup};
+use crate::client::{Caller, Load, Running as RunningGroup};
 use crate::event::{Event, LifeId, Time, MS, SECOND};
 use crate::hub::Hub;
-use crate::illness::Patient;
 use crate::machine::RegisterMachine;
+use crate::moments::{Aim, Moment};
 use crate::network::address;
 use crate::node::{HostedGroup, Node, Seen};
+use crate::object_store::{CalledStore, ObjectStore};
 use crate::observation::{Judge, Observation, Place, Violation};
-use crate::operator::Operator;
+use crate::operator::{is_poison, Notebook};
 use crate::random::Random;
-use crate::repairs::Repair;
 use crate::report::Report;
 use crate::settings::{Fault, Settings};
 use crate::storages::give_storages;
+use crate::swarm::Swarm;
 use crate::tasks::{Pause, Tasks};
 
 /// How long a barrier takes at most on a healthy disk.
@@ -30,51 +33,61 @@ pub const BARRIER_MAX: Time = MS;
 pub struct World {
     pub hub: Hub,
     pub random: Random,
-    /// For the faults of storages of the program.
-    pub storage_random: Random,
     pub tasks: Tasks,
     pub nodes: Vec<Node>,
+    /// A group's id is its position here, counted from 1.
     pub groups: Vec<Plan>,
     pub caller: Caller,
-    /// The kinds of faults of this world.
-    pub faults: Vec<Fault>,
+    pub swarm: Swarm,
+    /// Has the backups of all groups.
+    pub archive: ObjectStore,
     /// Directories that were lost for good.
     pub lost: BTreeSet<Place>,
+    /// Members that have forgotten their group: their formation and raft id.
+    pub forgotten: BTreeSet<(Uuid, RaftId)>,
+    /// Some machine has lost its state, or may have to give it up.
+    pub destroys_states: bool,
+    /// How many directories were made after the first ones.
+    pub directories: u32,
+    /// The highest `machine_version` that was installed.
+    pub newest_program: u64,
     pub last_life: LifeId,
-    /// The longest time between two faults.
-    pub calm_max: Time,
     pub healing: bool,
-    /// The node that is ill for a while after all others are healed.
-    pub patient: Option<Patient>,
-    /// At the end, this node is replaced by a new one, which loses its state.
-    pub joins_quietly: Option<usize>,
-    /// At the end, a copy of this node's directory runs beside it.
-    pub copied: Option<usize>,
-    /// At the end, the operator does this, unless a copy runs.
-    pub repair: Option<Repair>,
-    /// This group has an entry that machines cannot apply. It is not stopped when it fails, since it must vote.
-    pub poisoned: Option<u64>,
+    /// The operator repairs nothing for now.
+    pub is_left_alone: bool,
     /// Clients make no more calls.
     pub quiet: bool,
-    /// An older image was put back on some node. Until this time no other node may lose its memory.
-    pub frozen_until: Time,
 }
 
 /// A group of the world, as it is set up on every node.
 pub struct Plan {
     pub options: GroupOptions,
     pub initial: Vec<usize>,
+    /// The initial members whose programs no longer pass the list.
+    pub without_list: BTreeSet<usize>,
+    /// The programs pass `restore_from`, with this index.
+    pub restore_index: Option<Index>,
     pub shape: MachineShape,
     pub created_at: Time,
     /// It always has one voter, and all other members are learners.
     pub one_voter: bool,
-    /// Its one initial member has formed it, and starts it without a list from then on, so that it may grow.
-    pub has_formed_alone: bool,
     /// By node. If it is empty, all priorities are equal.
     pub priorities: Vec<i64>,
     /// The operator keeps at least this many voters.
     pub voters_min: usize,
-    pub operator: Operator,
+    pub notebook: Notebook,
+    /// All that it has had, oldest first.
+    pub formations: Vec<Uuid>,
+    /// Those of them that come from `recover`.
+    pub recovered: Vec<Uuid>,
+    /// It has not formed since it was created or restored.
+    pub may_form: bool,
+    /// An initial member has lost its memory since then, so it may never form.
+    pub has_lost_founder: bool,
+    /// Since when it cannot go on by itself.
+    pub stuck_since: Option<Time>,
+    /// Voters of a formation whose node was emptied, and must vote again.
+    pub returning: BTreeSet<(Uuid, NodeId)>,
 }
 
 /// Makes a world and runs it until its end, or until the judge finds a broken rule.
@@ -102,82 +115,48 @@ pub fn run(settings: &Settings, judge: &mut dyn Judge) -> Report {
 impl World {
     fn new(settings: &Settings) -> World {
         let mut random = Random::new(settings.seed ^ 0x5eed);
-        let count = *random.pick(&[3, 3, 3, 4, 5, 5, 6, 7]).unwrap_or(&3);
+        let count = *random.pick(&[3, 3, 3, 3, 4, 4, 4, 5, 5, 7]).unwrap_or(&3);
         let (transcript, trace) = (settings.transcript, settings.trace);
         let hub = Hub::new(Random::new(random.next()), count, transcript, trace);
-        // Features that were added later use their own random numbers, so that worlds without them stay the
-        // same.
-        let mut later = Random::new(settings.seed ^ 0x1a7e4);
-        let mut newest = Random::new(settings.seed ^ 0x2b8f5);
-        // Every kind of fault is drawn, so that leaving one out changes nothing else.
-        let calm = random.once_in(20);
-        let mut draw = |fault: &Fault| match Fault::OF_STORAGES.contains(fault) {
-            true => newest.once_in(2) && !calm,
-            false => random.once_in(2) && !calm,
-        };
-        let drawn: Vec<bool> = Fault::ALL.iter().map(&mut draw).collect();
-        let faults = Fault::ALL.into_iter().zip(drawn);
-        let left_in = |(fault, drawn): (Fault, bool)| {
-            (drawn && !settings.without.contains(&fault)).then_some(fault)
-        };
-        let faults: Vec<Fault> = faults.filter_map(left_in).collect();
-        let behaviour = Behaviour::drawn(&mut random, &|fault| faults.contains(&fault));
+        let swarm = Swarm::drawn(&mut random, &settings.without);
+        let aim = Aim::drawn(&mut random);
+        if swarm.has(Fault::Aim) {
+            hub.core().aim = aim;
+        }
+        let behaviour = Behaviour::drawn(&mut random, &|fault| swarm.has(fault));
         let options = node_options(&mut random);
         let nodes = (0..count).map(|index| {
             let options = NodeOptions { node_id: index as u64 + 1, ..options.clone() };
-            Node::new(index, options, behaviour.clone())
+            let applies_poison = random.once_in(4);
+            Node::new(index, options, Behaviour { applies_poison, ..behaviour.clone() })
         });
         let mut nodes: Vec<Node> = nodes.collect();
-        let groups = (0..random.between(1, 3)).map(|at| Plan::drawn(&mut random, at, count));
-        let mut groups: Vec<Plan> = groups.collect();
-        for plan in &mut groups {
-            if later.once_in(8) {
-                plan.give_one_voter();
-                hub.count("groups with one voter");
-            }
-        }
-        for plan in &mut groups {
-            if later.once_in(8) {
-                plan.voters_min = 1;
-            }
-        }
-        for plan in &mut groups {
-            if later.once_in(4) {
-                plan.priorities = (0..count).map(|_| later.below(3) as i64).collect();
-                hub.count("groups with priorities");
-            }
-        }
-        let mut patient = Patient::drawn(&mut later, count);
-        let copied = later.once_in(3).then(|| later.below(count as u64) as usize);
-        for plan in &mut groups {
-            plan.shape.varies = newest.once_in(4);
-        }
-        let joins_quietly = newest.once_in(3).then(|| newest.below(count as u64) as usize);
-        if give_storages(&mut nodes, &mut newest) {
+        if give_storages(&mut nodes, &mut random) {
             hub.count("worlds with storages of the program");
-            let of_storages = Patient::without_storages(&mut newest, count);
-            patient = of_storages.or(patient);
         }
-        let caller = Caller::new(&hub);
+        let groups = *random.pick(&[1, 1, 1, 1, 1, 2, 2, 3]).unwrap_or(&1);
+        let groups: Vec<Plan> = (0..groups).map(|at| Plan::drawn(&mut random, at, count)).collect();
+        groups
+            .iter()
+            .filter(|plan| plan.one_voter)
+            .for_each(|_| hub.count("groups with one voter"));
         let mut world = World {
-            caller,
+            caller: Caller::new(&hub, Load::drawn(&mut random)),
             random: Random::new(random.next()),
             tasks: Tasks::default(),
             nodes,
             groups,
-            faults,
+            swarm,
+            archive: ObjectStore::new(Random::new(random.next())),
             lost: BTreeSet::new(),
+            forgotten: BTreeSet::new(),
+            destroys_states: false,
+            directories: 0,
+            newest_program: 0,
             last_life: 0,
-            calm_max: random.between(200, 2_000) * MS,
             healing: false,
-            patient,
-            joins_quietly,
-            copied,
-            repair: Repair::drawn(&mut Random::new(settings.seed ^ 0x3c906)),
-            poisoned: None,
-            storage_random: newest,
+            is_left_alone: false,
             quiet: false,
-            frozen_until: 0,
             hub,
         };
         if settings.state_mib > 0 {
@@ -198,19 +177,29 @@ impl World {
             core.after(SECOND, Event::Client { client });
         }
         for group in 0..self.groups.len() {
-            core.after(3 * SECOND, Event::Operator { group });
+            let delay = core.random.below(3 * SECOND);
+            core.after(delay, Event::Operator { group });
         }
         core.after(2 * SECOND, Event::Trouble);
         if self.nodes.iter().any(|node| node.storage.is_some()) {
             core.after(2 * SECOND, Event::StorageTrouble);
         }
-        let faults: Vec<String> = self.faults.iter().map(|fault| fault.name()).collect();
+        let faults = self.swarm.names();
         let (nodes, groups) = (self.nodes.len(), self.groups.len());
         core.note(|| format!("{nodes} nodes, {groups} groups, {}", faults.join(" ")));
     }
 
     pub fn has(&self, fault: Fault) -> bool {
-        self.faults.contains(&fault)
+        self.swarm.has(fault)
+    }
+
+    pub fn any_node(&mut self) -> usize {
+        self.random.below(self.nodes.len() as u64) as usize
+    }
+
+    pub fn election_timeout(&self) -> Time {
+        let NodeOptions { tick_ms, election_ticks, .. } = self.nodes[0].options;
+        tick_ms * election_ticks * MS
     }
 
     pub fn is_broken(&self) -> bool {
@@ -270,6 +259,8 @@ impl World {
             Event::Client { client } => self.client(client),
             Event::Operator { group } => self.operate(group),
             Event::Trouble => self.trouble(),
+            Event::Strike { .. } if self.healing => {}
+            Event::Strike { moment, node } => self.strike(moment, node),
             Event::StorageTrouble => self.storage_trouble(),
             Event::Relief(relief) => self.relieve(relief),
             Event::Open { node } => self.open(node),
@@ -288,7 +279,7 @@ impl World {
             Event::Task { task, .. } => self.tasks.owner(*task)?.0,
             _ => return None,
         };
-        let until = self.nodes[node].paused_until;
+        let until = self.hub.core().nodes[node].paused_until;
         (until > self.now()).then_some(until)
     }
 
@@ -296,7 +287,7 @@ impl World {
         if self.quiet {
             return;
         }
-        let node = self.random.below(self.nodes.len() as u64) as usize;
+        let node = self.any_node();
         let group = self.random.below(self.groups.len() as u64) as usize;
         let group_id = self.groups[group].options.group_id;
         let node = &self.nodes[node];
@@ -323,25 +314,26 @@ impl World {
 
     fn start_group(&mut self, node: usize, life: LifeId, group: usize) {
         let (plan, known) = (&self.groups[group], &mut self.nodes[node]);
-        let mut options = plan.options_on(node, known.lost_at);
+        let mut options = plan.options_on(node);
         options.machine_version = options.machine_version.max(known.machine_version);
         let group_id = options.group_id;
-        if known.set_back && known.lost_at < Some(plan.created_at) {
-            // The node would take part in forming the group and then lose its directory. It joins after its
-            // directory is emptied.
-            return;
-        }
+        let (timeout, is_set_back) = (options.proposal_timeout_ms * MS, known.set_back);
         let (behaviour, place) = (known.behaviour.clone(), known.place());
         let store = known.stores.entry(group_id).or_default().clone();
         let Some(running) = known.in_life(life) else { return };
         if running.groups.get(&group_id).is_some_and(|hosted| !hosted.stopping) {
             return;
         }
+        if let Some(index) = plan.restore_index {
+            let archive = CalledStore { store: self.archive.clone(), life: running.life.clone() };
+            options.restore_from = Some(Arc::new(archive));
+            options.restore_index = index;
+        }
         let shared = crate::machine::Shared::default();
         let machine = RegisterMachine {
             life: running.life.clone(),
             group_id,
-            version: options.machine_version,
+            versions: plan.options.machine_version..=options.machine_version,
             shape: plan.shape.clone(),
             behaviour,
             shared: shared.clone(),
@@ -352,10 +344,10 @@ impl World {
             Ok(group) => {
                 let hosted = HostedGroup { seen: None, stopping: false };
                 running.groups.insert(group_id, hosted);
-                self.caller.runs(life, group_id, RunningGroup { group, shared });
+                self.caller.runs(life, group_id, RunningGroup { group, shared, timeout });
                 self.hub.count("groups started");
             }
-            Err(error) if error.code == Code::Closed => {}
+            Err(error) if error.code == Code::Closed || is_set_back => {}
             Err(error) => {
                 let what = format!("group {group_id} does not start at {place:?}: {error}");
                 self.hub.break_rule(Violation { rule: "start", what });
@@ -365,11 +357,9 @@ impl World {
 
     /// Reports the status of a node's groups, as far as it has changed.
     pub fn see_groups(&mut self, node: usize) {
-        let now = self.now();
-        let known = &mut self.nodes[node];
-        let Some(running) = &mut known.running else { return };
+        let Some(running) = &mut self.nodes[node].running else { return };
         let (life, place, turns) = (running.life.clone(), running.life.place, running.turns);
-        let (mut failures, mut to_grow) = (Vec::new(), Vec::new());
+        let (mut failures, mut reports) = (Vec::new(), Vec::new());
         for (group_id, hosted) in running.groups.iter_mut().filter(|(_, hosted)| !hosted.stopping) {
             let group_id = *group_id;
             let Some(group) = self.caller.running(life.id, group_id).map(|running| running.group)
@@ -383,32 +373,24 @@ impl World {
             if let Some(failure) = &status.failure {
                 failures.push((group_id, failure.clone()));
             }
-            let plan = self.groups.iter_mut().find(|plan| plan.options.group_id == group_id);
-            if let Some(plan) =
-                plan.filter(|plan| plan.initial == [node] && status.commit_index > 1)
-            {
-                if !std::mem::replace(&mut plan.has_formed_alone, true) {
-                    to_grow.push(group_id);
-                }
-            }
-            let voters = running.stepped.voters(group_id).unwrap_or_default();
-            let seen = Seen::of(&status, voters.clone());
+            let voters = running.stepped.voters(group_id);
+            let has_offer = running.stepped.has_offered_state(group_id);
+            let seen = Seen::of(&status, voters.clone().unwrap_or_default(), has_offer);
             if hosted.seen.as_ref() == Some(&seen) {
                 continue;
             }
             self.hub.core().counters.note_change(hosted.seen.as_ref(), &seen);
-            // A group that is ending reports no voters. The last known ones still count.
-            let is_news = hosted.seen.as_ref().map(|seen| &seen.voters) != Some(&voters);
-            if is_news && !voters[0].is_empty() {
-                let members = group.members().unwrap_or_default();
-                let view = places(&members, &voters);
-                known.has_voted_alone |= view.iter().any(|half| half[..] == [place]);
-                let former = known.views.insert(group_id, view.clone());
-                if let Some(former) = former.filter(|former| *former != view) {
-                    known.former_views.insert(group_id, (now, former));
-                }
+            if has_offer && hosted.seen.as_ref().is_none_or(|seen| !seen.has_offer) {
+                self.hub.core().reach(Moment::Offer, node);
             }
             hosted.seen = Some(seen);
+            reports.push((status, voters));
+        }
+        for (status, voters) in reports {
+            if let Some(voters) = &voters {
+                self.update_view(node, &status, voters);
+            }
+            let (group_id, voters) = (status.group_id, voters.unwrap_or_default());
             life.tell(move |see| {
                 see(&Observation::Status { place, group_id, status: &status, voters });
             });
@@ -416,15 +398,13 @@ impl World {
         for (group_id, failure) in failures {
             self.group_failed(node, group_id, &failure);
         }
-        for group_id in to_grow {
-            self.stop_group(node, group_id, MS);
-        }
     }
 
     /// Decides what happens to a group that is out of service.
     fn group_failed(&mut self, node: usize, group_id: u64, failure: &libraft::Error) {
-        let is_poisoned = self.poisoned == Some(group_id) && failure.code == Code::ApplyFailed;
-        if self.nodes[node].is_copy || is_poisoned {
+        // These stay as they are until the operator acts. They must vote meanwhile, or must not.
+        let is_ill = self.hub.core().nodes[node].apply_fails;
+        if self.nodes[node].is_copy || self.nodes[node].set_back || is_poison(failure) || is_ill {
             return;
         }
         if self.is_told_to_stop(node) && !self.nodes[node].set_back {
@@ -432,9 +412,14 @@ impl World {
             self.hub.break_rule(Violation { rule: "copy", what });
         }
         let defects = [Code::Panicked, Code::Internal, Code::MachineAhead];
-        if defects.contains(&failure.code) && !self.nodes[node].set_back {
+        let has_met_another = failure.code == Code::WrongIdentity;
+        let is_only_one = self.groups[group_id as usize - 1].formations.len() < 2;
+        if defects.contains(&failure.code) || has_met_another && is_only_one {
             let what = format!("group {group_id} failed on node {}: {failure}", node + 1);
             self.hub.break_rule(Violation { rule: "defect", what });
+        }
+        if let Some(view) = self.nodes[node].views.get_mut(&group_id).filter(|_| has_met_another) {
+            view.has_stopped = true;
         }
         // While a group forms, a member that a wiped one refuses reports this and goes on, because the others
         // may have formed the group already. If the world stopped it each time, it would never hear from
@@ -471,7 +456,7 @@ impl World {
     /// Does what happens to a node between two of its lives.
     pub fn between_lives(&mut self, node: usize) {
         let known = &mut self.nodes[node];
-        if self.faults.contains(&Fault::OldImage) && known.image.is_none() {
+        if self.swarm.has(Fault::OldImage) && known.image.is_none() {
             let stores = known.stores.clone();
             let stores = stores.into_iter().map(|(id, store)| (id, store.after_crash(None)));
             known.image = Some((known.disk.image(), stores.collect()));
@@ -483,7 +468,9 @@ impl World {
         for node in 0..self.nodes.len() {
             self.crash(node, false, 0);
         }
-        self.hub.core().queue = Default::default();
+        // Dropping an event may call into the core, which asks the hub for the time.
+        let queue = std::mem::take(&mut self.hub.core().queue);
+        drop(queue);
         if !self.is_broken() {
             self.hub.show(judge);
             let now = self.now();
@@ -492,15 +479,6 @@ impl World {
             }
         }
     }
-}
-
-/// Converts the voters from raft ids to places.
-fn places(members: &[libraft::Member], voters: &[Vec<u64>; 2]) -> [Vec<Place>; 2] {
-    let place = |raft_id: &u64| {
-        let member = members.iter().find(|member| member.raft_id == *raft_id)?;
-        Some(Place { node_id: member.node_id, incarnation: member.incarnation })
-    };
-    [0, 1].map(|half| voters[half].iter().filter_map(place).collect())
 }
 
 fn tell_bounds(
@@ -528,10 +506,10 @@ impl Node {
             disk: MemoryDisk::new(),
             stores: BTreeMap::new(),
             storage: None,
-            lost_objects: None,
+            lost_state: None,
+            shelved: None,
             options,
             running: None,
-            paused_until: 0,
             barrier_max: BARRIER_MAX,
             disk_hangs: false,
             machines_are_stuck: false,
@@ -539,7 +517,6 @@ impl Node {
             behaviour,
             machine_version: 0,
             down_since: 0,
-            lost_at: None,
             damaged: false,
             set_back: false,
             flip: false,
@@ -548,7 +525,6 @@ impl Node {
             is_copy: false,
             has_voted_alone: false,
             views: BTreeMap::new(),
-            former_views: BTreeMap::new(),
         }
     }
 }
@@ -556,11 +532,12 @@ impl Node {
 impl Plan {
     fn drawn(random: &mut Random, at: u64, nodes: usize) -> Plan {
         // Besides the initial members there may be nodes that wait to be added.
-        let members = if nodes > 3 { random.between(3, nodes as u64) } else { 3 };
-        let mut initial: Vec<usize> = (0..nodes).collect();
-        while initial.len() > members as usize {
-            initial.remove(random.below(initial.len() as u64) as usize);
-        }
+        let one_voter = random.once_in(10);
+        let members = match one_voter || random.once_in(6) {
+            true => 1,
+            false => random.between(3, nodes as u64) as usize,
+        };
+        let initial = random.sample((0..nodes).collect(), members);
         let mut options = GroupOptions {
             group_id: at + 1,
             initial_members: Vec::new(),
@@ -573,50 +550,48 @@ impl Plan {
             snapshot_entries: random.skewed(10, 300),
             snapshot_log_bytes: random.between(16, 512) << 10,
             retained_entries: random.skewed(0, 100),
-            proposal_timeout_ms: random.between(1_000, 8_000),
+            proposal_timeout_ms: 1_000 << random.below(4),
             snapshot_transfer_timeout_ms: 30_000,
             snapshot_restore_timeout_ms: 30_000,
             ..GroupOptions::default()
         };
-        if options.proposal_timeout_ms % 3 == 0 {
+        if random.once_in(3) {
             options.state_comparison_interval_ms = 3_000;
         }
-        options.refuse_emptied_nodes = options.proposal_timeout_ms % 2 == 1;
-        if options.proposal_timeout_ms % 7 == 0 {
+        options.refuse_emptied_nodes = random.once_in(4);
+        if random.once_in(7) {
             options.standby_after_ms = 4_000;
         }
-        if options.proposal_timeout_ms % 5 == 0 {
+        if random.once_in(4) {
             options.member_text = "a text of the application".to_string();
             options.machine_version = 1;
         }
-        let created_at = if at == 0 { 0 } else { random.below(20) * SECOND };
-        let shape = MachineShape::drawn(random);
-        let operator = Operator::default();
-        let voters_min = 2;
+        let priorities = if random.once_in(4) { nodes } else { 0 };
         Plan {
             options,
             initial,
-            shape,
-            created_at,
-            one_voter: false,
-            has_formed_alone: false,
-            priorities: Vec::new(),
-            voters_min,
-            operator,
+            without_list: BTreeSet::new(),
+            restore_index: None,
+            shape: MachineShape::drawn(random),
+            created_at: if at == 0 { 0 } else { random.below(10) * SECOND },
+            one_voter,
+            priorities: (0..priorities).map(|_| random.below(3) as i64).collect(),
+            voters_min: if random.once_in(6) { 1 } else { 2 },
+            notebook: Notebook::default(),
+            formations: Vec::new(),
+            recovered: Vec::new(),
+            may_form: true,
+            has_lost_founder: false,
+            stuck_since: None,
+            returning: BTreeSet::new(),
         }
     }
 
-    fn give_one_voter(&mut self) {
-        self.initial.truncate(1);
-        self.one_voter = true;
-    }
-
-    /// A node that lost its memory never helps to form a group that it may have known. It waits to be added.
-    fn options_on(&self, node: usize, lost_at: Option<Time>) -> GroupOptions {
+    /// A program passes the same options at every start, whatever its directory holds.
+    fn options_on(&self, node: usize) -> GroupOptions {
         let mut options = self.options.clone();
         options.priority = self.priorities.get(node).copied().unwrap_or(0);
-        let may_have_known = lost_at.is_some_and(|lost_at| lost_at >= self.created_at);
-        if self.initial.contains(&node) && !may_have_known && !self.has_formed_alone {
+        if self.initial.contains(&node) && !self.without_list.contains(&node) {
             let member =
                 |node: &usize| InitialMember { node_id: *node as u64 + 1, address: address(*node) };
             options.initial_members = self.initial.iter().map(member).collect();

@@ -99,6 +99,13 @@ impl SteppedNode {
         }
     }
 
+    /// Whether a group that runs has received a state that it cannot use yet.
+    pub fn has_offered_state(&self, group_id: GroupId) -> bool {
+        let hosted =
+            self.event_loop.keys.get(&group_id).and_then(|key| self.event_loop.groups.get(key));
+        matches!(hosted.map(|hosted| &hosted.stage), Some(Stage::Running(replica)) if replica.has_offered_state())
+    }
+
     /// Reads entries of a group back from the log.
     pub fn read_log(
         &self,

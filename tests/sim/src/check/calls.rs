@@ -1,6 +1,6 @@
 //! Every call completes exactly once, and its result is true.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use libraft::error::Outcome;
 use libraft::ids::{GroupId, Index, Term};
@@ -8,6 +8,7 @@ use libraft::machine::AppliedEntry;
 use libraft::{Completion, Error};
 
 use super::commits::Commits;
+use super::histories::{Histories, History};
 use super::linearizability::Operation as Timed;
 use super::machines::Machines;
 use super::{broken, Verdict};
@@ -22,16 +23,24 @@ pub type Moment = u64;
 pub struct Calls {
     calls: BTreeMap<CallId, Call>,
     pending: BTreeMap<CallId, Place>,
+    /// A swap may take effect in several histories.
+    effects: BTreeMap<(History, CallId), Effect>,
+    /// The highest index with which a call has completed.
+    acknowledged: BTreeMap<History, Index>,
 }
+
+/// Where a swap took effect, and what it replaced.
+type Effect = (Index, Term, u64);
 
 struct Call {
     place: Place,
-    group_id: GroupId,
+    /// The history of the replica that answers.
+    history: History,
     operation: Operation,
     called: Moment,
+    /// What had been acknowledged before the call, if its replica had a history then.
+    acknowledged: Index,
     fate: Fate,
-    /// Where the swap took effect, and what it replaced.
-    effect: Option<(Index, Term, u64)>,
 }
 
 /// What the client knows.
@@ -52,9 +61,13 @@ impl Calls {
         place: Place,
         group_id: GroupId,
         operation: Operation,
-        called: Moment,
+        (called, histories): (Moment, &Histories),
     ) -> Verdict {
-        let known = Call { place, group_id, operation, called, fate: Fate::Pending, effect: None };
+        let acknowledged =
+            histories.find(place, group_id).and_then(|of| self.acknowledged.get(&of));
+        let (history, acknowledged) =
+            (histories.of(place, group_id), acknowledged.map_or(0, |at| *at));
+        let known = Call { place, history, operation, called, acknowledged, fate: Fate::Pending };
         self.pending.insert(call, place);
         match self.calls.insert(call, known) {
             None => Ok(()),
@@ -62,11 +75,19 @@ impl Calls {
         }
     }
 
-    /// A pending call completes.
-    fn end(&mut self, call: CallId) -> Result<&mut Call, Violation> {
+    /// A pending call completes. Returns it, and its effect in the history of its replica.
+    fn end(
+        &mut self,
+        call: CallId,
+        histories: &Histories,
+    ) -> Result<(&mut Call, Option<Effect>), Violation> {
         let waited = self.pending.remove(&call).is_some();
         match self.calls.get_mut(&call) {
-            Some(known) if waited => Ok(known),
+            Some(known) if waited => {
+                known.history = histories.of(known.place, known.history.group_id);
+                let effect = self.effects.get(&(known.history, call)).copied();
+                Ok((known, effect))
+            }
             known => Err(Violation {
                 rule: "completion",
                 what: format!(
@@ -77,30 +98,38 @@ impl Calls {
         }
     }
 
-    pub fn refused(&mut self, call: CallId, error: &Error) -> Verdict {
-        self.end(call)?.reject(call, error)
+    pub fn refused(&mut self, call: CallId, error: &Error, histories: &Histories) -> Verdict {
+        let (known, effect) = self.end(call, histories)?;
+        known.reject(call, error, effect)
     }
 
     pub fn completed(
         &mut self,
         call: CallId,
         answer: &Answer,
-        now: Moment,
+        (now, histories): (Moment, &Histories),
         (machines, commits): (&Machines, &Commits),
     ) -> Verdict {
-        let known = self.end(call)?;
+        let (known, effect) = self.end(call, histories)?;
         match answer {
             Answer::Value(value, completion) => {
                 known.fate = Fate::Value(*value, now);
-                known.require_true(call, *value, completion, machines)?;
-                known.require_committed(call, completion, commits)
+                known.require_true(call, (*value, completion), effect, machines)?;
+                known.require_committed(call, completion, commits)?;
+                known.require_fresh(call, completion)?;
+                if effect.is_some() {
+                    let history = known.history;
+                    let highest = self.acknowledged.entry(history).or_default();
+                    *highest = completion.index.max(*highest);
+                }
+                Ok(())
             }
             Answer::Done(completion) => {
                 known.fate = Fate::Done;
                 known.require_committed(call, completion, commits)
             }
             Answer::Failed(error) => match error.outcome {
-                Outcome::Rejected => known.reject(call, error),
+                Outcome::Rejected => known.reject(call, error, effect),
                 Outcome::Unknown => {
                     known.fate = Fate::Unknown;
                     known.require_unknown(call, error)
@@ -113,9 +142,10 @@ impl Calls {
     }
 
     /// A state machine is the first one to apply this entry.
-    pub fn took_effect(&mut self, group_id: GroupId, entry: &AppliedEntry, result: u64) -> Verdict {
+    pub fn took_effect(&mut self, history: History, entry: &AppliedEntry, result: u64) -> Verdict {
+        let group_id = history.group_id;
         let payload = Payload::decode(&entry.data);
-        let known = payload.and_then(|payload| self.calls.get_mut(&payload.call));
+        let known = payload.and_then(|payload| self.calls.get(&payload.call));
         let (Some(payload), Some(known)) = (payload, known) else {
             return broken("applied call", || {
                 format!("nobody proposed {entry:?} in group {group_id}")
@@ -123,15 +153,15 @@ impl Calls {
         };
         let (call, operation) =
             (payload.call, Operation::Swap { key: payload.key, value: payload.value });
-        if (known.group_id, known.operation) != (group_id, operation) {
+        if (known.history.group_id, known.operation) != (group_id, operation) {
             return broken("applied call", || {
                 format!(
                     "call {call} was {:?} in group {}, not {operation:?}",
-                    known.operation, known.group_id
+                    known.operation, known.history.group_id
                 )
             });
         }
-        if let Some((index, ..)) = known.effect {
+        if let Some((index, ..)) = self.effects.get(&(history, call)) {
             return broken("applied call", || {
                 format!(
                     "call {call} is applied twice in group {group_id}: at {index} and at {}",
@@ -139,7 +169,8 @@ impl Calls {
                 )
             });
         }
-        if known.fate == Fate::Rejected {
+        // The end of a recovered log may hold a swap that a later leader of the old history has dropped.
+        if known.fate == Fate::Rejected && known.history == history {
             return broken("rejected", || {
                 format!(
                     "call {call} was rejected, and is applied at {} of group {group_id}",
@@ -147,23 +178,17 @@ impl Calls {
                 )
             });
         }
-        known.effect = Some((entry.index, entry.term, result));
+        self.effects.insert((history, call), (entry.index, entry.term, result));
         Ok(())
     }
 
-    /// The entries behind `kept` are lost. So are the swaps in them, and the reads that saw those. The end of the recovered log may
-    /// hold any swap that has no effect yet, even one that a later leader had dropped.
-    pub fn recovered(&mut self, group_id: GroupId, kept: Index) {
-        let mut lost = BTreeSet::new();
-        for call in self.calls.values_mut().filter(|call| call.group_id == group_id) {
-            let Operation::Swap { value, .. } = call.operation else { continue };
-            if call.effect.is_none_or(|(index, ..)| index > kept) {
-                (call.fate, call.effect) = (Fate::Unknown, None);
-                lost.insert(value);
-            }
-        }
-        self.calls
-            .retain(|_, call| !matches!(call.fate, Fate::Value(saw, _) if lost.contains(&saw)));
+    /// A history begins with the swaps that another one has up to `kept`.
+    pub fn branch(&mut self, parent: History, history: History, kept: Index) {
+        let effects = self.effects.range((parent, 0)..=(parent, CallId::MAX));
+        let effects = effects.filter(|(_, (index, ..))| *index <= kept);
+        let effects: Vec<_> =
+            effects.map(|((_, call), effect)| ((history, *call), *effect)).collect();
+        self.effects.extend(effects);
     }
 
     /// No client waits at this place any more.
@@ -190,26 +215,44 @@ impl Calls {
     }
 
     /// What clients wrote to the registers, and what they read.
-    pub fn histories(&self) -> BTreeMap<(GroupId, u8), Vec<Timed>> {
-        let mut histories: BTreeMap<(GroupId, u8), Vec<Timed>> = BTreeMap::new();
-        for (call, known) in &self.calls {
-            if let Some((key, timed)) = known.timed(*call) {
-                histories.entry((known.group_id, key)).or_default().push(timed);
-            }
+    ///
+    /// If no client of a history knows the outcome of a swap, the swap counts only if it took effect, which may happen at any time
+    /// after the call.
+    pub fn by_register(&self) -> BTreeMap<(History, u8), Vec<Timed>> {
+        let mut registers: BTreeMap<(History, u8), Vec<Timed>> = BTreeMap::new();
+        let answered = self.calls.iter().filter_map(|(call, known)| match known.fate {
+            Fate::Value(saw, ended) => Some((known.history, *call, saw, Some(ended))),
+            _ => None,
+        });
+        let unanswered = self.effects.iter().filter_map(|((history, call), (.., saw))| {
+            let known = self.calls.get(call)?;
+            let is_answered = known.history == *history && matches!(known.fate, Fate::Value(..));
+            (!is_answered).then_some((*history, *call, *saw, None))
+        });
+        for (history, call, saw, ended) in answered.chain(unanswered) {
+            let Call { operation, called, .. } = self.calls[&call];
+            let (key, puts) = match operation {
+                Operation::Swap { key, value } => (key, Some(value)),
+                Operation::Read { key } => (key, None),
+                Operation::Other(_) => continue,
+            };
+            let timed = Timed { call, called, ended, saw, puts };
+            registers.entry((history, key)).or_default().push(timed);
         }
-        histories
+        registers.values_mut().for_each(|operations| operations.sort_by_key(|timed| timed.call));
+        registers
     }
 }
 
 impl Call {
-    fn reject(&mut self, call: CallId, error: &Error) -> Verdict {
+    fn reject(&mut self, call: CallId, error: &Error, effect: Option<Effect>) -> Verdict {
         self.fate = Fate::Rejected;
         if error.outcome != Outcome::Rejected {
             return broken("completion", || {
                 format!("call {call} was refused at once, and may be applied: {error:?}")
             });
         }
-        match self.effect {
+        match effect {
             None => Ok(()),
             Some(effect) => broken("rejected", || {
                 format!("call {call} was applied: {effect:?}, and not: {error:?}")
@@ -236,14 +279,14 @@ impl Call {
     fn require_true(
         &self,
         call: CallId,
-        value: u64,
-        completion: &Completion,
+        (value, completion): (u64, &Completion),
+        effect: Option<Effect>,
         machines: &Machines,
     ) -> Verdict {
         let (index, term) = (completion.index, completion.term);
-        let reached = machines.reached(self.place, self.group_id);
+        let reached = machines.reached(self.place, self.history);
         let is_true = match self.operation {
-            Operation::Swap { .. } => self.effect == Some((index, term, value)) && index <= reached,
+            Operation::Swap { .. } => effect == Some((index, term, value)) && index <= reached,
             Operation::Read { .. } => term == 0,
             Operation::Other(_) => false,
         };
@@ -251,7 +294,6 @@ impl Call {
             return Ok(());
         }
         broken("completion", || {
-            let effect = self.effect;
             format!("call {call} completes with {value} at {index} in term {term}: it had {effect:?}, at {reached}")
         })
     }
@@ -262,7 +304,7 @@ impl Call {
         completion: &Completion,
         commits: &Commits,
     ) -> Verdict {
-        let committed = commits.last(self.group_id);
+        let committed = commits.last(self.history);
         if completion.index <= committed {
             return Ok(());
         }
@@ -271,22 +313,16 @@ impl Call {
         })
     }
 
-    /// The call as an operation on a register. If the client does not know the outcome of a swap, the swap
-    /// counts only if it took effect, which may happen at any later time. Otherwise nobody can see that it
-    /// was made.
-    fn timed(&self, call: CallId) -> Option<(u8, Timed)> {
-        let called = self.called;
-        match (self.operation, self.fate, self.effect) {
-            (Operation::Read { key }, Fate::Value(saw, ended), _) => {
-                Some((key, Timed { call, called, ended: Some(ended), saw, puts: None }))
-            }
-            (Operation::Swap { key, value }, Fate::Value(saw, ended), _) => {
-                Some((key, Timed { call, called, ended: Some(ended), saw, puts: Some(value) }))
-            }
-            (Operation::Swap { key, value }, _, Some((.., saw))) => {
-                Some((key, Timed { call, called, ended: None, saw, puts: Some(value) }))
-            }
-            _ => None,
+    /// A read covers every write that was acknowledged before it began, to whichever register.
+    fn require_fresh(&self, call: CallId, completion: &Completion) -> Verdict {
+        let (index, acknowledged) = (completion.index, self.acknowledged);
+        if index >= acknowledged {
+            return Ok(());
         }
+        broken("linearizability", || {
+            format!(
+                "call {call} completes at {index}, and began after {acknowledged} was acknowledged"
+            )
+        })
     }
 }

@@ -3,26 +3,27 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use libraft::ids::{GroupId, Index, RaftId, Term};
+use libraft::ids::{Index, RaftId, Term};
 use libraft::log::{HardState, Record};
 use libraft::GroupStatus;
 
 use super::configuration::{Configurations, Electorate};
 use super::entries::{electorate_in, Entries, Meaning};
+use super::histories::History;
 use super::logs::Logs;
 use super::state::{LogState, Position};
 use super::{broken, Verdict};
 use crate::observation::{Place, Violation};
 
 /// A group begins as if it had been compacted here.
-const FORMATION: Position = Position { index: 1, term: 1 };
+pub const FORMATION: Position = Position { index: 1, term: 1 };
 
 /// See the module.
 #[derive(Default)]
 pub struct Commits {
-    groups: BTreeMap<GroupId, Committed>,
+    groups: BTreeMap<History, Committed>,
     /// The highest commit index that a running group has reported.
-    running: BTreeMap<(Place, GroupId), Index>,
+    running: BTreeMap<(Place, History), Index>,
 }
 
 struct Committed {
@@ -52,24 +53,24 @@ impl Committed {
 
 impl Commits {
     /// The last index that is known to be committed.
-    pub fn last(&self, group_id: GroupId) -> Index {
-        self.groups.get(&group_id).map_or(0, Committed::last)
+    pub fn last(&self, history: History) -> Index {
+        self.groups.get(&history).map_or(0, Committed::last)
     }
 
     /// The entry that is committed at an index.
-    pub fn position(&self, group_id: GroupId, index: Index) -> Option<Position> {
-        self.groups.get(&group_id)?.position(index)
+    pub fn position(&self, history: History, index: Index) -> Option<Position> {
+        self.groups.get(&history)?.position(index)
     }
 
     /// The electorates that may have elected a leader with all committed entries.
-    pub fn newest_electorates(&self, group_id: GroupId) -> impl Iterator<Item = &Electorate> {
-        let group = self.groups.get(&group_id).into_iter();
+    pub fn newest_electorates(&self, history: History) -> impl Iterator<Item = &Electorate> {
+        let group = self.groups.get(&history).into_iter();
         group.flat_map(|group| group.configurations.of_leader(group.last(), group.last()))
     }
 
     /// A group at this place starts again, or has ended.
-    pub fn ended(&mut self, place: Place, group_id: GroupId) {
-        self.running.remove(&(place, group_id));
+    pub fn ended(&mut self, place: Place, history: History) {
+        self.running.remove(&(place, history));
     }
 
     pub fn all_ended(&mut self, place: Place) {
@@ -80,7 +81,7 @@ impl Commits {
     pub fn appended(
         &mut self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         record: &Record,
         before: HardState,
         logs: &Logs,
@@ -90,56 +91,53 @@ impl Commits {
                 if next.commit < before.commit {
                     return broken("commit index", || {
                         format!(
-                            "{place:?} takes back in group {group_id}: from {before:?} to {next:?}"
+                            "{place:?} takes back in group {history}: from {before:?} to {next:?}"
                         )
                     });
                 }
-                self.prove(place, group_id, next.commit, logs)
+                self.prove(place, history, next.commit, logs)
             }
             Record::Entries(entries) => {
                 let first = entries.first().map_or(Index::MAX, |entry| entry.index);
                 let known =
-                    self.running.get(&(place, group_id)).copied().unwrap_or(0).max(before.commit);
+                    self.running.get(&(place, history)).copied().unwrap_or(0).max(before.commit);
                 if first <= known {
                     return broken("committed log", || {
-                        format!("{place:?} replaces entry {first} of group {group_id}; {known} is committed")
+                        format!("{place:?} replaces entry {first} of group {history}; {known} is committed")
                     });
                 }
                 Ok(())
             }
             Record::Compact { index, term } => {
-                self.prove(place, group_id, *index, logs)?;
-                self.require(place, group_id, Position { index: *index, term: *term })
+                self.prove(place, history, *index, logs)?;
+                self.require(place, history, Position { index: *index, term: *term })
             }
             Record::Membership { index, membership } => {
-                self.prove(place, group_id, *index, logs)?;
-                self.require_electorate(place, group_id, *index, membership)
+                self.prove(place, history, *index, logs)?;
+                self.require_electorate(place, history, *index, membership)
             }
             Record::Reset { index, term, membership, hard_state, .. } => {
                 let at = Position { index: *index, term: *term };
-                if at == FORMATION {
-                    self.form(group_id, membership);
-                }
-                self.require(place, group_id, at)?;
-                self.require_electorate(place, group_id, *index, membership)?;
+                self.require(place, history, at)?;
+                self.require_electorate(place, history, *index, membership)?;
                 if hard_state.commit < before.commit {
                     return broken("commit index", || {
-                        format!("{place:?} takes back in group {group_id}: from {before:?} to {hard_state:?}")
+                        format!("{place:?} takes back in group {history}: from {before:?} to {hard_state:?}")
                     });
                 }
-                self.prove(place, group_id, hard_state.commit, logs)
+                self.prove(place, history, hard_state.commit, logs)
             }
             // The entry that it names is committed, because the machine continues from there.
-            Record::Restoring { index, .. } => self.prove(place, group_id, *index, logs),
+            Record::Restoring { index, .. } => self.prove(place, history, *index, logs),
             Record::Meta(_) | Record::Restored { .. } => Ok(()),
         }
     }
 
-    /// The whole log of this place is committed, and only it votes. Returns up to which index the history stays as it was.
+    /// A history begins with the whole log of this place, and only it votes. Returns up to which index it equals its `parent`.
     pub fn recovered(
         &mut self,
         place: Place,
-        group_id: GroupId,
+        (parent, history): (History, History),
         records: &[Record],
         logs: &Logs,
     ) -> Result<Index, Violation> {
@@ -148,57 +146,90 @@ impl Commits {
             _ => None,
         });
         let alone = electorate.filter(|electorate| electorate.is_quorum(|voter| voter == place));
-        let (Some(alone), Some(log)) = (alone, logs.current(place, group_id)) else {
-            let what = format!("{place:?} is not the only voter of group {group_id}");
+        let (Some(alone), Some(log)) = (alone, logs.current(place, parent)) else {
+            let what = format!("{place:?} is not the only voter of group {history}");
             return Err(Violation { rule: "recovery", what });
         };
-        let group = self.groups.entry(group_id).or_default();
-        let is_held = |index: &Index| group.position(*index).is_some_and(|at| log.holds(at));
+        let is_held = |index: &Index| self.position(parent, *index).is_some_and(|at| log.holds(at));
         let kept = (0..=log.last).rev().find(is_held).unwrap_or(0);
-        group.terms.truncate(kept as usize + 1);
+        self.branch(parent, history, kept);
+        let group = self.groups.entry(history).or_default();
         group.terms.extend((kept + 1..=log.last).filter_map(|index| log.term_at(index)));
-        group.by_term = BTreeMap::from([(log.hard_state.term, log.last)]);
-        // The former voters are never in force again, on any member.
-        group.configurations = Configurations::default();
+        group.by_term.insert(log.hard_state.term, log.last);
         group.configurations.push(log.last, Rc::new(alone));
         Ok(kept)
     }
 
-    /// All members record the same beginning. The first record counts.
-    fn form(&mut self, group_id: GroupId, membership: &[u8]) {
-        let group = self.groups.entry(group_id).or_default();
-        if group.configurations.at(FORMATION.index).is_none() {
-            if let Some(electorate) = electorate_in(membership) {
-                group.configurations.push(FORMATION.index, Rc::new(electorate));
-            }
+    /// A history begins with the entries of another one up to `kept`, but not with its voters.
+    pub fn branch(&mut self, parent: History, history: History, kept: Index) {
+        let terms = &self.groups.entry(parent).or_default().terms;
+        let terms = terms.iter().copied().take(kept as usize + 1).collect();
+        self.groups.insert(history, Committed { terms, ..Committed::default() });
+    }
+
+    /// The first voters of a history that initial members have formed.
+    pub fn form(&mut self, history: History, index: Index, voters: Option<Electorate>) {
+        let group = self.groups.entry(history).or_default();
+        if let Some(voters) = voters {
+            group.configurations.push(index, Rc::new(voters));
         }
     }
 
-    fn require(&self, place: Place, group_id: GroupId, at: Position) -> Verdict {
-        let committed = self.position(group_id, at.index);
+    /// The newest committed configuration.
+    pub fn electorate(&self, history: History) -> Option<&Electorate> {
+        self.groups.get(&history)?.configurations.at(Index::MAX)
+    }
+
+    /// Only the quorums of neighbouring configurations overlap. So a replica must not run with one that is two steps older
+    /// than its own log.
+    pub fn require_recent_configuration(
+        &self,
+        place: Place,
+        history: History,
+        status: &GroupStatus,
+        logs: &Logs,
+    ) -> Verdict {
+        let Some(log) = logs.current(place, history) else { return Ok(()) };
+        let is_configuration = |index: &Index| {
+            let at = log.term_at(*index).map(|term| Position { index: *index, term });
+            let meaning = at.and_then(|at| meaning(logs.entries(history), at));
+            matches!(meaning, Some(Meaning::Configuration(_)))
+        };
+        let commit = status.commit_index;
+        let ahead: Vec<Index> = (commit + 1..=log.last).filter(is_configuration).collect();
+        if ahead.len() < 2 {
+            return Ok(());
+        }
+        broken("configuration", || {
+            format!("{place:?} runs in group {history} with the voters of {commit}, and holds changes at {ahead:?}")
+        })
+    }
+
+    fn require(&self, place: Place, history: History, at: Position) -> Verdict {
+        let committed = self.position(history, at.index);
         if committed == Some(at) {
             return Ok(());
         }
         broken("committed log", || {
-            format!("{place:?} has {at:?} committed in group {group_id}, where {committed:?} is")
+            format!("{place:?} has {at:?} committed in group {history}, where {committed:?} is")
         })
     }
 
     fn require_electorate(
         &self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         index: Index,
         membership: &[u8],
     ) -> Verdict {
         let claimed = electorate_in(membership);
-        let group = self.groups.get(&group_id);
+        let group = self.groups.get(&history);
         let known = group.and_then(|group| group.configurations.at(index));
         if claimed.as_ref() == known {
             return Ok(());
         }
         broken("configuration", || {
-            format!("{place:?} records for index {index} of group {group_id} {claimed:?}, where {known:?} is in force")
+            format!("{place:?} records for index {index} of group {history} {claimed:?}, where {known:?} is in force")
         })
     }
 
@@ -206,7 +237,7 @@ impl Commits {
     pub fn status(
         &mut self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         status: &GroupStatus,
         voters: &[Vec<RaftId>; 2],
         logs: &Logs,
@@ -215,23 +246,25 @@ impl Commits {
         if status.first_index == 0 {
             return Ok(());
         }
-        let known = self.running.get(&(place, group_id)).copied().unwrap_or(0);
+        let known = self.running.get(&(place, history)).copied().unwrap_or(0);
         let (commit, applied) = (status.commit_index, status.applied_index);
         if commit < known {
             return broken("commit index", || {
-                format!("{place:?} takes back in group {group_id}: from {known} to {commit}")
+                format!("{place:?} takes back in group {history}: from {known} to {commit}")
             });
         }
         if applied > commit {
             return broken("commit index", || {
-                format!("{place:?} has applied {applied} of group {group_id}, and {commit} is committed")
+                format!(
+                    "{place:?} has applied {applied} of group {history}, and {commit} is committed"
+                )
             });
         }
-        self.prove(place, group_id, commit, logs)?;
+        self.prove(place, history, commit, logs)?;
         if voters.iter().all(Vec::is_empty) {
             return Ok(());
         }
-        let Some(group) = self.groups.get(&group_id) else { return Ok(()) };
+        let Some(group) = self.groups.get(&history) else { return Ok(()) };
         let least = applied.max(status.first_index - 1);
         let mut in_force = group.configurations.between(least, commit);
         if in_force.any(|electorate| electorate.has_voters(voters)) {
@@ -239,35 +272,35 @@ impl Commits {
         }
         broken("configuration", || {
             let known: Vec<&Electorate> = group.configurations.between(least, commit).collect();
-            format!("{place:?} has the voters {voters:?} in group {group_id} between {least} and {commit}: {known:?}")
+            format!("{place:?} has the voters {voters:?} in group {history} between {least} and {commit}: {known:?}")
         })
     }
 
     /// A place reports that everything in its log up to an index is committed.
-    pub fn prove(&mut self, place: Place, group_id: GroupId, index: Index, logs: &Logs) -> Verdict {
-        let known = self.running.entry((place, group_id)).or_default();
+    pub fn prove(&mut self, place: Place, history: History, index: Index, logs: &Logs) -> Verdict {
+        let known = self.running.entry((place, history)).or_default();
         if index <= *known {
             return Ok(());
         }
         *known = index;
         let nothing = LogState::default();
-        let log = logs.current(place, group_id).unwrap_or(&nothing);
+        let log = logs.current(place, history).unwrap_or(&nothing);
         if index > log.last {
             return broken("commit index", || {
                 format!(
-                    "{place:?} has {index} committed in group {group_id}, and its log ends at {}",
+                    "{place:?} has {index} committed in group {history}, and its log ends at {}",
                     log.last
                 )
             });
         }
-        let group = self.groups.entry(group_id).or_default();
+        let group = self.groups.entry(history).or_default();
         let common = index.min(group.last());
         if let (Some(term), Some(at)) = (log.term_at(common), group.position(common)) {
             // Since logs match, everything before this entry is the same as well.
             if common > 0 && term != at.term {
                 return broken("committed log", || {
                     format!(
-                        "{place:?} has term {term} committed in group {group_id}, where {at:?} is"
+                        "{place:?} has term {term} committed in group {history}, where {at:?} is"
                     )
                 });
             }
@@ -279,18 +312,18 @@ impl Commits {
         for index in before + 1..=index {
             let Some(term) = log.term_at(index) else {
                 return broken("committed log", || {
-                    format!("{place:?} has {index} of group {group_id} committed, and nobody has ever shown what it is")
+                    format!("{place:?} has {index} of group {history} committed, and nobody has ever shown what it is")
                 });
             };
             let at = Position { index, term };
             group.terms.push(term);
-            if let Some(Meaning::Configuration(electorate)) = meaning(logs.entries(group_id), at) {
+            if let Some(Meaning::Configuration(electorate)) = meaning(logs.entries(history), at) {
                 group.configurations.push(index, electorate.clone());
             }
         }
         group.by_term.insert(log.hard_state.term, index);
         let at = Position { index, term: group.terms[index as usize] };
-        let has = |voter: Place| logs.had_durable(voter, group_id, at);
+        let has = |voter: Place| logs.had_durable(voter, history, at);
         if group.configurations.of_leader(before, index).any(|electorate| electorate.is_quorum(has))
         {
             return Ok(());
@@ -298,7 +331,7 @@ impl Commits {
         broken("commit quorum", || {
             let electorates: Vec<&Electorate> =
                 group.configurations.of_leader(before, index).collect();
-            format!("{place:?} has {at:?} of group {group_id} committed, which no quorum has durable: {electorates:?}")
+            format!("{place:?} has {at:?} of group {history} committed, which no quorum has durable: {electorates:?}")
         })
     }
 
@@ -306,18 +339,20 @@ impl Commits {
     pub fn require_complete(
         &self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         term: Term,
         logs: &Logs,
     ) -> Verdict {
-        let Some(group) = self.groups.get(&group_id) else { return Ok(()) };
+        let Some(group) = self.groups.get(&history) else { return Ok(()) };
         let below = group.by_term.range(..term).map(|(_, index)| *index).max();
         let Some(at) = below.and_then(|index| group.position(index)) else { return Ok(()) };
-        if logs.current(place, group_id).is_some_and(|log| log.holds(at)) {
+        if logs.current(place, history).is_some_and(|log| log.holds(at)) {
             return Ok(());
         }
         broken("leader completeness", || {
-            format!("{place:?} leads group {group_id} in term {term} without {at:?}, which is committed")
+            format!(
+                "{place:?} leads group {history} in term {term} without {at:?}, which is committed"
+            )
         })
     }
 }

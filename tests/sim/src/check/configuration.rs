@@ -35,6 +35,14 @@ impl Electorate {
         })
     }
 
+    /// The places that vote here, and did not `before`.
+    pub fn new_voters<'a>(&'a self, before: &'a Electorate) -> impl Iterator<Item = Place> + 'a {
+        let is_new = |(raft_id, _): &&(RaftId, Place)| {
+            before.halves.iter().flatten().all(|(id, _)| id != raft_id)
+        };
+        self.halves[0].iter().filter(is_new).map(|(_, place)| *place)
+    }
+
     /// Whether the two halves have exactly these raft ids, in any order.
     pub fn has_voters(&self, voters: &[Vec<RaftId>; 2]) -> bool {
         self.halves.iter().zip(voters).all(|(half, voters)| {

@@ -4,11 +4,12 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
-use libraft::ids::{GroupId, Index, Term};
+use libraft::ids::{Index, Term};
 use libraft::replica::{ConfChange, Membership, ProposalId};
 use raft::eraftpb::{Entry, EntryType};
 
 use super::configuration::Electorate;
+use super::histories::History;
 use super::state::Position;
 use super::{broken, Verdict};
 use crate::observation::Place;
@@ -26,7 +27,7 @@ pub enum Meaning {
 }
 
 /// An entry that was in some log.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Known {
     term: Term,
     previous_term: Term,
@@ -60,7 +61,7 @@ impl Entries {
     /// entry is not durable there.
     pub fn note(
         &mut self,
-        group_id: GroupId,
+        history: History,
         entry: &Entry,
         previous_term: Term,
         loose_at: Option<Place>,
@@ -69,26 +70,26 @@ impl Entries {
         let all = self.known.get_mut(at.index as usize);
         let known = all.and_then(|all| all.iter_mut().find(|known| known.term == at.term));
         let Some(known) = known else {
-            return self.add(group_id, entry, previous_term, loose_at);
+            return self.add(history, entry, previous_term, loose_at);
         };
         let same = known.data == entry.data && known.kind == entry.entry_type;
         if known.loose_at.is_some() && known.loose_at == loose_at {
             if !same || known.previous_term != previous_term {
                 self.known[at.index as usize].retain(|known| known.term != at.term);
-                return self.add(group_id, entry, previous_term, loose_at);
+                return self.add(history, entry, previous_term, loose_at);
             }
             return Ok(());
         }
         known.loose_at = None;
         if !same || known.context != entry.context {
             return broken("log matching", || {
-                format!("two entries of group {group_id} are at {at:?}: {known:?} and {entry:?}")
+                format!("two entries of group {history} are at {at:?}: {known:?} and {entry:?}")
             });
         }
         if known.previous_term != previous_term {
             return broken("log matching", || {
                 let other = known.previous_term;
-                format!("entry {at:?} of group {group_id} is behind one of term {previous_term}, and of {other}")
+                format!("entry {at:?} of group {history} is behind one of term {previous_term}, and of {other}")
             });
         }
         Ok(())
@@ -101,28 +102,26 @@ impl Entries {
         }
     }
 
-    pub fn forget_after(&mut self, index: Index) {
-        self.known.truncate(index as usize + 1);
+    /// A copy without the entries behind an index.
+    pub fn until(&self, index: Index) -> Entries {
+        Entries { known: self.known.iter().take(index as usize + 1).cloned().collect() }
     }
 
     fn add(
         &mut self,
-        group_id: GroupId,
+        history: History,
         entry: &Entry,
         previous_term: Term,
         loose_at: Option<Place>,
     ) -> Verdict {
         let Ok(meaning) = meaning_of(entry) else {
             return broken("log matching", || {
-                format!("group {group_id} has {entry:?}, which cannot be read")
+                format!("group {history} has {entry:?}, which cannot be read")
             });
         };
         if previous_term > entry.term {
             return broken("log matching", || {
-                format!(
-                    "entry {} of group {group_id} goes back to term {}",
-                    entry.index, entry.term
-                )
+                format!("entry {} of group {history} goes back to term {}", entry.index, entry.term)
             });
         }
         let index = entry.index as usize;

@@ -1,9 +1,8 @@
 //! Checks whether an order of all operations explains what the clients of a register saw. In this order each
 //! operation takes effect at some moment between its call and its completion.
 
-use libraft::ids::GroupId;
-
 use super::calls::Moment;
+use super::histories::History;
 use super::{broken, order, Verdict};
 use crate::observation::CallId;
 
@@ -21,13 +20,13 @@ pub struct Operation {
 }
 
 /// See the module: the operations on the register `key` of a group.
-pub fn require(group_id: GroupId, key: u8, operations: &[Operation]) -> Verdict {
+pub fn require(history: History, key: u8, operations: &[Operation]) -> Verdict {
     if order::exists(operations) {
         return Ok(());
     }
     broken("linearizability", || {
         let culprit = culprit(operations);
-        format!("nothing explains what clients saw of register {key} of group {group_id}; maybe call {culprit:?} is wrong")
+        format!("nothing explains what clients saw of register {key} of group {history}; maybe call {culprit:?} is wrong")
     })
 }
 

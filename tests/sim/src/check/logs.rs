@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use libraft::ids::{GroupId, Term};
+use libraft::ids::{GroupId, Index, Term};
 use libraft::log::{HardState, Lsn, Record};
 use raft::eraftpb::Entry;
 
 use super::entries::Entries;
+use super::histories::{Histories, History};
 use super::state::{Change, LogState, Position};
 use super::{broken, Verdict};
 use crate::observation::{Held, Place};
@@ -15,7 +16,7 @@ use crate::observation::{Held, Place};
 #[derive(Default)]
 pub struct Logs {
     journals: BTreeMap<Place, Journal>,
-    entries: BTreeMap<GroupId, Entries>,
+    entries: BTreeMap<History, Entries>,
 }
 
 /// The log of one place.
@@ -33,43 +34,47 @@ struct GroupLog {
     current: LogState,
     /// The state after all records that are durable.
     durable: LogState,
-    /// The state that was durable when the place was lost. Votes and acknowledgements that were based on it
-    /// still count.
-    remembered: LogState,
+    /// The states that were durable when the place was lost, or the operator changed the log. Votes and
+    /// acknowledgements that were based on them still count.
+    remembered: Vec<LogState>,
 }
 
 impl Logs {
-    /// The state of a group's log at a place, after all records that were appended.
-    pub fn current(&self, place: Place, group_id: GroupId) -> Option<&LogState> {
-        Some(&self.journals.get(&place)?.groups.get(&group_id)?.current)
+    fn log(&self, place: Place, history: History) -> Option<&GroupLog> {
+        self.journals.get(&place)?.groups.get(&history.group_id)
     }
 
-    pub fn durable_hard_state(&self, place: Place, group_id: GroupId) -> HardState {
-        let log = self.journals.get(&place).and_then(|journal| journal.groups.get(&group_id));
-        log.map_or(HardState::default(), |log| log.durable.hard_state)
+    /// The state of a group's log at a place, after all records that were appended.
+    pub fn current(&self, place: Place, history: History) -> Option<&LogState> {
+        Some(&self.log(place, history)?.current)
+    }
+
+    pub fn durable_hard_state(&self, place: Place, history: History) -> HardState {
+        self.log(place, history).map_or(HardState::default(), |log| log.durable.hard_state)
     }
 
     /// Whether an entry is durable at a place, or was durable before the place was lost.
-    pub fn had_durable(&self, place: Place, group_id: GroupId, at: Position) -> bool {
-        let log = self.journals.get(&place).and_then(|journal| journal.groups.get(&group_id));
-        log.is_some_and(|log| log.durable.holds(at) || log.remembered.holds(at))
+    pub fn had_durable(&self, place: Place, history: History, at: Position) -> bool {
+        self.log(place, history).is_some_and(|log| {
+            log.durable.holds(at) || log.remembered.iter().any(|state| state.holds(at))
+        })
     }
 
-    pub fn entries(&self, group_id: GroupId) -> Option<&Entries> {
-        self.entries.get(&group_id)
+    pub fn entries(&self, history: History) -> Option<&Entries> {
+        self.entries.get(&history)
     }
 
     pub fn appended(
         &mut self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         lsn: Lsn,
         record: &Record,
     ) -> Verdict {
-        let journal = self.journals.entry(place).or_default();
+        let (journal, group_id) = (self.journals.entry(place).or_default(), history.group_id);
         let log = journal.groups.entry(group_id).or_default();
         if let Record::Entries(entries) = record {
-            let known = self.entries.entry(group_id).or_default();
+            let known = self.entries.entry(history).or_default();
             if entries.first().is_some_and(|entry| entry.index > log.current.last + 1) {
                 return broken("log matching", || {
                     format!(
@@ -81,7 +86,7 @@ impl Logs {
             let before = entries
                 .first()
                 .and_then(|entry| log.current.term_at(entry.index.saturating_sub(1)));
-            note_all(known, place, group_id, entries, before, log.durable.hard_state.term)?;
+            note_all(known, place, history, entries, before, log.durable.hard_state.term)?;
         }
         let change = Change::of(record);
         log.current.fold(&change);
@@ -112,26 +117,27 @@ impl Logs {
         let journal = self.journals.entry(place).or_default();
         journal.is_lost = true;
         for log in journal.groups.values_mut() {
-            log.remembered = log.durable.clone();
+            log.remembered.push(log.durable.clone());
         }
     }
 
-    pub fn forget(&mut self, place: Place) {
-        self.journals.remove(&place);
+    /// A history begins with the entries that another one has up to `last`.
+    pub fn branch(&mut self, parent: History, history: History, last: Index) {
+        let entries = self.entries.entry(parent).or_default().until(last);
+        self.entries.insert(history, entries);
     }
 
-    /// The group goes on from the log of this place, so other entries may follow it than those that did.
-    pub fn recovered(&mut self, place: Place, group_id: GroupId, records: &[Record]) {
+    /// The operator has changed the log of a stopped node. `held` is what it has of the group now.
+    pub fn rewritten(&mut self, place: Place, group_id: GroupId, held: Option<&Held>) {
         let log = self.journals.entry(place).or_default().groups.entry(group_id).or_default();
-        self.entries.entry(group_id).or_default().forget_after(log.current.last);
-        records.iter().for_each(|record| log.current.fold(&Change::of(record)));
-        log.durable = log.current.clone();
+        log.current = held.map(|held| LogState::of(&held.group)).unwrap_or_default();
+        log.remembered.push(std::mem::replace(&mut log.durable, log.current.clone()));
     }
 
     /// A log was opened. Everything that it holds counts as durable from now on.
-    pub fn opened(&mut self, place: Place, held: &[Held]) -> Verdict {
+    pub fn opened(&mut self, place: Place, held: &[Held], histories: &Histories) -> Verdict {
         for held in held {
-            self.note_held(place, held)?;
+            self.note_held(place, histories.of(place, held.group.group_id), held)?;
         }
         self.entries.values_mut().for_each(|known| known.forget_loose(place));
         let found: BTreeMap<GroupId, LogState> =
@@ -155,7 +161,7 @@ impl Logs {
 
     /// Checks that the entries in a log agree with the log's summary, and with the same entries in other
     /// logs.
-    fn note_held(&mut self, place: Place, held: &Held) -> Verdict {
+    fn note_held(&mut self, place: Place, history: History, held: &Held) -> Verdict {
         let (group, state) = (&held.group, LogState::of(&held.group));
         let indexes = held.entries.iter().map(|entry| entry.index);
         let is_complete = indexes.eq(group.compacted_index + 1..=group.last_index);
@@ -168,8 +174,8 @@ impl Logs {
                 )
             });
         }
-        let known = self.entries.entry(group.group_id).or_default();
-        note_all(known, place, group.group_id, &held.entries, Some(group.compacted_term), Term::MAX)
+        let known = self.entries.entry(history).or_default();
+        note_all(known, place, history, &held.entries, Some(group.compacted_term), Term::MAX)
     }
 }
 
@@ -178,7 +184,7 @@ impl Logs {
 fn note_all(
     known: &mut Entries,
     place: Place,
-    group_id: GroupId,
+    history: History,
     entries: &[Entry],
     mut before: Option<Term>,
     durable_term: Term,
@@ -187,13 +193,13 @@ fn note_all(
     for (index, entry) in (first..).zip(entries) {
         if index != entry.index {
             return broken("log matching", || {
-                format!("{place:?} appends entry {} of group {group_id} at {index}", entry.index)
+                format!("{place:?} appends entry {} of group {history} at {index}", entry.index)
             });
         }
         // Nothing is known about the entry before a compacted one.
         if let Some(term) = before {
             let loose_at = (entry.term > durable_term).then_some(place);
-            known.note(group_id, entry, term, loose_at)?;
+            known.note(history, entry, term, loose_at)?;
         }
         before = Some(entry.term);
     }

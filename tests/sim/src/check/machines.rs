@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use libraft::ids::{GroupId, Index, Term};
+use libraft::ids::{Index, Term};
 use libraft::machine::AppliedEntry;
 
 use super::commits::Commits;
 use super::entries::Meaning;
+use super::histories::History;
 use super::logs::Logs;
 use super::state::Position;
 use super::{broken, Verdict};
@@ -16,12 +17,12 @@ use crate::registers::Registers;
 /// See the module.
 #[derive(Default)]
 pub struct Machines {
-    groups: BTreeMap<GroupId, Reference>,
-    lives: BTreeMap<(Place, GroupId), Life>,
+    groups: BTreeMap<History, Reference>,
+    lives: BTreeMap<(Place, History), Life>,
     /// The last index that the machines of a place ever reached.
-    reached: BTreeMap<(Place, GroupId), Index>,
+    reached: BTreeMap<(Place, History), Index>,
     /// What machines have saved at each index: the hashes of all bytes.
-    saves: BTreeMap<(GroupId, Index), BTreeSet<String>>,
+    saves: BTreeMap<(History, Index), BTreeSet<String>>,
 }
 
 /// The checks' own machine, which is always as far as the furthest other one.
@@ -80,30 +81,43 @@ impl Reference {
 
 impl Machines {
     /// The last index that a machine of a place ever reached.
-    pub fn reached(&self, place: Place, group_id: GroupId) -> Index {
-        self.reached.get(&(place, group_id)).copied().unwrap_or(0)
+    pub fn reached(&self, place: Place, history: History) -> Index {
+        self.reached.get(&(place, history)).copied().unwrap_or(0)
     }
 
     pub fn all_ended(&mut self, place: Place) {
         self.lives.retain(|(of, _), _| *of != place);
     }
 
-    /// Takes the entries behind `kept` out of the history.
-    pub fn recovered(&mut self, group_id: GroupId, kept: Index) {
-        let reference = self.groups.entry(group_id).or_default();
-        let entries = std::mem::take(reference).entries;
-        entries.iter().filter(|entry| entry.index <= kept).for_each(|entry| reference.apply(entry));
-        self.saves.retain(|(of, index), _| *of != group_id || *index <= kept);
+    /// A history begins with the state that another one had at `kept`.
+    pub fn branch(&mut self, parent: History, history: History, kept: Index) {
+        let mut reference = Reference::default();
+        let entries = self.groups.entry(parent).or_default().entries.iter();
+        entries.filter(|entry| entry.index <= kept).for_each(|entry| reference.apply(entry));
+        self.groups.insert(history, reference);
+        let saves = self.saves.range((parent, 0)..=(parent, kept));
+        let saves: Vec<_> = saves.map(|((_, at), saved)| ((history, *at), saved.clone())).collect();
+        self.saves.extend(saves);
     }
 
-    pub fn opened(&mut self, place: Place, group_id: GroupId, applied: Index) -> Verdict {
-        let hash = self.groups.entry(group_id).or_default().hash(applied);
+    /// The machine of this place lacks nothing of the beginning of a history.
+    pub fn begins_with_state(&mut self, place: Place, history: History) {
+        self.reached.entry((place, history)).or_default();
+    }
+
+    /// Whether a machine of this place ever had a state of this history.
+    pub fn had_state(&self, place: Place, history: History) -> bool {
+        self.reached.contains_key(&(place, history))
+    }
+
+    pub fn opened(&mut self, place: Place, history: History, applied: Index) -> Verdict {
+        let hash = self.groups.entry(history).or_default().hash(applied);
         if hash.is_none() {
             return broken("applied prefix", || {
-                format!("the machine of group {group_id} at {place:?} opens with {applied}, which it was never shown")
+                format!("the machine of group {history} at {place:?} opens with {applied}, which it was never shown")
             });
         }
-        self.lives.insert((place, group_id), Life { applied, is_used: false });
+        self.lives.insert((place, history), Life { applied, is_used: false });
         Ok(())
     }
 
@@ -112,20 +126,20 @@ impl Machines {
     pub fn applied(
         &mut self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         entry: &AppliedEntry,
         (result, hash): (u64, u64),
         (logs, commits): (&Logs, &Commits),
     ) -> Result<bool, Violation> {
-        let life = self.lives.entry((place, group_id)).or_default();
-        require_next(place, group_id, life.applied, entry, (logs, commits))?;
+        let life = self.lives.entry((place, history)).or_default();
+        require_next(place, history, life.applied, entry, (logs, commits))?;
         (life.applied, life.is_used) = (entry.index, true);
-        let reached = self.reached.entry((place, group_id)).or_default();
+        let reached = self.reached.entry((place, history)).or_default();
         *reached = entry.index.max(*reached);
-        let reference = self.groups.entry(group_id).or_default();
+        let reference = self.groups.entry(history).or_default();
         let is_first = entry.index > reference.registers.applied;
         if is_first {
-            require_next(place, group_id, reference.registers.applied, entry, (logs, commits))?;
+            require_next(place, history, reference.registers.applied, entry, (logs, commits))?;
             let before = reference.step(reference.registers.applied);
             if before.is_some_and(|before| before.version > entry.machine_version) {
                 broken("version", || format!("{place:?} is given {entry:?} after {before:?}"))?;
@@ -139,7 +153,7 @@ impl Machines {
         if expected != Some(step) {
             let index = entry.index;
             broken("state", || {
-                format!("{place:?} applies {index} of group {group_id} and comes to {step:?}, not to {expected:?}")
+                format!("{place:?} applies {index} of group {history} and comes to {step:?}, not to {expected:?}")
             })?;
         }
         Ok(is_first)
@@ -149,19 +163,19 @@ impl Machines {
     pub fn saved(
         &mut self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         (applied, hash): (Index, u64),
         content: &str,
     ) -> Verdict {
-        self.saves.entry((group_id, applied)).or_default().insert(content.to_string());
-        let life = self.lives.get(&(place, group_id)).map_or(0, |life| life.applied);
-        let expected = self.groups.get(&group_id).and_then(|group| group.hash(applied));
+        self.saves.entry((history, applied)).or_default().insert(content.to_string());
+        let life = self.lives.get(&(place, history)).map_or(0, |life| life.applied);
+        let expected = self.groups.entry(history).or_default().hash(applied);
         if life == applied && expected == Some(hash) {
             return Ok(());
         }
         broken("snapshot", || {
             format!(
-                "{place:?} saves group {group_id} at {applied} with {hash}; it is at {life}, and {expected:?} is right"
+                "{place:?} saves group {history} at {applied} with {hash}; it is at {life}, and {expected:?} is right"
             )
         })
     }
@@ -170,16 +184,16 @@ impl Machines {
     pub fn was_saved(
         &self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         applied: Index,
         content: &str,
     ) -> Verdict {
-        let saves = self.saves.get(&(group_id, applied));
+        let saves = self.saves.get(&(history, applied));
         if saves.is_some_and(|saves| saves.contains(content)) {
             return Ok(());
         }
         broken("saved bytes", || {
-            format!("{place:?} restores group {group_id} at {applied} from bytes that no machine has saved there")
+            format!("{place:?} restores group {history} at {applied} from bytes that no machine has saved there")
         })
     }
 
@@ -187,40 +201,40 @@ impl Machines {
     pub fn restored(
         &mut self,
         place: Place,
-        group_id: GroupId,
+        history: History,
         (applied, hash): (Index, u64),
         (logs, commits): (&Logs, &Commits),
     ) -> Verdict {
-        let expected = self.groups.entry(group_id).or_default().hash(applied);
+        let expected = self.groups.entry(history).or_default().hash(applied);
         if expected != Some(hash) {
             return broken("snapshot", || {
-                format!("{place:?} restores group {group_id} at {applied} with {hash}, where {expected:?} is right")
+                format!("{place:?} restores group {history} at {applied} with {hash}, where {expected:?} is right")
             });
         }
-        let life = self.lives.entry((place, group_id)).or_default();
+        let life = self.lives.entry((place, history)).or_default();
         if life.is_used && applied < life.applied {
             return broken("snapshot", || {
                 format!(
-                    "{place:?} goes back to {applied} of group {group_id}, and was at {}",
+                    "{place:?} goes back to {applied} of group {history}, and was at {}",
                     life.applied
                 )
             });
         }
         let is_first = !std::mem::replace(life, Life { applied, is_used: true }).is_used;
-        let reached = self.reached.entry((place, group_id)).or_default();
+        let reached = self.reached.entry((place, history)).or_default();
         *reached = applied.max(*reached);
         if is_first {
             // The machine is opening. Meanwhile a snapshot of another member may have arrived, which is
             // restored next.
             return Ok(());
         }
-        let unrestored = logs.current(place, group_id).and_then(|log| log.unrestored);
+        let unrestored = logs.current(place, history).and_then(|log| log.unrestored);
         let Some((_, index)) = unrestored else { return Ok(()) };
-        match lacking(group_id, applied, index, (logs, commits)) {
+        match lacking(history, applied, index, (logs, commits)) {
             None => Ok(()),
             Some(at) => {
                 broken("snapshot", || {
-                    format!("{place:?} restores group {group_id} at {applied} for {index}: it lacks {at:?}")
+                    format!("{place:?} restores group {history} at {applied} for {index}: it lacks {at:?}")
                 })
             }
         }
@@ -229,13 +243,13 @@ impl Machines {
 
 /// An entry between two others that machines must get.
 fn lacking(
-    group_id: GroupId,
+    history: History,
     after: Index,
     until: Index,
     (logs, commits): (&Logs, &Commits),
 ) -> Option<Position> {
-    let entries = logs.entries(group_id)?;
-    let positions = (after + 1..=until).filter_map(|index| commits.position(group_id, index));
+    let entries = logs.entries(history)?;
+    let positions = (after + 1..=until).filter_map(|index| commits.position(history, index));
     let mut shown = positions.filter(|at| entries.is_shown(*at));
     shown.next()
 }
@@ -244,7 +258,7 @@ fn lacking(
 /// the log.
 fn require_next(
     place: Place,
-    group_id: GroupId,
+    history: History,
     after: Index,
     entry: &AppliedEntry,
     (logs, commits): (&Logs, &Commits),
@@ -252,16 +266,16 @@ fn require_next(
     let index = entry.index;
     if index <= after {
         return broken("applied prefix", || {
-            format!("{place:?} applies {index} of group {group_id} again: it is at {after}")
+            format!("{place:?} applies {index} of group {history} again: it is at {after}")
         });
     }
-    if let Some(at) = lacking(group_id, after, index - 1, (logs, commits)) {
+    if let Some(at) = lacking(history, after, index - 1, (logs, commits)) {
         return broken("applied prefix", || {
-            format!("{place:?} applies {index} of group {group_id} after {after}: it was not shown {at:?}")
+            format!("{place:?} applies {index} of group {history} after {after}: it was not shown {at:?}")
         });
     }
-    let committed = commits.position(group_id, index);
-    let known = committed.and_then(|at| logs.entries(group_id)?.get(at));
+    let committed = commits.position(history, index);
+    let known = committed.and_then(|at| logs.entries(history)?.get(at));
     let is_that =
         |meaning: &Meaning| matches!(meaning, Meaning::Payload(payload) if *payload == entry.data);
     if committed.is_some_and(|at| at.term == entry.term)
@@ -270,6 +284,6 @@ fn require_next(
         return Ok(());
     }
     broken("state", || {
-        format!("{place:?} is shown {entry:?} of group {group_id}, where {committed:?} is committed: {known:?}")
+        format!("{place:?} is shown {entry:?} of group {history}, where {committed:?} is committed: {known:?}")
     })
 }

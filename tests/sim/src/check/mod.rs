@@ -1,12 +1,14 @@
 //! The rules that must hold at every step of a world.
 //!
 //! There is one file for each family of rules. They share what they know: `logs` knows what every log holds,
-//! `commits` what is committed, and `machines` what every state machine has applied.
+//! `commits` what is committed, and `machines` what every state machine has applied. They keep that apart
+//! for each of a group's `histories`.
 
 use std::collections::BTreeSet;
 
-use libraft::ids::GroupId;
+use libraft::ids::{GroupId, Index, NodeId};
 use libraft::log::{HardState, Lsn, Record};
+use raft::eraftpb::EntryType;
 
 use crate::observation::{Held, Judge, Observation, Place, Violation, WorldTime};
 
@@ -15,6 +17,7 @@ mod commits;
 mod configuration;
 mod elections;
 mod entries;
+mod histories;
 mod linearizability;
 mod logs;
 mod machines;
@@ -27,8 +30,11 @@ mod transfers;
 use calls::{Calls, Moment};
 use commits::Commits;
 use elections::Elections;
+use entries::{electorate_in, Meaning};
+use histories::{Formed, Histories, History};
 use logs::Logs;
 use machines::Machines;
+use state::Position;
 use transfers::Transfers;
 
 /// Whether a rule holds.
@@ -42,14 +48,15 @@ fn broken(rule: &'static str, what: impl FnOnce() -> String) -> Verdict {
 #[derive(Default)]
 pub struct Checks {
     moment: Moment,
+    histories: Histories,
     logs: Logs,
     elections: Elections,
     commits: Commits,
     machines: Machines,
     transfers: Transfers,
     calls: Calls,
-    /// The groups were recovered without these.
-    left_behind: BTreeSet<Place>,
+    /// A forced change names these nodes, so they may vote without the state.
+    forced: BTreeSet<(GroupId, NodeId)>,
 }
 
 impl Checks {
@@ -59,11 +66,12 @@ impl Checks {
 
     fn opened(&mut self, place: Place, held: &[Held]) -> Verdict {
         self.all_ended(place);
-        self.logs.opened(place, held)?;
+        self.histories.all_named(place, held);
+        self.logs.opened(place, held, &self.histories)?;
         for held in held {
-            let (group_id, hard_state) = (held.group.group_id, held.group.hard_state);
-            self.elections.promised(place, group_id, hard_state);
-            self.commits.prove(place, group_id, hard_state.commit, &self.logs)?;
+            let Some(history) = self.histories.find(place, held.group.group_id) else { continue };
+            self.elections.promised(place, history, held.group.hard_state);
+            self.commits.prove(place, history, held.group.hard_state.commit, &self.logs)?;
         }
         Ok(())
     }
@@ -77,41 +85,118 @@ impl Checks {
 
     /// A group at this place starts again, or has ended.
     fn ended(&mut self, place: Place, group_id: GroupId) {
-        self.elections.ended(place, group_id);
-        self.commits.ended(place, group_id);
+        let history = self.histories.of(place, group_id);
+        self.elections.ended(place, history);
+        self.commits.ended(place, history);
     }
 
     fn appended(&mut self, place: Place, group_id: GroupId, lsn: Lsn, record: &Record) -> Verdict {
-        let before = self.logs.current(place, group_id).map(|log| log.hard_state);
-        let before = before.unwrap_or_default();
-        self.logs.appended(place, group_id, lsn, record)?;
-        if let Some(next) = hard_state_in(record) {
-            self.elections.promise(place, group_id, before, next)?;
+        match record {
+            Record::Meta(meta) => self.histories.named(place, group_id, meta),
+            Record::Reset { index, term, membership, .. }
+                if self.histories.find(place, group_id).is_none() =>
+            {
+                self.form(place, group_id, Position { index: *index, term: *term }, membership)?;
+            }
+            _ => {}
         }
-        self.commits.appended(place, group_id, record, before, &self.logs)
+        let history = self.histories.of(place, group_id);
+        let before = self.logs.current(place, history).map(|log| log.hard_state);
+        let before = before.unwrap_or_default();
+        let changes = self.new_changes(history, record);
+        self.logs.appended(place, history, lsn, record)?;
+        if let Some(next) = hard_state_in(record) {
+            self.elections.promise(place, history, before, next)?;
+        }
+        changes.into_iter().try_for_each(|at| self.require_states(history, at))?;
+        self.commits.appended(place, history, record, before, &self.logs)
     }
 
-    fn durable(&mut self, place: Place, lsn: Lsn) {
-        let elections = &mut self.elections;
-        self.logs.durable(place, lsn, &mut |group_id, hard_state| {
-            elections.promised(place, group_id, hard_state);
-        });
+    /// The configuration entries of a record that no log has held before.
+    fn new_changes(&self, history: History, record: &Record) -> Vec<Position> {
+        let Record::Entries(entries) = record else { return Vec::new() };
+        let changes = entries.iter().filter(|entry| entry.entry_type != EntryType::EntryNormal);
+        let changes = changes.map(|entry| Position { index: entry.index, term: entry.term });
+        let known = self.logs.entries(history);
+        changes.filter(|at| known.is_none_or(|known| known.get(*at).is_none())).collect()
     }
 
-    /// What the log of this place lacks is taken out of the history. All rules hold for the rest, and for what follows.
-    fn recovered(&mut self, place: Place, group_id: GroupId, records: &[Record]) -> Verdict {
-        self.require_linearizable()?;
-        let kept = self.commits.recovered(place, group_id, records, &self.logs)?;
-        self.logs.recovered(place, group_id, records);
-        self.elections.recovered(group_id);
-        self.machines.recovered(group_id, kept);
-        self.calls.recovered(group_id, kept);
+    /// A change of the voters begins only when each new voter has the state in its state machine.
+    fn require_states(&self, history: History, at: Position) -> Verdict {
+        let entry = self.logs.entries(history).and_then(|entries| entries.get(at));
+        let (Some(Meaning::Configuration(next)), Some(before)) =
+            (entry.map(|entry| &entry.meaning), self.commits.electorate(history))
+        else {
+            return Ok(());
+        };
+        let lacks_state = |voter: &Place| {
+            !self.machines.had_state(*voter, history)
+                && !self.forced.contains(&(history.group_id, voter.node_id))
+        };
+        let lacking = next.new_voters(before).find(lacks_state);
+        lacking.map_or(Ok(()), |voter| {
+            broken("new voter", || {
+                format!("{voter} gets a vote in group {history} at {at:?}, and has no state yet")
+            })
+        })
+    }
+
+    /// An initial member writes the first record of its log.
+    fn form(&mut self, place: Place, group_id: GroupId, at: Position, members: &[u8]) -> Verdict {
+        let voters = electorate_in(members);
+        let formed = self.histories.form(place, group_id, at, voters.clone())?;
+        if let Formed::First(history, backup) = formed {
+            if let Some((parent, index)) = backup {
+                self.logs.branch(parent, history, index);
+                self.commits.branch(parent, history, index);
+                self.branch(parent, history, index);
+            }
+            self.commits.form(history, at.index, voters);
+        }
+        if at == commits::FORMATION {
+            self.machines.begins_with_state(place, self.histories.of(place, group_id));
+        }
         Ok(())
     }
 
+    fn durable(&mut self, place: Place, lsn: Lsn) {
+        let (elections, histories) = (&mut self.elections, &self.histories);
+        self.logs.durable(place, lsn, &mut |group_id, hard_state| {
+            elections.promised(place, histories.of(place, group_id), hard_state);
+        });
+    }
+
+    /// A history begins that lacks only what the log of this place lacks.
+    fn recovered(&mut self, place: Place, records: &[Record], held: &Held) -> Verdict {
+        let group_id = held.group.group_id;
+        let parent = self.histories.of(place, group_id);
+        let history = self.histories.branch(place, group_id);
+        self.histories.named(place, group_id, &held.group.meta);
+        let kept = self.commits.recovered(place, (parent, history), records, &self.logs)?;
+        let last = self.logs.current(place, parent).map_or(0, |log| log.last);
+        self.logs.branch(parent, history, last);
+        self.logs.rewritten(place, group_id, Some(held));
+        self.branch(parent, history, kept);
+        self.machines.begins_with_state(place, history);
+        Ok(())
+    }
+
+    fn branch(&mut self, parent: History, history: History, kept: Index) {
+        self.machines.branch(parent, history, kept);
+        self.calls.branch(parent, history, kept);
+    }
+
+    fn forgot(&mut self, place: Place, group_id: GroupId, held: Option<&Held>) {
+        if let Some(log) = self.logs.current(place, self.histories.of(place, group_id)) {
+            self.histories.forget(place, group_id, &log.meta);
+        }
+        self.logs.rewritten(place, group_id, held);
+        self.transfers.forget(place, group_id);
+    }
+
     fn require_linearizable(&self) -> Verdict {
-        for ((group_id, key), operations) in self.calls.histories() {
-            linearizability::require(group_id, key, &operations)?;
+        for ((history, key), operations) in self.calls.by_register() {
+            linearizability::require(history, key, &operations)?;
         }
         Ok(())
     }
@@ -120,38 +205,41 @@ impl Checks {
         match *observation {
             Observation::MachineOpened { place, group_id, applied, .. } => {
                 self.ended(place, group_id);
-                self.machines.opened(place, group_id, applied)
+                self.machines.opened(place, self.histories.of(place, group_id), applied)
             }
             Observation::Applied { place, group_id, entry, result, hash } => {
-                self.commits.prove(place, group_id, entry.index, &self.logs)?;
+                let history = self.histories.of(place, group_id);
+                self.commits.prove(place, history, entry.index, &self.logs)?;
                 let known = (&self.logs, &self.commits);
-                match self.machines.applied(place, group_id, entry, (result, hash), known)? {
-                    true => self.calls.took_effect(group_id, entry, result),
+                match self.machines.applied(place, history, entry, (result, hash), known)? {
+                    true => self.calls.took_effect(history, entry, result),
                     false => Ok(()),
                 }
             }
             Observation::Saved { place, group_id, applied, hash, ref content } => {
                 self.transfers.forget(place, group_id);
-                self.machines.saved(place, group_id, (applied, hash), content)
+                let history = self.histories.of(place, group_id);
+                self.machines.saved(place, history, (applied, hash), content)
             }
             Observation::Restored { place, group_id, applied, hash, ref content } => {
+                let history = self.histories.of(place, group_id);
                 let known = (&self.logs, &self.commits);
-                self.machines.restored(place, group_id, (applied, hash), known)?;
-                self.machines.was_saved(place, group_id, applied, content)
+                self.machines.restored(place, history, (applied, hash), known)?;
+                self.machines.was_saved(place, history, applied, content)
             }
             _ => Ok(()),
         }
     }
 
     fn of_client(&mut self, observation: &Observation<'_>) -> Verdict {
+        let now = (self.moment, &self.histories);
         match observation {
             Observation::Called { call, place, group_id, operation, .. } => {
-                self.calls.called(*call, *place, *group_id, *operation, self.moment)
+                self.calls.called(*call, *place, *group_id, *operation, now)
             }
-            Observation::Refused { call, error } => self.calls.refused(*call, error),
+            Observation::Refused { call, error } => self.calls.refused(*call, error, now.1),
             Observation::Completed { call, answer } => {
-                let known = (&self.machines, &self.commits);
-                self.calls.completed(*call, answer, self.moment, known)
+                self.calls.completed(*call, answer, now, (&self.machines, &self.commits))
             }
             _ => Ok(()),
         }
@@ -168,9 +256,6 @@ fn hard_state_in(record: &Record) -> Option<HardState> {
 impl Judge for Checks {
     fn observe(&mut self, _now: WorldTime, observation: &Observation<'_>) -> Verdict {
         self.moment += 1;
-        if observation.replica_at().is_some_and(|place| self.left_behind.contains(&place)) {
-            return Ok(());
-        }
         match observation {
             Observation::Opened { place, held } => self.opened(*place, held),
             Observation::Appended { place, group_id, lsn, record } => {
@@ -193,22 +278,30 @@ impl Judge for Checks {
                 self.logs.lost(*place);
                 Ok(())
             }
-            Observation::Recovered { place, group_id, records } => {
-                self.recovered(*place, *group_id, records)
-            }
-            Observation::LeftBehind { place } => {
-                self.left_behind.insert(*place);
-                self.logs.forget(*place);
-                self.transfers.may_be_lost(*place);
+            Observation::ToldOfRollback { place } => {
+                self.histories.rolled_back(*place);
                 Ok(())
             }
-            Observation::Forgot { place } => {
-                self.left_behind.remove(place);
+            Observation::Recovered { place, records, held } => {
+                self.recovered(*place, records, held)
+            }
+            Observation::Forgot { place, group_id, held } => {
+                self.forgot(*place, *group_id, held.as_ref());
+                Ok(())
+            }
+            Observation::FormsAnew { group_id, backup } => {
+                self.histories.may_form_anew(*group_id, *backup);
+                Ok(())
+            }
+            Observation::Forced { group_id, node_id } => {
+                self.forced.insert((*group_id, *node_id));
                 Ok(())
             }
             Observation::Status { place, group_id, status, voters } => {
-                self.commits.status(*place, *group_id, status, voters, &self.logs)?;
-                self.elections.status(*place, *group_id, status, &self.logs, &self.commits)
+                let history = self.histories.of(*place, *group_id);
+                self.histories.require_memory(*place, history, status)?;
+                self.commits.status(*place, history, status, voters, &self.logs)?;
+                self.elections.status(*place, history, status, &self.logs, &self.commits)
             }
             Observation::Stopped { place, group_id, .. } => {
                 self.ended(*place, *group_id);

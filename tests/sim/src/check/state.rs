@@ -84,7 +84,7 @@ pub struct LogState {
     runs: Vec<Position>,
     membership_index: Index,
     membership: Bytes,
-    meta: Bytes,
+    pub meta: Bytes,
     pub unrestored: Option<(Uuid, Index)>,
 }
 

@@ -22,7 +22,7 @@ use libraft::wire::{frame, message, Frame, FrameKind, Hello, Intent, PeerInfo, R
 use super::{address, node_at, parse, Arrival, ConnectionId, PipeEnd};
 use crate::event::MS;
 use crate::hub::{Core, Life};
-use crate::observation::Violation;
+use crate::observation::{Observation, Violation};
 
 /// The wait between two dials doubles, from the minimum to the maximum.
 const WAIT_MIN_MS: u64 = 50;
@@ -135,7 +135,11 @@ impl Endpoint {
                     return Ok(());
                 };
                 if let Err(refuse) = &answer {
-                    let mark = self.refuser(node_id).verdict(refuse);
+                    let refuser = self.refuser(node_id);
+                    if refuse.code == Code::WrongIdentity && refuser.is_at_listed_address {
+                        self.told_of_rollback();
+                    }
+                    let mark = refuser.verdict(refuse);
                     inbound.extend(mark.map(|mark| Inbound::Marked { mark }));
                 }
                 let welcome = answer.and_then(|welcome| self.check(node_id, welcome));
@@ -271,6 +275,17 @@ impl Endpoint {
             }
         }
         Ok(actual)
+    }
+
+    /// From now on the node must keep itself from voting, unless its disk cannot take the mark.
+    fn told_of_rollback(&self) {
+        let (mut core, place) = (self.core(), self.life.place);
+        if !core.nodes[self.life.node].may_lose_blocks {
+            core.counters.count("nodes told of their rollback");
+            core.net.witnesses.remove(&self.life.node);
+            drop(core);
+            self.life.tell(move |see| see(&Observation::ToldOfRollback { place }));
+        }
     }
 
     /// Who has refused the hello that was sent to a node. The node at an address proves the id that belongs to the address.
@@ -439,6 +454,7 @@ impl Network for Endpoint {
         // A forwarded proposal is not a Raft message. It relies on the connection not to deliver anything
         // twice.
         let may_double = !matches!(envelope.body, PeerMessage::Propose { .. });
+        self.core().watch_message(self.life.node, to, envelope);
         self.core().send(connection, bytes.flat().into_owned(), may_double)
     }
 

@@ -41,6 +41,8 @@ pub struct Weather {
     pub reordered_once_in: u64,
     /// The usual maximum time until a frame arrives.
     pub delay_max: Time,
+    /// What each link takes in addition, by sender and receiver.
+    pub delays: BTreeMap<(usize, usize), Time>,
 }
 
 /// The link from one node to another, in this direction.
@@ -51,6 +53,17 @@ pub struct Link {
     /// How long each byte takes, in nanoseconds, and how long everything takes in addition.
     pub byte_ns: u64,
     pub delay: Time,
+    /// When it works again.
+    pub until: Time,
+}
+
+/// A connection that delivers nothing for a while, and then everything in order.
+#[derive(Clone, Copy)]
+struct Stall {
+    since: Time,
+    until: Time,
+    /// The frames then arrive so many hundredths as far apart as they were sent.
+    spacing: u64,
 }
 
 pub struct Connection {
@@ -64,14 +77,9 @@ pub struct Connection {
     pub waiting: Option<Pause>,
     /// When the last frame arrives.
     last_at: Time,
+    stall: Option<Stall>,
     /// Bytes on their way.
     pub in_flight: u64,
-}
-
-impl Connection {
-    pub fn carries_messages(&self) -> bool {
-        self.last_at > 0
-    }
 }
 
 pub struct Net {
@@ -85,6 +93,8 @@ pub struct Net {
     /// Up to which position a node (the second) has reported its journal as durable to another one, and in
     /// which life.
     positions: BTreeMap<(usize, usize), (LifeId, Lsn)>,
+    /// A node with an older image of its directory reaches only these lives of other nodes.
+    pub witnesses: BTreeMap<usize, Vec<LifeId>>,
     next: u64,
 }
 
@@ -103,6 +113,7 @@ impl Net {
             pipes: BTreeMap::new(),
             pipe_breaks: Vec::new(),
             positions: BTreeMap::new(),
+            witnesses: BTreeMap::new(),
             next: 1,
         }
     }
@@ -138,16 +149,9 @@ impl Net {
         }
     }
 
-    /// Whether a node remembers that the journal of another one was durable beyond a position, during this
-    /// life of it.
-    pub fn remembers(&self, node: usize, other: usize, life: LifeId, position: Lsn) -> bool {
-        self.positions
-            .get(&(node, other))
-            .is_some_and(|known| known.0 == life && known.1 > position)
-    }
-
-    pub fn heal(&mut self) {
-        let links = self.links.iter_mut().flatten();
+    /// Ends the faults of links that last at most until then.
+    pub fn heal(&mut self, until: Time) {
+        let links = self.links.iter_mut().flatten().filter(|link| link.until <= until);
         links.for_each(|link| *link = Link::default());
     }
 
@@ -170,11 +174,34 @@ impl Core {
     /// How long it takes to send this many bytes from one node to another; `None` if they do not get through.
     pub fn way(&mut self, from: usize, to: usize, bytes: usize) -> Option<Time> {
         let link = *self.net.link(from, to);
-        if link.blocked {
+        let avoids = |node: usize, other: usize| {
+            let witnesses = self.net.witnesses.get(&node);
+            witnesses.is_some_and(|lives| !lives.contains(&self.nodes[other].life))
+        };
+        if link.blocked || avoids(from, to) || avoids(to, from) {
             return None;
         }
+        let usual = self.net.weather.delays.get(&(from, to)).copied().unwrap_or(0);
         let jitter = self.random.skewed(1, self.net.weather.delay_max.max(1));
-        Some(20 + jitter + link.delay + link.byte_ns * bytes as u64 / 1000)
+        Some(20 + usual + jitter + link.delay + link.byte_ns * bytes as u64 / 1000)
+    }
+
+    /// The lives of the nodes that remember the present opening of a node, and its journal beyond `position`.
+    pub fn witnesses_of(&self, node: usize, position: Option<Lsn>) -> Vec<LifeId> {
+        let remembers = |(life, heard): &(LifeId, Lsn)| {
+            *life == self.nodes[node].life && position.is_none_or(|position| *heard > position)
+        };
+        let all = self.net.positions.iter();
+        let witnesses = all.filter(|((_, of), known)| *of == node && remembers(known));
+        witnesses.map(|((witness, _), _)| self.nodes[*witness].life).collect()
+    }
+
+    /// Each connection to a node delivers nothing for a while, and for up to `more` on top of that.
+    pub fn stall(&mut self, node: usize, length: Time, more: Time) {
+        for known in self.net.connections.values_mut().filter(|known| known.to.0 == node) {
+            let until = self.now + length + self.random.below(more);
+            known.stall = Some(Stall { since: self.now, until, spacing: self.random.below(60) });
+        }
     }
 
     fn arrive(&mut self, at: (usize, LifeId), delay: Time, arrival: Arrival) {
@@ -194,7 +221,8 @@ impl Core {
         let to = (to, self.nodes[to].life);
         self.trace.bytes(hello);
         let (answer, waiting, last_at, in_flight) = (None, None, 0, 0);
-        let made = Connection { proven, from, to, pipe, answer, waiting, last_at, in_flight };
+        let made =
+            Connection { proven, from, to, pipe, answer, waiting, last_at, stall: None, in_flight };
         self.net.connections.insert(connection, made);
         match self.way(from.0, to.0, hello.len()) {
             // Nobody listens there, and the system refuses the connection.
@@ -236,22 +264,26 @@ impl Core {
             return false;
         }
         let (from, to, last_at) = (known.from, known.to, known.last_at);
+        let stalled_until = known
+            .stall
+            .filter(|stall| self.now < stall.until)
+            .map_or(0, |stall| stall.until + (self.now - stall.since) * stall.spacing / 100);
         self.counters.count("messages");
-        let weather = self.net.weather.clone();
+        let Weather { lost_once_in, doubled_once_in, reordered_once_in, .. } = self.net.weather;
         let way = self.way(from.0, to.0, bytes.len());
-        let (Some(delay), false) = (way, self.random.once_in(weather.lost_once_in)) else {
+        let (Some(delay), false) = (way, self.random.once_in(lost_once_in)) else {
             self.counters.count("messages lost");
             return true;
         };
-        let (mut at, mut copies) = (self.now + delay, 1);
-        if self.random.once_in(weather.reordered_once_in) {
+        let (mut at, mut copies) = (self.now.max(stalled_until) + delay, 1);
+        if self.random.once_in(reordered_once_in) {
             self.counters.count("messages reordered");
             at += self.random.below(200 * MS);
         } else {
             at = at.max(last_at);
             self.connection(connection).last_at = at;
         }
-        if self.random.once_in(weather.doubled_once_in) && may_double {
+        if self.random.once_in(doubled_once_in) && may_double {
             self.counters.count("messages duplicated");
             copies = 2;
         }
@@ -360,6 +392,7 @@ impl Core {
             self.close(connection, NOTICED_AFTER);
         }
         self.net.arrived[node].clear();
+        self.net.positions.retain(|(witness, _), _| *witness != node);
         let lives: Vec<LifeId> = self.nodes.iter().map(|clock| clock.life).collect();
         let lives_on = |end: (usize, LifeId)| lives[end.0] == end.1;
         self.net.connections.retain(|_, known| lives_on(known.from) || lives_on(known.to));

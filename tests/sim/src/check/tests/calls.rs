@@ -165,6 +165,19 @@ fn a_read_sees_what_was_there_when_it_was_called_or_later() {
 }
 
 #[test]
+fn a_read_covers_acknowledged_writes_to_other_registers() {
+    let read_at = |index| {
+        let mut trial = Trial::begun();
+        trial.lead(1, 2);
+        trial.swap(1, 0, 1, 100);
+        trial.call(2, 1, Operation::Read { key: 2 }).unwrap();
+        trial.complete(1, value(0, index, 0))
+    };
+    read_at(2).unwrap();
+    breaks("linearizability", read_at(1));
+}
+
+#[test]
 fn a_swap_of_which_nobody_knows_happens_at_any_time_after_its_call() {
     let read = |trial: &mut Trial, call, saw| {
         trial.call(1, call, Operation::Read { key: 1 }).unwrap();
@@ -199,7 +212,7 @@ fn many_reads_at_the_same_time_are_explained_quickly() {
         trial.swap(1, round, 1, 100 + round);
         for call in 0..10 {
             let saw = if round == 0 || call % 2 == 0 { 100 + round } else { 99 + round };
-            trial.complete(1000 + round * 10 + call, value(saw, 2, 0)).unwrap();
+            trial.complete(1000 + round * 10 + call, value(saw, 2 + round, 0)).unwrap();
         }
     }
     trial.finish().unwrap();

@@ -66,6 +66,9 @@ fn a_quorum_that_had_it_durable_counts_though_a_place_was_lost_later() {
 fn a_new_configuration_counts_once_it_is_committed() {
     let mut trial = Trial::begun();
     trial.lead(1, 2);
+    for node_id in [4, 5, 6] {
+        trial.see(Observation::Forced { group_id: GROUP, node_id }).unwrap();
+    }
     trial.replicate(1, &[2, 3], &[change(2, 2, &[1, 4, 5])]);
     trial.commit(1, 2).unwrap();
     // The configuration before it may still be in force at its leader, but not the one before that.

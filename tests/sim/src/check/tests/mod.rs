@@ -5,6 +5,7 @@ use super::*;
 mod calls;
 mod commits;
 mod elections;
+mod histories;
 mod logs;
 mod machines;
 mod transfers;

@@ -1,0 +1,179 @@
+//! Which history of a group each replica belongs to.
+//!
+//! A group has one history, until an operator recovers or restores it. Then a second one branches off, and the first may go on
+//! among the members that know nothing of that. All rules hold within each history. Nothing else may begin one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use bytes::Bytes;
+use libraft::ids::{GroupId, Index, RaftId, Uuid};
+use libraft::log::RecoveredGroup;
+use libraft::replica::HeldGroup;
+use libraft::{GroupStatus, Role};
+
+use super::configuration::Electorate;
+use super::state::Position;
+use super::{broken, Verdict};
+use crate::observation::{Held, Place, Violation};
+
+/// The histories of a group are numbered from 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct History {
+    pub group_id: GroupId,
+    number: u32,
+}
+
+impl fmt::Display for History {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.number {
+            0 => write!(f, "{}", self.group_id),
+            number => write!(f, "{} (history {number})", self.group_id),
+        }
+    }
+}
+
+/// See the module.
+#[derive(Default)]
+pub struct Histories {
+    counts: BTreeMap<GroupId, u32>,
+    of_formations: BTreeMap<(GroupId, Uuid), History>,
+    /// A replica that forms, or waits to be added, is missing here.
+    of_replicas: BTreeMap<(Place, GroupId), History>,
+    /// The first record of each history that initial members have formed.
+    beginnings: Vec<(History, Position, Option<Electorate>)>,
+    /// The operator wants these groups to form anew: from a backup of a history, or empty.
+    restores: BTreeMap<GroupId, Option<(History, Index)>>,
+    /// Members whose votes and entries were deleted.
+    forgotten: BTreeSet<(History, RaftId)>,
+    /// Directories whose node knows that they lack votes and entries.
+    rolled_back: BTreeSet<Place>,
+}
+
+/// What the first record of an initial member means.
+pub enum Formed {
+    /// It begins a history, which is empty or continues a backup.
+    First(History, Option<(History, Index)>),
+    /// Another initial member has written the same one.
+    Again,
+}
+
+impl Histories {
+    /// The history of a replica, if it has one yet.
+    pub fn find(&self, place: Place, group_id: GroupId) -> Option<History> {
+        self.of_replicas.get(&(place, group_id)).copied()
+    }
+
+    /// A replica without a history has no entries, so any history will do for it.
+    pub fn of(&self, place: Place, group_id: GroupId) -> History {
+        self.find(place, group_id).unwrap_or(History { group_id, number: 0 })
+    }
+
+    fn add(&mut self, group_id: GroupId) -> History {
+        let count = self.counts.entry(group_id).or_default();
+        *count += 1;
+        History { group_id, number: *count - 1 }
+    }
+
+    /// A replica without a history writes the first record of its log.
+    pub fn form(
+        &mut self,
+        place: Place,
+        group_id: GroupId,
+        at: Position,
+        voters: Option<Electorate>,
+    ) -> Result<Formed, Violation> {
+        let same = self.beginnings.iter().find(|(history, first, formed_by)| {
+            (history.group_id, *first, formed_by) == (group_id, at, &voters)
+        });
+        if let Some((history, ..)) = same {
+            self.of_replicas.insert((place, group_id), *history);
+            return Ok(Formed::Again);
+        }
+        let restore = self.restores.remove(&group_id);
+        if restore.is_none() && self.counts.contains_key(&group_id) {
+            let what = format!("{place} forms group {group_id} a second time, with {voters:?}");
+            return Err(Violation { rule: "one group", what });
+        }
+        let history = self.add(group_id);
+        self.beginnings.push((history, at, voters));
+        self.of_replicas.insert((place, group_id), history);
+        Ok(Formed::First(history, restore.flatten()))
+    }
+
+    /// A replica records who it is. An initial member names its formation for the first time here.
+    pub fn named(&mut self, place: Place, group_id: GroupId, meta: &Bytes) {
+        let Some(formation) = identity_in(meta).map(|held| held.formation) else { return };
+        let key = (place, group_id);
+        if formation.is_nil() {
+            self.of_replicas.remove(&key);
+        } else if let Some(history) = self.of_formations.get(&(group_id, formation)) {
+            self.of_replicas.insert(key, *history);
+        } else if let Some(history) = self.find(place, group_id) {
+            self.of_formations.insert((group_id, formation), history);
+        }
+    }
+
+    /// A log was opened. A replica whose last records were lost may be without a history again.
+    pub fn all_named(&mut self, place: Place, held: &[Held]) {
+        let is_held = |group_id: GroupId| held.iter().any(|held| held.group.group_id == group_id);
+        self.of_replicas.retain(|(of, group_id), _| *of != place || is_held(*group_id));
+        held.iter().for_each(|held| self.named(place, held.group.group_id, &held.group.meta));
+    }
+
+    /// The operator recovers a replica. Returns its new history.
+    pub fn branch(&mut self, place: Place, group_id: GroupId) -> History {
+        let history = self.add(group_id);
+        self.of_replicas.insert((place, group_id), history);
+        history
+    }
+
+    /// `backup` is the formation and the index that the new group begins with.
+    pub fn may_form_anew(&mut self, group_id: GroupId, backup: Option<(Uuid, Index)>) {
+        let backup = backup.and_then(|(formation, index)| {
+            Some((*self.of_formations.get(&(group_id, formation))?, index))
+        });
+        self.restores.insert(group_id, backup);
+    }
+
+    /// The operator deletes the log of a replica, whose identity was `meta`.
+    pub fn forget(&mut self, place: Place, group_id: GroupId, meta: &Bytes) {
+        let history = self.of_replicas.remove(&(place, group_id));
+        self.forgotten.extend(history.zip(identity_in(meta).map(|held| held.raft_id)));
+    }
+
+    pub fn rolled_back(&mut self, place: Place) {
+        self.rolled_back.insert(place);
+    }
+
+    /// A member that has forgotten its votes never takes part again under the same raft id.
+    pub fn require_memory(&self, place: Place, history: History, status: &GroupStatus) -> Verdict {
+        let takes_part = !matches!(status.role, Role::Forming | Role::Stopped);
+        let has_forgotten = self.forgotten.contains(&(history, status.raft_id))
+            || self.rolled_back.contains(&place);
+        if !takes_part || !has_forgotten {
+            return Ok(());
+        }
+        broken("identity", || {
+            let raft_id = status.raft_id;
+            format!("{place} takes part in group {history} as member {raft_id}, without its votes")
+        })
+    }
+}
+
+fn identity_in(meta: &Bytes) -> Option<HeldGroup> {
+    let group = RecoveredGroup {
+        log_id: 0,
+        group_id: 0,
+        hard_state: Default::default(),
+        membership_index: 0,
+        membership: Bytes::new(),
+        meta: meta.clone(),
+        compacted_index: 0,
+        compacted_term: 0,
+        last_index: 0,
+        terms: Vec::new(),
+        unrestored: None,
+    };
+    HeldGroup::of(&group).ok()
+}

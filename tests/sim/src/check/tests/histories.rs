@@ -1,0 +1,65 @@
+use libraft::log::HardState;
+use libraft::Role;
+
+use super::trial::{change, membership};
+use super::*;
+
+/// Node 4 forms the group alone.
+fn form_again(trial: &mut Trial) -> Verdict {
+    let hard_state = HardState { term: 1, vote: 0, commit: 1 };
+    trial.reset(4, 1, 1, membership(&[4], &[]).to_bytes(), hard_state)
+}
+
+#[test]
+fn a_group_forms_once_unless_the_operator_restores_it() {
+    breaks("one group", form_again(&mut Trial::begun()));
+    let mut trial = Trial::begun();
+    trial.see(Observation::FormsAnew { group_id: GROUP, backup: None }).unwrap();
+    form_again(&mut trial).unwrap();
+}
+
+#[test]
+fn the_rules_hold_in_the_old_history_after_a_second_one_has_begun() {
+    let mut trial = Trial::begun();
+    trial.lead(1, 2);
+    trial.see(Observation::FormsAnew { group_id: GROUP, backup: None }).unwrap();
+    form_again(&mut trial).unwrap();
+    trial.vote(4, 2, 4).unwrap();
+    trial.leads(4, 2).unwrap();
+    breaks("one leader", trial.leads(3, 2));
+}
+
+#[test]
+fn a_node_that_was_told_of_its_rollback_takes_no_part() {
+    let mut trial = Trial::begun();
+    trial.see(Observation::ToldOfRollback { place: place(3) }).unwrap();
+    trial.says(3, &trial.status(3, Role::Stopped, 1, 1)).unwrap();
+    breaks("identity", trial.says(3, &trial.status(3, Role::Follower, 1, 1)));
+}
+
+#[test]
+fn a_new_voter_has_the_state_before_the_change_begins() {
+    let add = |has_state: bool| {
+        let mut trial = Trial::begun();
+        trial.lead(1, 2);
+        trial.swap(1, 0, 1, 10);
+        if has_state {
+            trial.restored(4, 2, trial.registers(1).hash).unwrap();
+        }
+        trial.append(1, &[change(3, 2, &[1, 2, 3, 4])])
+    };
+    add(true).unwrap();
+    breaks("new voter", add(false));
+}
+
+#[test]
+fn a_replica_is_at_most_one_configuration_behind_its_log() {
+    let says_commit = |commit| {
+        let mut trial = Trial::begun();
+        trial.lead(1, 2);
+        trial.replicate(1, &[2, 3], &[change(2, 2, &[1, 2, 3]), change(3, 2, &[1, 2])]);
+        trial.says(2, &trial.status(2, Role::Follower, 2, commit))
+    };
+    says_commit(2).unwrap();
+    breaks("configuration", says_commit(1));
+}

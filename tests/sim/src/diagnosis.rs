@@ -1,0 +1,200 @@
+//! Compares what nodes say about their health with what the world knows.
+
+use libraft::ids::GroupId;
+use libraft::{Code, GroupStatus, MemberRole, Role};
+
+use crate::event::{Time, SECOND};
+use crate::illness::{Illness, Ward};
+use crate::observation::{Judge, Violation};
+use crate::truth::place_of;
+use crate::world::World;
+
+/// A machine that fails may have been handed so many entries beyond those that it has applied.
+const BATCH_ENTRIES: u64 = 10;
+
+impl World {
+    /// A healthy node can take the place of another one. So in every group it is a member, and the only one of its node.
+    pub fn require_honest_health(&self, node: usize) {
+        let Some(running) = &self.nodes[node].running else { return };
+        if !running.node.health().is_ok_and(|health| health.healthy) {
+            return;
+        }
+        self.hub.count("healthy nodes examined");
+        let place = running.life.place;
+        for group_id in running.groups.keys() {
+            let Some(group) = self.group_on(node, *group_id) else { continue };
+            let (Ok(status), Ok(members)) = (group.status(), group.members()) else { continue };
+            // The health of the node does not cover a group that it is only about to start.
+            let has_started = running.stepped.voters(*group_id).is_some();
+            let mut own = members.iter().filter(|member| member.node_id == place.node_id);
+            let is_member = own.next().is_some_and(|first| place_of(first) == place);
+            let has_problem = status.failure.is_some() || status.warning.is_some();
+            if has_started && (!is_member || has_problem || status.leader.is_none()) {
+                let what = format!("{place} says that it is healthy: {status:?}, {members:?}");
+                self.hub.break_rule(Violation { rule: "health", what });
+            }
+        }
+    }
+
+    /// Where a group has several formations, they get time to meet before the operator does away with all but one.
+    pub fn let_formations_meet(&mut self, judge: &mut dyn Judge) {
+        if (0..self.groups.len()).any(|group| self.in_other_formation(group).is_some()) {
+            self.hub.count("formations that meet");
+            self.is_left_alone = true;
+            self.run_for(4 * self.election_timeout(), judge);
+            self.demand(&[&|world| world.not_told_of_rival()], self.now() + 60 * SECOND, judge);
+            self.is_left_alone = false;
+        }
+    }
+
+    /// Reports a replica that draws the wrong conclusion from another formation of its group.
+    fn not_told_of_rival(&self) -> Option<String> {
+        self.groups.iter().find_map(|plan| {
+            let group_id = plan.options.group_id;
+            self.holders(group_id).find_map(|(node, _)| {
+                let group = self.group_on(node.index, group_id)?;
+                let (status, members) = (group.status().ok()?, group.members().ok()?);
+                let warns = status.warning.as_ref().is_some_and(|w| w.code == Code::WrongIdentity);
+                if warns && status.leader.is_none() && status.failure.is_none() {
+                    return Some(format!(
+                        "{} takes its formation for alive: {status:?}",
+                        node.place()
+                    ));
+                }
+                members.iter().filter(|_| status.role == Role::Leader).find_map(|member| {
+                    let listed = &self.nodes[member.node_id as usize - 1];
+                    let other = self.status_on(listed.index, group_id).filter(|other| {
+                        !other.formation.is_nil()
+                            && other.formation != status.formation
+                            && !listed.set_back
+                    })?;
+                    let has_founded = other.raft_id <= plan.initial.len() as u64
+                        && !plan.recovered.contains(&other.formation);
+                    let is_emptied = member.incarnation < listed.incarnation;
+                    let what = match other.failure {
+                        None if has_founded && is_emptied => "goes on with a second formation",
+                        None if other.leader.is_some() && (other.healthy || status.healthy) => {
+                            "hides a split"
+                        }
+                        _ => return None,
+                    };
+                    Some(format!(
+                        "{}, listed by {}, {what}: {other:?}",
+                        listed.place(),
+                        node.place()
+                    ))
+                })
+            })
+        })
+    }
+
+    /// Reports a member that is not healthy, or that does not know how many failures its group tolerates, although nothing is wrong.
+    pub fn not_healthy(&self) -> Option<String> {
+        (0..self.groups.len()).find_map(|group| {
+            let group_id = self.groups[group].options.group_id;
+            let tolerated = (self.voters(group).len().max(1) as u64 - 1) / 2;
+            self.member_nodes(group_id).ok()?.into_iter().find_map(|node| {
+                let status = self.status_on(node.index, group_id)?;
+                let is_true = status.healthy && status.failures_tolerated == tolerated;
+                let health = node.running.as_ref().filter(|_| !is_true)?.node.health();
+                Some(format!("node {} is not healthy: {health:?}, {status:?}", node.index + 1))
+            })
+        })
+    }
+
+    /// Reports what members say wrongly about ill ones, or do wrongly to them. They have `known` of them since then.
+    pub fn not_diagnosed(&self, ward: &Ward, known: Time) -> Option<String> {
+        ward.serving().find_map(|(group_id, _)| {
+            self.member_nodes(group_id).ok()?.into_iter().find_map(|node| {
+                let status = self.status_on(node.index, group_id)?;
+                let what = match ward.illness(node.index) {
+                    Some(illness) => {
+                        self.mistake_of_patient(node.index, &status, illness, (ward, known))
+                    }
+                    None => self.mistake_of_other(node.index, &status, ward),
+                }?;
+                Some(format!("node {} of group {group_id} {what}: {ward:?}", node.index + 1))
+            })
+        })
+    }
+
+    fn mistake_of_patient(
+        &self,
+        node: usize,
+        status: &GroupStatus,
+        illness: Illness,
+        (ward, known): (&Ward, Time),
+    ) -> Option<&'static str> {
+        let group = status.group_id as usize - 1;
+        let has_no_machine = match illness {
+            // A quick machine applies on the event loop, which is not stuck.
+            Illness::StuckMachines => !self.groups[group].shape.quick,
+            _ => matches!(illness, Illness::FailedMachines | Illness::Opening),
+        };
+        let cannot_serve = has_no_machine || matches!(illness, Illness::CutOff | Illness::HungDisk);
+        let health = self.nodes[node].running.as_ref()?.node.health().ok()?;
+        let offered_at = self.hub.core().offered_leadership.get(&(node, status.group_id)).copied();
+        let says =
+            |text| status.warning.as_ref().is_some_and(|warning| warning.message.contains(text));
+        if has_no_machine && offered_at.is_some_and(|at| at > known) && !ward.kills_others {
+            Some("is offered the leadership")
+        } else if cannot_serve && (status.healthy || health.healthy || health.problems.is_empty()) {
+            Some("says that it is healthy")
+        } else if illness == Illness::FailedMachines && says("opening") {
+            Some("says that its failed state machine is opening")
+        } else if illness == Illness::FailedMachines && self.keeps_useless_log(status, ward) {
+            Some("does not compact the log of its failed state machine")
+        } else {
+            None
+        }
+    }
+
+    /// Whether a log is more than twice as long as the options allow, and a healthy majority has left its beginning behind.
+    fn keeps_useless_log(&self, status: &GroupStatus, ward: &Ward) -> bool {
+        let (group, failed_at) =
+            (status.group_id as usize - 1, status.applied_index + BATCH_ENTRIES);
+        ward.serving().any(|serving| serving == (status.group_id, true))
+            && self.led(group).is_some_and(|led| led.status.first_index > failed_at)
+            && status.commit_index > failed_at + 2 * self.groups[group].options.snapshot_entries
+            && status.first_index <= status.applied_index + 1
+    }
+
+    fn mistake_of_other(
+        &self,
+        node: usize,
+        status: &GroupStatus,
+        ward: &Ward,
+    ) -> Option<&'static str> {
+        let spare = self.spare_voters(status.group_id, ward);
+        let votes = self.voters(status.group_id as usize - 1).contains(&node);
+        if status.failures_tolerated > spare {
+            Some("counts on a voter that stores nothing")
+        } else if status.can_stop && votes && spare == 0 {
+            Some("says that the group goes on without it")
+        } else if !status.healthy && !ward.has_silent_storages {
+            Some("says that it is not healthy")
+        } else {
+            None
+        }
+    }
+
+    /// How many more voters than a majority may still store entries.
+    fn spare_voters(&self, group_id: GroupId, ward: &Ward) -> u64 {
+        let voters = self.voters(group_id as usize - 1);
+        let stores_nothing = |voter: &&usize| {
+            matches!(
+                ward.illness(**voter),
+                Some(Illness::Dead | Illness::CutOff | Illness::HungDisk)
+            )
+        };
+        let storing = voters.len() - voters.iter().filter(stores_nothing).count();
+        storing.saturating_sub(voters.len() / 2 + 1) as u64
+    }
+
+    /// The nodes that vote in a group, as its leader reports them.
+    pub fn voters(&self, group: usize) -> Vec<usize> {
+        let members = self.led(group).map(|led| led.members).unwrap_or_default();
+        let voters = members.iter().filter(|member| member.role == MemberRole::Voter);
+        voters.map(|member| member.node_id as usize - 1).collect()
+    }
+}

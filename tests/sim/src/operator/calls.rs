@@ -1,0 +1,225 @@
+//! The calls of the operator to running nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use libraft::error::Code;
+use libraft::{Change, Completion, Group, Member, MemberRole};
+
+use super::Asked;
+use crate::client::{Call, Done, Finish};
+use crate::event::{Time, MS};
+use crate::network::address;
+use crate::object_store::CalledStore;
+use crate::observation::{Observation, Violation};
+use crate::world::World;
+
+impl World {
+    /// The replica that gets a call which only a leader can serve: mostly the one that this node takes for the leader.
+    fn addressee(&mut self, group: usize, node: usize) -> Option<Asked> {
+        let group_id = self.groups[group].options.group_id;
+        let asked = self.ask(node, group_id)?;
+        match asked.status.leader.as_ref().filter(|_| !self.random.once_in(6)) {
+            Some(leader) => self.ask(leader.node_id as usize - 1, group_id),
+            None => Some(asked),
+        }
+    }
+
+    pub(super) fn change_members(&mut self, group: usize, node: usize, force: bool) {
+        let Some(asked) = self.addressee(group, node) else { return };
+        let (what, steps) = match self.groups[group].one_voter {
+            true => self.drawn_change_of_learners(&asked.members),
+            false => self.drawn_change(&asked.members, self.groups[group].voters_min),
+        };
+        let steps = steps.into_iter().map(|step| Change { force, ..step }).collect();
+        self.change(group, &asked, what, steps);
+    }
+
+    /// A change, and the counter of those that succeed.
+    fn drawn_change(&mut self, members: &[Member], least: usize) -> (&'static str, Vec<Change>) {
+        let of_role =
+            |role| members.iter().filter(|member| member.role == role).collect::<Vec<_>>();
+        let (voters, learners) = (of_role(MemberRole::Voter), of_role(MemberRole::Learner));
+        let is_member = |node: &u64| members.iter().any(|member| member.node_id == *node);
+        let others: Vec<u64> = (1..=self.nodes.len() as u64).filter(|id| !is_member(id)).collect();
+        let random = &mut self.random;
+        let (voter, learner) = (random.pick(&voters).copied(), random.pick(&learners).copied());
+        let other = random.pick(&others).copied();
+        let at = |node_id: u64| address(node_id as usize - 1);
+        let names_directory = random.once_in(2);
+        let step = |make: fn(u64) -> Change, member: &Member| match names_directory {
+            true => make(member.node_id).of(member.incarnation),
+            false => make(member.node_id),
+        };
+        let may_shrink = voters.len() > least;
+        let mut changes = Vec::new();
+        if let Some(id) = other {
+            changes.push(("learners added", vec![Change::add_learner(id, at(id))]));
+            changes.push(("voters added", vec![Change::add_voter(id, at(id))]));
+        }
+        if let Some(new) = learner {
+            changes.push(("learners promoted", vec![step(Change::promote, new)]));
+            changes.push(("members removed", vec![step(Change::remove, new)]));
+        }
+        if let Some(old) = voter {
+            changes
+                .push(("addresses set", vec![Change::set_address(old.node_id, at(old.node_id))]));
+            let (demote, remove) = (step(Change::demote, old), step(Change::remove, old));
+            if may_shrink {
+                changes.push(("voters demoted", vec![demote.clone()]));
+                changes.push(("members removed", vec![remove.clone()]));
+            }
+            if let Some(new) = learner {
+                changes.push(("voters exchanged", vec![step(Change::promote, new), demote]));
+            }
+            if let Some(id) = other {
+                changes.push(("voters exchanged", vec![Change::add_voter(id, at(id)), remove]));
+            }
+        }
+        random.pick(&changes).cloned().unwrap_or_default()
+    }
+
+    /// A change for a group with one voter.
+    fn drawn_change_of_learners(&mut self, members: &[Member]) -> (&'static str, Vec<Change>) {
+        let node = self.any_node();
+        let node_id = node as u64 + 1;
+        match members.iter().find(|member| member.node_id == node_id).map(|found| found.role) {
+            None => ("learners added", vec![Change::add_learner(node_id, address(node))]),
+            Some(MemberRole::Learner) if self.random.once_in(4) => {
+                ("members removed", vec![Change::remove(node_id)])
+            }
+            Some(_) => ("", Vec::new()),
+        }
+    }
+
+    /// Requests a change, which counts as `what` if it succeeds.
+    pub(super) fn change(&self, group: usize, at: &Asked, what: &'static str, steps: Vec<Change>) {
+        if steps.is_empty() {
+            return;
+        }
+        let plan = &self.groups[group];
+        let (group_id, has_founder) = (plan.options.group_id, plan.initial.len() == 1);
+        self.hub.note(|| format!("operator of group {group_id}: {steps:?}"));
+        for node_id in steps.iter().filter(|step| step.force).map(|step| step.node_id) {
+            self.hub.tell(move |see| see(&Observation::Forced { group_id, node_id }));
+        }
+        let (notebook, life) = (plan.notebook.clone(), at.life.clone());
+        notebook.open().changing.push(life.clone());
+        let done = Box::new(move |result: &libraft::Result<_>| {
+            let mut notes = notebook.open();
+            if let Some(at) = notes.changing.iter().position(|known| known.id == life.id) {
+                notes.changing.remove(at);
+            }
+            match result {
+                Ok(_) => life.hub.count(what),
+                Err(error) if error.code == Code::InitialMembersConflict && has_founder => {
+                    notes.founder_refuses = true;
+                }
+                Err(_) => {}
+            }
+        });
+        // The timeout does not run while a joining member makes progress.
+        let joins = |step: &Change| step.kind.adds() || step.kind == libraft::ChangeKind::Promote;
+        let timeout = (!steps.iter().any(joins)).then_some(plan.options.proposal_timeout_ms * MS);
+        let make =
+            |group: &Group, finish| group.change_membership(steps, self.caller.completer(finish));
+        self.caller.other(&at.life, group_id, Call { what: "change", timeout, done }, make);
+    }
+
+    /// Counts a call as `what` if it succeeds.
+    fn counted(&self, what: &'static str, timeout: Option<Time>) -> Call {
+        let hub = self.hub.clone();
+        let done: Done = Box::new(move |result| result.iter().for_each(|_| hub.count(what)));
+        Call { what, timeout, done }
+    }
+
+    pub(super) fn transfer(&mut self, group: usize, node: usize) {
+        let Some(asked) = self.addressee(group, node) else { return };
+        let to = self.any_node() as u64 + 1;
+        let call = self.counted("transfers", Some(2 * self.election_timeout()));
+        let make =
+            |group: &Group, finish| group.transfer_leadership(to, self.caller.completer(finish));
+        self.caller.other(&asked.life, asked.status.group_id, call, make);
+    }
+
+    pub fn take_snapshot(&self, group: usize, node: usize) {
+        let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
+        let call = self.counted("snapshots on demand", None);
+        let make = |group: &Group, finish| group.take_snapshot(self.caller.completer(finish));
+        self.caller.other(&asked.life, asked.status.group_id, call, make);
+    }
+
+    /// Makes the calls that change nothing.
+    pub(super) fn query(&mut self, group: usize, node: usize) {
+        let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
+        let (timeout, for_room) = (self.swarm.lasts(&mut self.random), self.random.once_in(2));
+        let make = |group: &Group, finish| {
+            let (length, completer) =
+                (Duration::from_micros(timeout), self.caller.completer(finish));
+            match for_room {
+                true => group.wait_for_room(length, completer),
+                false => group.wait_ready_async(length, completer),
+            }
+        };
+        let call = self.counted("waits", Some(timeout));
+        self.caller.other(&asked.life, asked.status.group_id, call, make);
+        if let Some(running) = &self.nodes[node].running {
+            // The results do not matter here. These calls only must neither block nor panic.
+            drop((running.node.metrics(), running.node.status()));
+        }
+    }
+
+    /// Stops a group for a while, and tries to have the running node forget it.
+    pub(super) fn stop_and_forget(&mut self, group: usize, node: usize) {
+        let group_id = self.groups[group].options.group_id;
+        let lasts = self.swarm.lasts(&mut self.random) / 4;
+        self.stop_group(node, group_id, lasts);
+        let has_formed = self.nodes[node].views.get(&group_id).is_some_and(|view| view.commit > 1);
+        let Some(running) = self.nodes[node].running.as_ref().filter(|_| has_formed) else {
+            return;
+        };
+        let (life, handle) = (running.life.clone(), running.node.clone());
+        let refused = move |result: libraft::Result<()>| {
+            if result.is_ok() && !life.is_over() {
+                let what = format!("{} forgets group {group_id}, which has formed", life.place);
+                life.hub.break_rule(Violation { rule: "identity", what });
+            }
+        };
+        running
+            .life
+            .later(lasts / 2, move || handle.forget_group_async(group_id, Box::new(refused)));
+    }
+
+    pub(super) fn back_up(&self, group: usize, node: usize) {
+        let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
+        let archive =
+            Arc::new(CalledStore { store: self.archive.clone(), life: asked.life.clone() });
+        let (notebook, life) = (self.groups[group].notebook.clone(), asked.life.clone());
+        let make = |group: &Group, finish: Finish| {
+            let handle = group.clone();
+            let done = move |result: libraft::Result<libraft::backup::Backup>| {
+                if let (Ok(backup), Ok(status), false) = (&result, handle.status(), life.is_over())
+                {
+                    notebook.open().backups.push((status.formation, backup.index));
+                }
+                finish(
+                    result.map(|made| Completion { index: made.index, ..Completion::default() }),
+                );
+            };
+            group.backup(archive, Box::new(done))
+        };
+        self.caller.other(&asked.life, asked.status.group_id, self.counted("backups", None), make);
+    }
+
+    pub(super) fn has_backup(&self, group: usize) -> bool {
+        !self.groups[group].notebook.open().backups.is_empty()
+    }
+
+    /// Every call ends by its timeout.
+    pub(super) fn require_timeouts(&self) {
+        let serves = |node: usize| self.nodes[node].serves();
+        if let Some(what) = self.caller.overdue(serves) {
+            self.hub.break_rule(Violation { rule: "timeout", what });
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! What the operator does to the data directory of a node: empty it, leave it unmounted, put an old copy back, and repair it as
+//! `raftctl` does.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use libraft::disk::MemoryDisk;
+use libraft::error::{Code, Error, Result};
+use libraft::ids::{GroupId, Uuid};
+use libraft::log::{Log, LogOptions, RecoveredGroup};
+use libraft::replica::{recover_alone, tombstone, HeldGroup};
+
+use crate::disk::Folder;
+use crate::event::{Event, LifeId, Relief, MS, SECOND};
+use crate::machine::Store;
+use crate::observation::{Held, Observation, Violation};
+use crate::storages::LostState;
+use crate::truth::View;
+use crate::world::World;
+
+/// The volume of a node that has started without it.
+pub struct Shelved {
+    incarnation: Uuid,
+    disk: MemoryDisk,
+    stores: BTreeMap<GroupId, Store>,
+    views: BTreeMap<GroupId, View>,
+    lost_state: Option<LostState>,
+}
+
+impl World {
+    /// Ends the process of a node, if it runs, for at most a few seconds.
+    pub(super) fn halt(&mut self, node: usize) {
+        let (power, lasts) = (self.random.once_in(4), self.random.skewed(100, 4_000) * MS);
+        self.crash(node, power, lasts);
+    }
+
+    /// Empties the directory of a node. It starts again with the same options.
+    pub fn empty(&mut self, node: usize) {
+        self.halt(node);
+        self.wipe(node);
+    }
+
+    /// Deletes the directory of a node that is down.
+    pub fn wipe(&mut self, node: usize) {
+        self.hub.count("wiped");
+        self.hub.note(|| format!("node {} is wiped", node + 1));
+        self.lose(node);
+        self.give_new_directory(node);
+    }
+
+    fn give_new_directory(&mut self, node: usize) {
+        self.leave_groups(node);
+        self.directories += 1;
+        self.hub.core().net.witnesses.remove(&node);
+        let known = &mut self.nodes[node];
+        // Later incarnations of a node sort behind earlier ones, as real ones do.
+        known.incarnation.0[1..4].copy_from_slice(&self.directories.to_be_bytes()[1..]);
+        known.disk = MemoryDisk::new();
+        known.stores.clear();
+        known.views.clear();
+        (known.image, known.image_of, known.lost_state) = (None, None, None);
+        (known.damaged, known.set_back, known.disk_fails) = (false, false, false);
+    }
+
+    /// A node is about to lose what it holds. If no other initial member holds a group, nothing could keep them from forming it
+    /// again. The manual says to start such a node without `initial_members`.
+    fn leave_groups(&mut self, node: usize) {
+        for group in 0..self.groups.len() {
+            let plan = &self.groups[group];
+            let own = self.nodes[node].views.get(&plan.options.group_id).map(|view| view.formation);
+            let mut others = self.holders(plan.options.group_id);
+            let is_held = others.any(|(other, view)| {
+                // A founder that has let others in must have given up its list for that.
+                let counts = match plan.initial.len() {
+                    1 => Some(view.formation) == own,
+                    _ => plan.initial.contains(&other.index),
+                };
+                other.index != node && view.has_voters() && counts
+            });
+            drop(others);
+            let (is_created, plan) = (plan.created_at <= self.now(), &mut self.groups[group]);
+            if plan.initial.contains(&node) && is_created {
+                plan.has_lost_founder = true;
+                if !plan.may_form && !is_held {
+                    plan.without_list.insert(node);
+                }
+            }
+        }
+    }
+
+    /// A node starts once without its volume, and later with it.
+    pub(super) fn start_without_volume(&mut self, node: usize) {
+        let known = &self.nodes[node];
+        if known.shelved.is_some() || known.set_back || known.damaged || known.running.is_none() {
+            return;
+        }
+        self.hub.count("starts without the volume");
+        self.halt(node);
+        let known = &mut self.nodes[node];
+        known.shelved = Some(Shelved {
+            incarnation: known.incarnation,
+            disk: known.disk.clone(),
+            stores: known.stores.clone(),
+            views: known.views.clone(),
+            lost_state: known.lost_state.take(),
+        });
+        self.give_new_directory(node);
+        let lasts = SECOND + self.swarm.lasts(&mut self.random);
+        self.hub.core().after(lasts, Event::Relief(Relief::Volume { node }));
+    }
+
+    pub fn mount_volume(&mut self, node: usize) {
+        let Some(shelved) = self.nodes[node].shelved.take() else { return };
+        self.hub.note(|| format!("node {} gets its volume back", node + 1));
+        self.halt(node);
+        self.lose(node);
+        self.give_new_directory(node);
+        let known = &mut self.nodes[node];
+        Shelved {
+            incarnation: known.incarnation,
+            disk: known.disk,
+            stores: known.stores,
+            views: known.views,
+            lost_state: known.lost_state,
+        } = shelved;
+        known.disk.set_capacity(None);
+    }
+
+    /// Puts an older image of a node's directory back. A rollback that no peer can notice may lose data. So the node reaches only
+    /// the peers that remember more of it, until one of them has told it.
+    pub fn set_back(&mut self, node: usize) {
+        let Some(life) = self.nodes[node].life().map(|life| life.id) else { return };
+        let known = &self.nodes[node];
+        if known.image.is_none() {
+            return self.copy_while_running(node, life);
+        }
+        let position = known.image_of.filter(|(of, _)| *of == life).map(|(_, position)| position);
+        let witnesses = self.hub.core().witnesses_of(node, position);
+        // An old copy of a lone voter elects itself before it meets any peer.
+        if !self.can_lose(node) || witnesses.is_empty() || known.has_voted_alone {
+            return;
+        }
+        self.hub.count("older images put back");
+        self.halt(node);
+        self.leave_groups(node);
+        self.lose(node);
+        let known = &mut self.nodes[node];
+        let Some(image) = known.image.take() else { return };
+        ((known.disk, known.stores), known.image_of, known.set_back) = (image, None, true);
+        known.views.clear();
+        self.may_lose_blocks(node, false);
+        let lasts = 3 * SECOND + 2 * self.swarm.lasts(&mut self.random);
+        let mut core = self.hub.core();
+        core.net.witnesses.insert(node, witnesses);
+        core.after(lasts, Event::Relief(Relief::OldImage { node }));
+    }
+
+    /// Copies the directory of a running node, like a careless backup.
+    fn copy_while_running(&mut self, node: usize, life: LifeId) {
+        let known = &mut self.nodes[node];
+        let Some(running) = &known.running else { return };
+        let position = running.stepped.log_status().appended_lsn;
+        let stores = known.stores.iter().map(|(id, store)| (*id, store.after_crash(None)));
+        known.image = Some((known.disk.image(), stores.collect()));
+        known.image_of = Some((life, position));
+        let after = self.random.between(1_000, 6_000) * MS;
+        self.hub.core().after(after, Event::Relief(Relief::Backup { node }));
+    }
+
+    /// Does what `raftctl recover` does, whether or not the majority is lost. Returns whether the node accepts that.
+    pub(super) fn recover(&mut self, group: usize, node: usize) -> bool {
+        let (group_id, place) = (self.groups[group].options.group_id, self.nodes[node].place());
+        let mut records = Vec::new();
+        let held = self.edit_log(node, group_id, |log, held| {
+            records = recover_alone(held, &*log.reader(held.log_id), place.node_id)?;
+            for record in &records {
+                log.append(held.log_id, record.clone(), true);
+            }
+            Ok(())
+        });
+        let Some(Some(held)) = held else { return false };
+        let Ok(HeldGroup { formation, raft_id, .. }) = HeldGroup::of(&held.group) else {
+            return false;
+        };
+        self.hub.count("groups recovered");
+        let (commit, voters) = (held.group.last_index, [vec![(raft_id, place)], Vec::new()]);
+        let known = &mut self.nodes[node];
+        known
+            .views
+            .insert(group_id, View { formation, raft_id, commit, voters, has_stopped: false });
+        known.has_voted_alone = true;
+        self.groups[group].formations.push(formation);
+        self.groups[group].recovered.push(formation);
+        self.hub.tell(move |see| see(&Observation::Recovered { place, records, held }));
+        true
+    }
+
+    /// Does what `raftctl forget-group --force` does, and moves the state of an on-disk machine away.
+    pub(super) fn forget(&mut self, group: usize, node: usize) {
+        let (group_id, place) = (self.groups[group].options.group_id, self.nodes[node].place());
+        let mut was = None;
+        let left = self.edit_log(node, group_id, |log, held| {
+            was = Some(HeldGroup::of(held)?);
+            log.forget_group(held, tombstone(held)?);
+            Ok(())
+        });
+        let (Some(held), Some(was)) = (left, was) else { return };
+        self.hub.count("groups forgotten");
+        let formations = was.former_formations.into_iter().chain([was.formation]);
+        self.forgotten.extend(formations.map(|formation| (formation, was.raft_id)));
+        let plan = &mut self.groups[group];
+        plan.has_lost_founder |= plan.initial.contains(&node);
+        let known = &mut self.nodes[node];
+        known.stores.remove(&group_id);
+        known.views.remove(&group_id);
+        (known.image, known.image_of) = (None, None);
+
+        self.hub.tell(move |see| see(&Observation::Forgot { place, group_id, held }));
+    }
+
+    /// Stops a node, and changes its log of a group. Returns what it holds of the group afterwards; `None` if it refuses.
+    fn edit_log(
+        &mut self,
+        node: usize,
+        group_id: GroupId,
+        edit: impl FnOnce(&mut Log, &RecoveredGroup) -> Result<()>,
+    ) -> Option<Option<Held>> {
+        // The checks know what a log holds only if they have seen it run.
+        self.nodes[node].running.as_ref().filter(|_| !self.nodes[node].set_back)?;
+        self.halt(node);
+        let place = self.nodes[node].place();
+        let of_group = |held: &Held| held.group.group_id == group_id;
+        let edited = || -> Result<Option<Held>> {
+            let (mut log, held) = self.open_log(node)?;
+            let missing = || Error::rejected(Code::GroupNotFound, "the node does not hold it");
+            let group = held.iter().find(|held| of_group(held)).map(|held| held.group.clone());
+            self.hub.tell(move |see| see(&Observation::Opened { place, held }));
+            let result = group.ok_or_else(missing).and_then(|group| edit(&mut log, &group));
+            log.close().and(result)?;
+            let (log, held) = self.open_log(node)?;
+            log.close().map(|()| held.into_iter().find(of_group))
+        };
+        let note = |error: &Error| {
+            self.hub.note(|| format!("node {} refuses the repair: {error}", node + 1));
+            if !matches!(error.code, Code::GroupNotFound | Code::MembershipInvalid) {
+                let what = format!("the directory of {place} cannot be repaired: {error}");
+                self.hub.break_rule(Violation { rule: "recovery", what });
+            }
+        };
+        self.nodes[node].disk.set_capacity(None);
+        edited().inspect_err(note).ok()
+    }
+
+    fn open_log(&self, node: usize) -> Result<(Log, Vec<Held>)> {
+        let known = &self.nodes[node];
+        let folder = Folder::new(&self.hub, &known.disk, "log")
+            .map_err(|error| Error::from_io("open", "log", &error))?;
+        let options = LogOptions {
+            segment_bytes: known.options.segment_bytes,
+            segments_max: known.options.segments_max as usize,
+            free_bytes_min: known.options.free_bytes_min,
+            salt_seed: self.hub.core().random.next(),
+            checkpoint_directory: None,
+        };
+        let (log, groups) = Log::open(Arc::new(folder), options)?;
+        // The node keeps its own records under the id 0.
+        let held = groups.iter().filter(|group| group.group_id != 0).map(|group| {
+            Held::read(group, |low, high| log.reader(group.log_id).read(low, high, u64::MAX))
+        });
+        let held = held.collect::<Result<Vec<Held>>>()?;
+        Ok((log, held))
+    }
+}

@@ -1,0 +1,132 @@
+//! What the operator does to the programs: install other versions, restore a backup, and skip a command that they cannot apply.
+
+use libraft::error::Code;
+use libraft::ids::Index;
+use libraft::{Completer, Group};
+
+use crate::client::Call;
+use crate::event::MS;
+use crate::machine::POISONED;
+use crate::observation::{Observation, Violation};
+use crate::registers::Payload;
+use crate::settings::Fault;
+use crate::world::World;
+
+/// The newest `machine_version` of a program. Groups begin with 0 or 1.
+const VERSION_MAX: u64 = 3;
+
+impl World {
+    /// Restarts some nodes with the newest program, which may be a new one, or this node with the first one.
+    pub(super) fn install_other_program(&mut self, node: usize) {
+        self.hub.count("other programs installed");
+        if self.random.once_in(4) {
+            self.nodes[node].machine_version = 0;
+            return self.halt(node);
+        }
+        let newest = self.newest_program;
+        let all_have_it = self.nodes.iter().all(|node| node.machine_version == newest);
+        let version = (newest + u64::from(all_have_it)).clamp(2, VERSION_MAX);
+        self.newest_program = version;
+        for other in 0..self.nodes.len() {
+            if self.nodes[other].machine_version < version
+                && (other == node || self.random.once_in(2))
+            {
+                self.nodes[other].machine_version = version;
+                self.close(other, 100 * MS);
+            }
+        }
+    }
+
+    /// Empties the nodes, and starts them with `restore_from`, which stays in the programs. A group without a backup begins
+    /// empty. Once in `overlooks_once_in` times the operator overlooks a node, which goes on in the old groups.
+    pub(super) fn restore(&mut self, overlooks_once_in: u64) {
+        self.hub.count("clusters restored");
+        let now = self.now();
+        for plan in self.groups.iter_mut().filter(|plan| plan.created_at <= now) {
+            let backups = plan.notebook.open().backups.clone();
+            // Of several backups with one index, the archive gives the last one.
+            let index = self.random.pick(&backups).map(|(_, index)| *index);
+            let backup = backups.into_iter().rfind(|(_, at)| Some(*at) == index);
+            (plan.restore_index, plan.may_form, plan.stuck_since) = (index, true, None);
+            let group_id = plan.options.group_id;
+            self.hub.tell(move |see| see(&Observation::FormsAnew { group_id, backup }));
+        }
+        for node in 0..self.nodes.len() {
+            self.halt(node);
+            let known = &self.nodes[node];
+            let has_formed = known.views.values().filter(|view| view.commit > 1).count();
+            if has_formed < self.groups.len() || !self.random.once_in(overlooks_once_in) {
+                self.mount_volume(node);
+                self.wipe(node);
+                self.groups.iter_mut().for_each(|plan| plan.without_list.retain(|of| *of != node));
+            }
+        }
+        for plan in &mut self.groups {
+            let is_overlooked = |node: &usize| !self.nodes[*node].views.is_empty();
+            plan.has_lost_founder = plan.initial.iter().any(is_overlooked);
+        }
+    }
+
+    /// Proposes a command that makes `apply` fail, once. Later it asks to skip entries that no machine has failed at.
+    pub(super) fn poison(&mut self, group: usize, node: usize) {
+        let group_id = self.groups[group].options.group_id;
+        let Some(handle) = self.group_on(node, group_id) else { return };
+        if !self.groups[group].notebook.open().has_poison {
+            let proposed = handle.propose(&Payload::POISON.encode(0), Completer::quick(drop));
+            self.groups[group].notebook.open().has_poison = proposed.is_ok();
+            self.destroys_states = true;
+        } else if self.random.once_in(2) {
+            self.skip_poison(group);
+        } else if !self.has(Fault::FailingCallback) {
+            let last_index = handle.status().map_or(0, |status| status.last_index);
+            let index = last_index.saturating_sub(self.random.skewed(0, 64));
+            self.skip(group, index);
+        }
+    }
+
+    /// Skips the entry that the error of a member names, and starts the members again whose machines have failed at it.
+    pub(super) fn skip_poison(&mut self, group: usize) {
+        let group_id = self.groups[group].options.group_id;
+        for node in 0..self.nodes.len() {
+            let Some(status) = self.status_on(node, group_id) else { continue };
+            let Some(failure) = status.failure.filter(is_poison) else { continue };
+            let named = failure.message.strip_prefix("entry ");
+            let index = named.and_then(|rest| rest.split(' ').next()?.parse().ok());
+            let is_skipped = self.groups[group].notebook.skips(status.formation);
+            match index.filter(|_| !is_skipped && !self.random.once_in(8)) {
+                Some(index) => self.skip(group, index),
+                None if self.random.once_in(2) => {}
+                None if self.random.once_in(2) => self.halt(node),
+                None => drop(self.close(node, 100 * MS)),
+            }
+        }
+    }
+
+    /// Asks all nodes, since a leader whose machine has failed does not say that it leads.
+    fn skip(&self, group: usize, index: Index) {
+        let group_id = self.groups[group].options.group_id;
+        for asked in (0..self.nodes.len()).filter_map(|node| self.ask(node, group_id)) {
+            let (hub, formation) = (self.hub.clone(), asked.status.formation);
+            let notebook = self.groups[group].notebook.clone();
+            let done = Box::new(move |result: &libraft::Result<_>| match result {
+                Ok(_) if hub.core().poisoned.contains(&(group_id, index)) => {
+                    hub.count("entries skipped");
+                    notebook.open().skipping.push(formation);
+                }
+                Ok(_) => {
+                    let what = format!("entry {index} is skipped, and no machine has failed at it");
+                    hub.break_rule(Violation { rule: "skip", what });
+                }
+                Err(_) => {}
+            });
+            let call = Call { what: "skip", timeout: Some(10 * self.election_timeout()), done };
+            let make =
+                |group: &Group, finish| group.skip_entry(index, self.caller.completer(finish));
+            self.caller.other(&asked.life, group_id, call, make);
+        }
+    }
+}
+
+pub fn is_poison(failure: &libraft::Error) -> bool {
+    failure.code == Code::ApplyFailed && failure.message.contains(POISONED)
+}

@@ -1,0 +1,158 @@
+//! What a careful operator does, by the manual. It is never more than the manual asks for, so a group that should repair
+//! itself gets no help.
+
+use libraft::{Change, Code, Member, MemberRole};
+
+use super::Asked;
+use crate::event::{Time, MS, SECOND};
+use crate::network::address;
+use crate::truth::place_of;
+use crate::world::World;
+
+/// So long a group is left alone that cannot go on by itself.
+const PATIENCE: Time = 4 * SECOND;
+
+impl World {
+    /// Takes the next step towards one group that has all its members.
+    pub(super) fn repair(&mut self, group: usize) {
+        self.skip_poison(group);
+        if let Some(node) = self.in_other_formation(group) {
+            match self.groups.len() == 1 && self.random.once_in(2) {
+                true => self.empty(node),
+                false => self.forget(group, node),
+            }
+        }
+        if let Some(node) = self.half_formed(group) {
+            self.forget(group, node);
+        }
+        let (led, now) = (self.led(group), self.now());
+        let has_lost_state = self.has_lost_state(group);
+        let is_stuck = has_lost_state || led.is_none() && self.has_lost_majority(group);
+        let since = &mut self.groups[group].stuck_since;
+        *since = is_stuck.then(|| since.unwrap_or(now));
+        if since.take_if(|since| now >= *since + PATIENCE).is_some() {
+            if has_lost_state || !self.recover_longest_log(group) {
+                self.restore(0);
+            }
+        } else if let Some(led) = led.filter(|_| !self.is_changing(group)) {
+            self.complete_members(group, &led);
+        }
+    }
+
+    /// A group that was started with a list of one node grows once that node runs without the list.
+    pub(super) fn give_up_list(&mut self, group: usize) {
+        let plan = &mut self.groups[group];
+        let (founder, group_id) = (plan.initial[0], plan.options.group_id);
+        let has_formed =
+            self.nodes[founder].views.get(&group_id).is_some_and(|view| view.commit > 1);
+        if std::mem::take(&mut plan.notebook.open().founder_refuses) && has_formed {
+            plan.without_list.insert(founder);
+            self.hub.count("founders started without their list");
+            self.stop_group(founder, group_id, 10 * MS);
+        }
+    }
+
+    /// A node that must forget the group, since it goes on without that replica.
+    pub fn in_other_formation(&self, group: usize) -> Option<usize> {
+        let kept = self.kept_formation(group);
+        let mut holders = self.holders(self.groups[group].options.group_id);
+        let found = holders.find(|(_, view)| Some(view.formation) != kept || view.has_stopped);
+        found.map(|(node, _)| node.index)
+    }
+
+    /// A node that had begun to form the group, and refuses to start without the list.
+    fn half_formed(&self, group: usize) -> Option<usize> {
+        let plan = &self.groups[group];
+        plan.without_list.iter().copied().find(|node| {
+            let status = self.status_on(*node, plan.options.group_id);
+            let failure = status.filter(|status| status.formation.is_nil()).and_then(|s| s.failure);
+            failure.is_some_and(|failure| failure.code == Code::InitialMembersConflict)
+        })
+    }
+
+    /// Returns `false` if no node accepts that.
+    fn recover_longest_log(&mut self, group: usize) -> bool {
+        let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
+        let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
+        let mut left: Vec<_> = holders.map(|(node, view)| (view.commit, node.index)).collect();
+        left.sort_unstable();
+        self.hub.count("lost majorities");
+        left.into_iter().rev().any(|(_, node)| self.recover(group, node))
+    }
+
+    fn is_changing(&self, group: usize) -> bool {
+        let changing = &mut self.groups[group].notebook.open().changing;
+        changing.retain(|life| !life.is_over());
+        !changing.is_empty()
+    }
+
+    fn gone<'a>(&'a self, led: &'a Asked) -> impl Iterator<Item = &'a Member> {
+        let formation = led.status.formation;
+        led.members.iter().filter(move |m| self.is_gone(formation, m.raft_id, place_of(m)))
+    }
+
+    /// Gives a group of one further members, and replaces lost ones unless the library does that.
+    fn complete_members(&mut self, group: usize, led: &Asked) {
+        let plan = &self.groups[group];
+        if let [only] = &led.members[..] {
+            let others = (0..self.nodes.len()).filter(|node| *node as u64 + 1 != only.node_id);
+            let add = if plan.one_voter { Change::add_learner } else { Change::add_voter };
+            let others = self.random.sample(others.collect(), 2);
+            let steps = others.into_iter().map(|node| add(node as u64 + 1, address(node)));
+            self.change(group, led, "groups of one that grew", steps.collect());
+        } else if plan.options.refuse_emptied_nodes {
+            self.change(group, led, "steps of replacements", self.replacement(led));
+        } else if self.healing && plan.options.standby_after_ms == 0 {
+            // Only then no change is on its way that could take the vote of such a node for another reason.
+            let is_settled = led.status.commit_index == led.status.last_index;
+            let voters = self.gone(led).filter(|m| m.role == MemberRole::Voter && is_settled);
+            let voters: Vec<_> = voters.map(|gone| (led.status.formation, gone.node_id)).collect();
+            self.groups[group].returning.extend(voters);
+        }
+    }
+
+    /// The next step to replace a lost member.
+    fn replacement(&self, led: &Asked) -> Vec<Change> {
+        let lost = self.gone(led).max_by_key(|member| member.role == MemberRole::Learner);
+        let Some(lost) = lost else { return Vec::new() };
+        let (node_id, node) = (lost.node_id, &self.nodes[lost.node_id as usize - 1]);
+        let remove = Change::remove(node_id).of(lost.incarnation);
+        let mut others = led.members.iter().filter(|member| member.raft_id != lost.raft_id);
+        match others.find(|member| member.node_id == node_id) {
+            _ if lost.role == MemberRole::Learner || place_of(lost) == node.place() => vec![remove],
+            None => vec![Change::add_voter(node_id, address(node.index)), remove],
+            Some(new) if new.role == MemberRole::Learner => {
+                vec![Change::promote(node_id).of(new.incarnation), remove]
+            }
+            Some(_) => vec![remove],
+        }
+    }
+
+    /// Reports what is left to repair, by the operator or by the library.
+    pub fn not_repaired(&self) -> Option<String> {
+        if let Some(node) = self.nodes.iter().find(|node| !node.serves()) {
+            return Some(format!("node {} does not serve", node.index + 1));
+        }
+        (0..self.groups.len()).find_map(|group| {
+            let what = self.what_group_lacks(group)?;
+            Some(format!("group {} {what}", self.groups[group].options.group_id))
+        })
+    }
+
+    fn what_group_lacks(&self, group: usize) -> Option<String> {
+        if let Some(node) = self.in_other_formation(group) {
+            return Some(format!("has another formation on node {}", node + 1));
+        }
+        let Some(led) = self.led(group) else { return Some("has no leader".to_string()) };
+        if let Some(gone) = self.gone(&led).next() {
+            return Some(format!("still has the member {} on {}", gone.raft_id, place_of(gone)));
+        }
+        if led.members.len() == 1 || self.is_changing(group) {
+            return Some("does not get its members".to_string());
+        }
+        let votes = |id| led.members.iter().any(|m| m.node_id == id && m.role == MemberRole::Voter);
+        let mut returning = self.groups[group].returning.iter();
+        let (_, node_id) = returning.find(|(of, id)| *of == led.status.formation && !votes(*id))?;
+        Some(format!("does not give the emptied node {node_id} its vote again"))
+    }
+}

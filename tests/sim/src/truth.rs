@@ -1,0 +1,163 @@
+//! What the world knows and no node can: which members are gone for good, and whether a group can go on without them.
+//!
+//! The rules of safety never ask this. It decides only how much the faults destroy, and whether a group must make progress by
+//! itself or may be recovered.
+
+use libraft::error::Code;
+use libraft::ids::{GroupId, Index, RaftId, Uuid};
+use libraft::{GroupStatus, Member, Role};
+
+use crate::node::Node;
+use crate::observation::Place;
+use crate::world::World;
+
+/// What a replica last reported of its group.
+#[derive(Clone, Debug)]
+pub struct View {
+    pub formation: Uuid,
+    pub raft_id: RaftId,
+    pub commit: Index,
+    /// The incoming and the outgoing half. Both are empty until a new member has its first snapshot.
+    pub voters: [Vec<(RaftId, Place)>; 2],
+    /// It has met another formation, and has stopped for good.
+    pub has_stopped: bool,
+}
+
+impl View {
+    pub fn has_voters(&self) -> bool {
+        !self.voters[0].is_empty()
+    }
+
+    pub fn has_voter(&self, place: Place) -> bool {
+        self.voters.iter().flatten().any(|(_, voter)| *voter == place)
+    }
+
+    pub fn has_lone_voter(&self, place: Place) -> bool {
+        self.voters.iter().any(|half| matches!(half[..], [(_, voter)] if voter == place))
+    }
+
+    fn has_majority(&self, counts: impl Fn(RaftId, Place) -> bool) -> bool {
+        self.voters.iter().filter(|half| !half.is_empty()).all(|half| {
+            half.iter().filter(|(raft_id, place)| counts(*raft_id, *place)).count() > half.len() / 2
+        })
+    }
+}
+
+pub fn place_of(member: &Member) -> Place {
+    Place { node_id: member.node_id, incarnation: member.incarnation }
+}
+
+impl World {
+    /// Takes note of what a replica reports.
+    pub fn update_view(&mut self, node: usize, status: &GroupStatus, voters: &[Vec<RaftId>; 2]) {
+        let GroupStatus { group_id, formation, raft_id, commit_index, .. } = *status;
+        if formation.is_nil() {
+            if status.role == Role::Forming {
+                self.nodes[node].views.remove(&group_id);
+            }
+            return;
+        }
+        let plan = &mut self.groups[group_id as usize - 1];
+        if !plan.formations.contains(&formation) {
+            plan.formations.push(formation);
+            plan.may_form = false;
+        }
+        let ids = |half: &Vec<(RaftId, Place)>| half.iter().map(|(id, _)| *id).collect::<Vec<_>>();
+        let known = self.nodes[node].views.get(&group_id);
+        // A replica that is ending reports no voters. The last known ones still count.
+        let is_same = known.is_some_and(|view| {
+            voters[0].is_empty() || view.voters.iter().map(ids).eq(voters.iter().cloned())
+        });
+        let members = self.group_on(node, group_id).filter(|_| !is_same);
+        let members = members.and_then(|group| group.members().ok());
+        let (place, known) = (self.nodes[node].place(), &mut self.nodes[node]);
+        let new =
+            View { formation, raft_id, commit: 0, voters: Default::default(), has_stopped: false };
+        let view = known.views.entry(group_id).or_insert(new);
+        (view.formation, view.raft_id) = (formation, raft_id);
+        view.commit = if status.first_index > 0 { commit_index } else { view.commit };
+        if let Some(members) = members {
+            let voter = |id: &RaftId| {
+                members.iter().find(|member| member.raft_id == *id).map(|m| (*id, place_of(m)))
+            };
+            view.voters = voters.each_ref().map(|half| half.iter().filter_map(voter).collect());
+            known.has_voted_alone |= view.has_lone_voter(place);
+        }
+    }
+
+    /// The nodes that hold a group in a directory that is not lost.
+    pub fn holders(&self, group_id: GroupId) -> impl Iterator<Item = (&Node, &View)> {
+        let nodes = self.nodes.iter().filter(|node| !self.lost.contains(&node.place()));
+        nodes.filter_map(move |node| Some((node, node.views.get(&group_id)?)))
+    }
+
+    /// The formation that the operator goes on with: the newest one that is left.
+    pub fn kept_formation(&self, group: usize) -> Option<Uuid> {
+        let plan = &self.groups[group];
+        let is_held = |formation: &&Uuid| {
+            self.holders(plan.options.group_id).any(|(_, view)| view.formation == **formation)
+        };
+        plan.formations.iter().rfind(is_held).copied()
+    }
+
+    /// Whether a member of a formation has lost its memory.
+    pub fn is_gone(&self, formation: Uuid, raft_id: RaftId, place: Place) -> bool {
+        self.nodes[place.node_id as usize - 1].place() != place
+            || self.lost.contains(&place)
+            || self.forgotten.contains(&(formation, raft_id))
+    }
+
+    /// Whether every group keeps a majority with its memory and its state if this node loses them.
+    pub fn can_lose(&self, node: usize) -> bool {
+        let place = self.nodes[node].place();
+        let created = self.groups.iter().enumerate();
+        let mut created = created.filter(|(_, plan)| plan.created_at <= self.now());
+        !self.lost.contains(&place)
+            && created.all(|(group, plan)| {
+                let kept = self.kept_formation(group);
+                let views = self.holders(plan.options.group_id).map(|(_, view)| view);
+                let mut views = views.filter(|view| Some(view.formation) == kept);
+                let stays = |view: &View, raft_id, voter: Place| {
+                    let node = &self.nodes[voter.node_id as usize - 1];
+                    let may_be_lost = voter == place || node.damaged || node.lost_state.is_some();
+                    !may_be_lost && !self.is_gone(view.formation, raft_id, voter)
+                };
+                kept.is_some()
+                    && views.all(|view| view.has_majority(|id, voter| stays(view, id, voter)))
+            })
+    }
+
+    /// Whether a group cannot go on by itself. The voters that are left may need a majority of an older configuration, until
+    /// they have learned of the newest one.
+    pub fn has_lost_majority(&self, group: usize) -> bool {
+        let (plan, kept) = (&self.groups[group], self.kept_formation(group));
+        let holders = || {
+            let holders = self.holders(plan.options.group_id);
+            holders.filter(|(_, view)| Some(view.formation) == kept && view.has_voters())
+        };
+        let Some((_, newest)) = holders().max_by_key(|(_, view)| view.commit) else {
+            return !plan.may_form || plan.has_lost_founder;
+        };
+        let lacks_majority = |view: &View| {
+            !view.has_majority(|raft_id, place| !self.is_gone(view.formation, raft_id, place))
+        };
+        lacks_majority(newest)
+            || holders().any(|(node, view)| newest.has_voter(node.place()) && lacks_majority(view))
+    }
+
+    /// Whether the faults have left no member of a group with its state.
+    pub fn has_lost_state(&self, group: usize) -> bool {
+        let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
+        let members = self.members(group_id);
+        let mut holders = self.holders(group_id).filter(|(node, view)| {
+            let is_member = members.as_ref().is_none_or(|members| members.contains(&node.place()));
+            Some(view.formation) == kept && view.has_voters() && is_member
+        });
+        let lacks_state = |node: &Node| {
+            let Some(status) = self.status_on(node.index, group_id) else { return false };
+            let mut problems = status.warning.iter().chain(&status.failure);
+            problems.any(|problem| matches!(problem.code, Code::RestoreFailed | Code::Corrupted))
+        };
+        self.destroys_states && kept.is_some() && holders.all(|(node, _)| lacks_state(node))
+    }
+}
