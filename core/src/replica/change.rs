@@ -480,8 +480,12 @@ impl<C> Replica<C> {
         if leader != 0 && leader != self.meta.raft_id {
             if let Some(call) = self.transfer.take() {
                 let result = match call.waits_for {
-                    Some(target) if target != leader => Err(self.leadership_moved()),
-                    _ => Ok(Completion::default()),
+                    _ if self.node_of(leader) == Some(call.to) => Ok(Completion::default()),
+                    Some(_) => Err(self.leadership_moved()),
+                    None => {
+                        let message = format!("another node than {} took over", call.to);
+                        Err(Error::unknown(Code::NotLeader, message).with_leader(self.leader()))
+                    }
                 };
                 self.out.completions.push((call.completion, result));
             }

@@ -46,7 +46,7 @@ pub struct Trouble {
     /// since, and has applied none.
     machine_since: Option<u64>,
     applied: Index,
-    /// The warning that the group runs twice, and until which tick it lasts: see `recovery.rs`.
+    /// The warning that the group runs twice, and until which tick it lasts: see `rivals.rs`.
     pub second_group: Option<(u64, Error)>,
     /// The tick at which a leader was last known.
     led_at: u64,
@@ -130,7 +130,8 @@ impl<C> Replica<C> {
     /// Called at every tick.
     pub(super) fn look_at_trouble(&mut self) {
         self.trouble.look_at_machine(self.apply.applied(), self.machine_has_work(), self.now);
-        if self.leader_id() != 0 {
+        // A replica that does not campaign names its last leader for ever.
+        if self.hears_leader() {
             self.trouble.led_at = self.now;
         }
         self.check_commits();

@@ -469,3 +469,33 @@ fn a_member_that_has_lost_its_state_gets_it_from_a_follower_if_the_leader_cannot
     live(&mut world, 40, &[], &[]);
     assert_eq!((leader(&world), world.applied(3)), (Some(1), vec!["a".to_string()]));
 }
+
+#[test]
+fn a_member_with_a_failed_machine_and_the_longest_log_campaigns_as_the_last_resort() {
+    let mut world = World::formed(3);
+    let error = crate::Error::unknown(Code::ApplyFailed, "a defect of the program");
+    world.step(2, Event::MachineFailed { error });
+    world.run(&[&[1, 2, 3]], 30);
+    world.propose(1, "reaches only node 2");
+    world.run(&[&[1, 2]], 0);
+    world.crash(1);
+    assert!(world.serves(&[2, 3]));
+}
+
+#[test]
+fn a_transfer_fails_if_another_node_takes_over() {
+    let mut world = World::formed(5);
+    world.settle();
+    let completion = world.call(1);
+    world.step(1, Event::TransferLeadership { to: 2, completion, timeout_ticks: 100 });
+    // Node 2 asks for votes, and dies before the answers arrive.
+    for _ in 0..2 {
+        world.sync(2);
+        std::mem::take(&mut world.network).into_iter().for_each(|packet| world.deliver(packet));
+    }
+    world.crash(2);
+    world.quiesce();
+    world.elect(3);
+    let message = &world.outcome(completion).as_ref().unwrap_err().message;
+    assert!(message.contains("another node than 2 took over"), "{message}");
+}

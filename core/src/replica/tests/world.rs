@@ -483,6 +483,28 @@ impl World {
         }
     }
 
+    /// Runs all nodes, one message at a time, until a call is done. What is sent at that moment is still in the network.
+    pub fn run_until_done(&mut self, call: u64) {
+        let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
+        while !self.is_done(call) {
+            let mut act = |id: &NodeId| self.sync(*id) || self.work(*id) || self.transfer(*id);
+            if !nodes.iter().any(&mut act) {
+                match self.network.pop_front() {
+                    Some(packet) => self.deliver(packet),
+                    None => nodes.iter().for_each(|node_id| self.tick(*node_id)),
+                }
+            }
+        }
+    }
+
+    /// Whether the last of these nodes can write within ten election timeouts, while they reach only each other.
+    pub fn serves(&mut self, nodes: &[NodeId]) -> bool {
+        self.run(&[nodes], 60);
+        let call = self.propose(nodes[nodes.len() - 1], "probe");
+        self.run(&[nodes], 40);
+        self.has_succeeded(call)
+    }
+
     /// Lets `ticks` pass on the nodes of `sides`, which reach only the nodes of their own side. Returns the packets that would
     /// have crossed, in order.
     pub fn run(&mut self, sides: &[&[NodeId]], ticks: u64) -> Vec<Packet> {
