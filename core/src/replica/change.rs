@@ -244,7 +244,13 @@ impl<C> Replica<C> {
             return false;
         }
         let force = call.steps.iter().any(|step| step.force);
-        let planned = plan(&self.membership, &call.steps);
+        let planned = plan(&self.membership, &call.steps).and_then(|plan| match plan {
+            Plan::AddLearners(_) if call.stage == Stage::Waiting => {
+                let message = "a node that was to become a voter has been removed meanwhile";
+                Err(Error::rejected(Code::UnknownMember, message))
+            }
+            plan => Ok(plan),
+        });
         let (change, is_last) = match planned {
             Ok(Plan::AddLearners(change)) => (change, false),
             Ok(Plan::All(change, next))

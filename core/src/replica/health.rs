@@ -18,8 +18,8 @@ use crate::ids::{Index, NodeId, RaftId, Term};
 /// Why the last attempt to connect has failed, for each node that cannot be reached.
 pub type DialFailures = Arc<[(NodeId, String)]>;
 
-/// A member counts as caught up if it lacks at most this many entries of the leader's log.
-pub const CAUGHT_UP_ENTRIES: u64 = 1_000;
+/// A member counts as caught up if it lacks at most this many committed entries, or as many as are in flight.
+const CAUGHT_UP_ENTRIES: u64 = 1_000;
 
 /// What is known of another member. The times are ticks of this replica.
 #[derive(Clone, Copy, Debug)]
@@ -364,15 +364,20 @@ impl<C> Replica<C> {
             || heard.is_some_and(|ticks| ticks <= self.options.node.election_ticks)
     }
 
+    /// What a member must have to count as caught up. The end of the log is no measure: any number of entries may be in flight.
+    fn caught_up_index(&self) -> Index {
+        let Some(log) = self.raft.as_ref().map(|raft| &raft.raft.raft_log) else { return 0 };
+        log.committed.saturating_sub(CAUGHT_UP_ENTRIES.max(log.last_index() - log.committed))
+    }
+
     /// Whether a member is known to have all but the newest entries. The state `Probe` is no sign that it
     /// lags: in an idle group, raft-rs may keep probing a member that has everything.
     pub(super) fn has_caught_up(&self, raft_id: RaftId) -> bool {
         let Some(raft) = self.raft.as_ref() else { return false };
-        let last_index = raft.raft.raft_log.last_index();
         raft.raft.prs().get(raft_id).is_some_and(|progress| {
             progress.state != ProgressState::Snapshot
                 && progress.matched > 0
-                && progress.matched + CAUGHT_UP_ENTRIES >= last_index
+                && progress.matched >= self.caught_up_index()
         })
     }
 

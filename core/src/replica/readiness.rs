@@ -6,7 +6,6 @@
 //! machine has applied everything that the log held at that moment.
 
 use super::core::Replica;
-use super::health::CAUGHT_UP_ENTRIES;
 use super::membership::{ConfiguredRole, Member, Membership};
 use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
@@ -107,7 +106,7 @@ impl<C> Replica<C> {
         let backlog = |raft_id| {
             let unreceived = self.last_index().saturating_sub(self.matched(raft_id));
             let unapplied = readiness.index.saturating_sub(self.applied_by(raft_id));
-            unreceived.saturating_sub(CAUGHT_UP_ENTRIES) + unapplied
+            unapplied + if self.has_caught_up(raft_id) { 0 } else { unreceived }
         };
         let backlog = new_voters().map(backlog).fold(0, u64::saturating_add);
         if new_voters().any(|raft_id| self.answers(raft_id) && self.gets_state(raft_id)) {

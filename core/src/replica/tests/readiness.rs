@@ -145,3 +145,37 @@ fn a_member_whose_state_machine_has_failed_is_not_ready_although_it_lacks_no_ent
     let message = &world.outcome(removed).as_ref().unwrap_err().message;
     assert!(message.contains("node 3 has a failed state machine"), "{message}");
 }
+
+#[test]
+fn a_voter_is_added_while_thousands_of_proposals_are_in_flight() {
+    let mut world = World::formed(3);
+    world.traces = false;
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    // Messages take a tick.
+    while !world.is_done(added) {
+        let arriving = std::mem::take(&mut world.network);
+        let proposals = (0..1_100).map(|_| (bytes::Bytes::from_static(b"x").into(), 0)).collect();
+        world.step(1, Event::Propose { proposals, timeout_ticks: 50 });
+        arriving.into_iter().for_each(|packet| world.deliver(packet));
+        for node_id in 1..=4 {
+            world.tick(node_id);
+            while world.sync(node_id) {}
+            work_and_transfer(&mut world, node_id);
+        }
+        world.node_mut(1).done.retain(|(call, _)| *call != 0);
+    }
+    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+}
+
+#[test]
+fn a_removal_is_not_undone_by_an_earlier_change_that_waits_for_the_node() {
+    let mut world = World::formed(3);
+    let added = world.change(1, vec![add_voter(4)]);
+    world.run(&[&[1, 2, 3]], 5);
+    let removed = world.change(1, vec![Change::remove(4)]);
+    world.run(&[&[1, 2, 3]], 5);
+    assert!(world.has_succeeded(removed));
+    assert_eq!(world.code(added), (Code::UnknownMember, Outcome::Rejected));
+    assert_eq!(world.node(1).replica.as_ref().unwrap().members().len(), 3);
+}
