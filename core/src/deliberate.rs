@@ -129,6 +129,8 @@ bugs! {
     PromoteAVoterWithoutState,
     /// The timeout of a change does not run although no new voter makes progress.
     ExtendTheTimeoutOfAnyChange,
+    /// A change of the voters succeeds while the new voters still need the old ones to elect a leader.
+    SucceedBeforeTheVotersKnow,
     /// The old member of a node that was emptied is removed before the new one has its vote.
     RemoveBeforeTheReturn,
     /// A voter gets no messages once its node has a newer member, although its own directory is back.

@@ -38,7 +38,12 @@ enum Stage {
     Proposed { index: Index, term: Term, is_last: bool },
     /// The group is in the joint configuration that the change leads to.
     Joint { is_last: bool },
+    /// The entry that has left it is committed. Waits until the new voters know: see `confirmation.rs`.
+    Unconfirmed { index: Index, term: Term },
 }
+
+const UNCONFIRMED: &str =
+    "the change is committed, but a majority of the new voters has not confirmed that yet";
 
 /// How long a change may take that the leader decided on, in election timeouts.
 const CHANGE_ELECTIONS: u64 = 10;
@@ -83,7 +88,9 @@ impl<C> Replica<C> {
         let can_end = |call: &ChangeCall<C>| {
             let is_made = matches!(
                 call.stage,
-                Stage::Proposed { is_last: true, .. } | Stage::Joint { is_last: true }
+                Stage::Proposed { is_last: true, .. }
+                    | Stage::Joint { is_last: true }
+                    | Stage::Unconfirmed { .. }
             );
             !is_made && call.completion.as_ref().is_some_and(is_cancelled)
         };
@@ -108,6 +115,7 @@ impl<C> Replica<C> {
             let state = match call.stage {
                 Stage::Proposed { index, .. } => format!("entry {index} is not committed yet"),
                 Stage::Joint { .. } => "the joint configuration is not left yet".to_string(),
+                Stage::Unconfirmed { .. } => UNCONFIRMED.to_string(),
                 _ => obstacle.unwrap_or_else(|| self.why_no_configuration().to_string()),
             };
             format!("{}: {state}", describe_steps(&call.steps))
@@ -193,7 +201,9 @@ impl<C> Replica<C> {
 
     pub(super) fn check_no_change(&self) -> Result<()> {
         // A change that waits for a member to catch up does not block others, since that may take long.
-        let is_made = |call: &ChangeCall<C>| call.stage != Stage::Waiting;
+        let is_made = |call: &ChangeCall<C>| {
+            !matches!(call.stage, Stage::Waiting | Stage::Unconfirmed { .. })
+        };
         if self.changes.iter().any(is_made) || self.membership.is_joint() {
             let message = "another change of the membership is in progress; wait for its end";
             return Err(Error::rejected(Code::MembershipBusy, message));
@@ -334,6 +344,7 @@ impl<C> Replica<C> {
         }
         self.notice_skipped(&membership, entry.index);
         self.log_membership(&membership, entry.index);
+        let changes_voters = self.membership.is_joint() && self.membership.changes_voters();
         self.membership = membership;
         debug_assert!(self.history.back().is_none_or(|(index, _)| *index < entry.index));
         self.history.push_back((entry.index, change.membership().clone()));
@@ -342,19 +353,24 @@ impl<C> Replica<C> {
             index: entry.index,
             membership: change.membership().clone(),
         });
+        if changes_voters {
+            // The leader waits for this record.
+            self.out.must_sync = true;
+            self.persist.requires_sync();
+        }
         let (members, contacts) = (&self.membership, &mut self.contacts);
         contacts.retain(|(raft_id, _)| *raft_id >= members.next_raft_id);
         self.out.peers = Some(self.peers());
         self.out.group_events.push(GroupEvent::Membership { index: entry.index });
         let members = &self.membership;
         self.peer_health.retain(|raft_id| members.get(raft_id).is_some());
-        self.configuration_in_force(entry.index, entry.term);
+        self.configuration_in_force(entry.index, entry.term, changes_voters);
         Ok(())
     }
 
     /// Acts on a new membership: completes the calls that wait for it, and makes this replica leave the group
     /// or step down if it has to.
-    fn configuration_in_force(&mut self, index: Index, term: Term) {
+    fn configuration_in_force(&mut self, index: Index, term: Term, changes_voters: bool) {
         for call in &mut self.changes {
             match call.stage {
                 Stage::Proposed { index: own, term: own_term, is_last }
@@ -368,9 +384,9 @@ impl<C> Replica<C> {
         if self.membership.is_joint() {
             return;
         }
-        self.joint_left(index, term);
+        self.joint_left(index, term, changes_voters);
         if self.membership.is_dead(self.meta.raft_id) {
-            return self.removed(Removal::Unconfirmed);
+            return self.removed(Removal::default());
         }
         self.notice_leader_without_vote(term);
         let role = self.membership.get(self.meta.raft_id).map(|member| member.role());
@@ -382,7 +398,7 @@ impl<C> Replica<C> {
     }
 
     /// The group has left its joint configuration. Completes the changes that led to it.
-    fn joint_left(&mut self, index: Index, term: Term) {
+    fn joint_left(&mut self, index: Index, term: Term, changes_voters: bool) {
         // The leader decides anew what the new membership needs.
         self.changes.retain(|call| call.completion.is_some() || call.stage != Stage::Waiting);
         for call in &mut self.changes {
@@ -395,10 +411,37 @@ impl<C> Replica<C> {
             // The leader was replaced while it added the new voters as learners.
             self.give_up_changes();
         }
-        for call in self.take_changes(|call| call.stage == Stage::Joint { is_last: true }) {
-            let completion = Completion { index, term, ..Completion::default() };
-            self.complete_change(call.completion, Ok(completion));
+        for mut call in self.take_changes(|call| call.stage == Stage::Joint { is_last: true }) {
+            if changes_voters && call.completion.is_some() {
+                call.stage = Stage::Unconfirmed { index, term };
+                call.deadline = self.now.saturating_add(call.timeout_ticks.max(1));
+                self.changes.push(call);
+            } else {
+                let completion = Completion { index, term, ..Completion::default() };
+                self.complete_change(call.completion, Ok(completion));
+            }
         }
+    }
+
+    /// Completes the changes that the new voters have confirmed.
+    pub(super) fn complete_confirmed_changes(&mut self) {
+        for position in (0..self.changes.len()).rev() {
+            let Stage::Unconfirmed { index, term } = self.changes[position].stage else { continue };
+            if self.is_confirmed(index, term) {
+                let (call, completion) = (
+                    self.changes.remove(position),
+                    Completion { index, term, ..Completion::default() },
+                );
+                self.complete_change(call.completion, Ok(completion));
+            }
+        }
+    }
+
+    /// Completes every call with `error`, except for changes that only wait for their confirmation.
+    pub(super) fn complete_all_but_committed_changes(&mut self, error: &Error) {
+        let committed = self.take_changes(|call| matches!(call.stage, Stage::Unconfirmed { .. }));
+        self.complete_all(error);
+        self.changes = committed;
     }
 
     /// A snapshot has replaced the log up to `index`. Completes the changes whose entries it replaced, since this
@@ -421,7 +464,7 @@ impl<C> Replica<C> {
             self.complete_change(call.completion, Err(error));
         }
         if !self.membership.is_joint() {
-            self.joint_left(index, term);
+            self.joint_left(index, term, true);
         }
     }
 
@@ -579,6 +622,10 @@ impl<C> Replica<C> {
                     ),
                 };
                 Error::rejected(Code::Timeout, message)
+            }
+            Stage::Unconfirmed { .. } => {
+                let message = format!("{UNCONFIRMED}: keep the removed members running until `raftctl health --can-stop` passes there");
+                Error::unknown(Code::Timeout, message)
             }
             _ => {
                 let message = "the change did not come into force in time; it still may";

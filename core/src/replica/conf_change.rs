@@ -78,20 +78,21 @@ impl ConfChange {
     }
 
     /// The entry at `index` with which a member introduces itself. If all members understand a newer version of the state machine
-    /// then, that comes into force.
+    /// then, that comes into force, up to `version_max`.
     pub fn introduce(
         current: &Membership,
         index: Index,
         raft_id: RaftId,
         text: &str,
         machine_version: u64,
+        version_max: u64,
     ) -> ConfChange {
         ConfChange::with_same_members(current, |next| {
             if let Some(member) = next.members.iter_mut().find(|member| member.raft_id == raft_id) {
                 member.text = text.to_string();
                 member.machine_version = machine_version;
             }
-            let version = next.common_machine_version();
+            let version = next.common_machine_version().min(version_max);
             if version > next.machine_version() {
                 next.machine_versions.push(MachineVersion { since: index, version });
             }

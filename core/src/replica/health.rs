@@ -259,14 +259,14 @@ impl<C> Replica<C> {
         let lost_at = self.peer_health.losses.1;
         let is_recent =
             |(_, at, _): (Term, u64, LeaderReport)| lost_at.is_none_or(|lost| at > lost + 1);
-        match self.phase {
+        match &self.phase {
             Phase::Active if self.leads() => self.survives_without(self.meta.raft_id),
             Phase::Active if is_learner && self.leader_report().is_none() => true,
             Phase::Active => {
                 self.leader_report().is_some_and(|report| report.can_stop)
                     && (is_learner || self.peer_health.of_leader.is_some_and(is_recent))
             }
-            Phase::Removed(removal) => removal == Removal::Confirmed,
+            Phase::Removed(removal) => *removal == Removal::Confirmed,
             _ => true,
         }
     }
@@ -310,6 +310,8 @@ impl<C> Replica<C> {
             feature_level: self.options.feature_level,
             failed_index: self.failed_entry().unwrap_or(0),
             ailment: self.ailment(),
+            configured_index: self.configured_index(),
+            machine_version: Some(self.options.group.machine_version),
         }
     }
 

@@ -219,6 +219,13 @@ impl Membership {
         self.members.iter().any(|member| member.outgoing)
     }
 
+    /// Whether the two halves of this joint configuration have different voters.
+    pub fn changes_voters(&self) -> bool {
+        self.members
+            .iter()
+            .any(|member| member.outgoing != (member.role() == ConfiguredRole::Voter))
+    }
+
     /// Whether the id belonged to a member that was removed.
     pub fn is_dead(&self, raft_id: RaftId) -> bool {
         raft_id < self.next_raft_id && self.get(raft_id).is_none()

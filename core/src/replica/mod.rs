@@ -76,6 +76,7 @@ mod apply;
 mod change;
 mod comparison;
 mod conf_change;
+mod confirmation;
 mod core;
 mod effect;
 mod entry;

@@ -45,6 +45,7 @@ impl<C> Replica<C> {
                 break;
             }
         }
+        self.complete_confirmed_changes();
         if !self.is_removed() && !self.only_votes {
             self.begin_with_snapshot();
             self.take_offered_state();

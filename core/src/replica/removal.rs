@@ -3,16 +3,19 @@
 //! It serves no calls, and its machine gets no more entries. But it continues to vote and to acknowledge
 //! entries: members that do not know yet that the removal is committed still count it as a voter. Otherwise,
 //! in a group of two whose leader removed itself, the other member could never be elected. The replica asks
-//! the others until one confirms that it has the removal on its disk. That one can be elected without it.
+//! the others until a majority of the voters confirms that it has the removal on disk. Those can elect a leader without it.
 //!
 //! If the node is added again, the replica returns under its new raft id. Like any member that was
 //! away, it keeps its log and its vote. So it remembers everything it has promised, and only needs
 //! the entries that it missed.
 
+use std::collections::BTreeSet;
+
 use raft::eraftpb::{Message, MessageType};
 use raft::StateRole;
 
 use super::core::{Phase, Replica};
+use super::membership::ConfiguredRole;
 use super::receive::names_a_member;
 use super::start;
 use crate::error::{Code, Error};
@@ -21,13 +24,18 @@ use crate::ids::RaftId;
 use crate::log::Record;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 
-/// How a replica knows that it was removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Whether the others may still need a removed replica.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// From its own log.
-    Unconfirmed,
-    /// From another replica, which has the removal on its disk.
+    /// Only these members are known to have the removal on disk.
+    Unconfirmed(BTreeSet<RaftId>),
     Confirmed,
+}
+
+impl Default for Removal {
+    fn default() -> Removal {
+        Removal::Unconfirmed(BTreeSet::new())
+    }
 }
 
 impl<C> Replica<C> {
@@ -35,14 +43,34 @@ impl<C> Replica<C> {
         matches!(self.phase, Phase::Removed(_))
     }
 
+    /// A member says that it has the removal of this replica on its disk.
+    pub(super) fn removal_confirmed_by(&mut self, from: RaftId) {
+        let mut members = match &self.phase {
+            Phase::Removed(Removal::Confirmed) => return,
+            Phase::Removed(Removal::Unconfirmed(members)) => members.clone(),
+            _ => BTreeSet::new(),
+        };
+        let own = self.meta.raft_id;
+        // Any node can make up a raft id, so the set grows only by those of members.
+        members.extend(self.membership.get(from).map(|member| member.raft_id));
+        // A replica that has missed the whole change does not know the voters, and would wait for ever.
+        let has_missed_it =
+            self.membership.get(own).is_none_or(|own| own.role() != ConfiguredRole::Leaving)
+                && !self.membership.is_dead(own);
+        match has_missed_it || self.is_majority_of_others(own, |id| members.contains(&id)) {
+            true => self.removed(Removal::Confirmed),
+            false => self.removed(Removal::Unconfirmed(members)),
+        }
+    }
+
     /// Takes the replica out of service. It still votes and acknowledges entries for members that need it.
     pub(super) fn removed(&mut self, removal: Removal) {
         let is_news = !self.is_removed();
-        self.phase = Phase::Removed(removal);
         if removal == Removal::Confirmed {
             // No member needs this one any more. A leader that adds the node again connects to it.
             self.out.peers = Some(Vec::new());
         }
+        self.phase = Phase::Removed(removal);
         if !is_news {
             return;
         }
@@ -53,19 +81,29 @@ impl<C> Replica<C> {
             let term = raft.raft.term;
             raft.raft.become_follower(term, 0);
         }
-        self.complete_all(&error);
+        self.complete_all_but_committed_changes(&error);
         self.failure = Some(error);
         self.out.group_events.push(GroupEvent::Failed);
     }
 
-    /// Asks the other members, once per election timeout, whether they know of the removal. Those that do
-    /// refuse the message, and the refusal is the confirmation.
+    /// Asks the other members whether they know of a removal. Those that do refuse the message, and the refusal is the confirmation.
+    /// A learner without a leader asks too. It never campaigns, so it would not hear of its removal, or of a recovery, otherwise.
     pub(super) fn ask_whether_removed(&mut self) {
-        let is_open = matches!(self.phase, Phase::Removed(Removal::Unconfirmed));
-        if !is_open || self.now % self.options.node.election_ticks != 0 {
+        let is_learner = self.raft.as_ref().is_some_and(|raft| !raft.raft.promotable());
+        let every_ticks = match &self.phase {
+            // A caller waits for the answers.
+            Phase::Removed(Removal::Unconfirmed(_)) if !self.changes.is_empty() => {
+                self.options.node.heartbeat_ticks
+            }
+            Phase::Removed(Removal::Unconfirmed(_)) => self.options.node.election_ticks,
+            Phase::Active if is_learner && !self.hears_leader() => self.options.node.election_ticks,
+            _ => return,
+        };
+        if self.now % every_ticks != 0 {
             return;
         }
-        let others: Vec<RaftId> = self.membership.members.iter().map(|m| m.raft_id).collect();
+        let members = self.membership.members.iter().map(|member| member.raft_id);
+        let others: Vec<RaftId> = members.filter(|id| *id != self.meta.raft_id).collect();
         for to in others {
             if let Some(question) = self.question(to) {
                 self.post(to, question);
@@ -79,6 +117,7 @@ impl<C> Replica<C> {
         let term = self.raft.as_ref()?.raft.term;
         let mut message = Message { from: self.meta.raft_id, to, term, ..Message::default() };
         message.set_msg_type(MessageType::MsgHeartbeatResponse);
+        self.own_report().write(&mut message);
         Some(PeerMessage::Raft(message))
     }
 
@@ -132,7 +171,10 @@ impl<C> Replica<C> {
         self.out.must_sync = true;
         self.persist.requires_sync();
         self.phase = Phase::Active;
-        self.failure = None;
+        self.failure = self.only_votes.then(|| {
+            let message = "the state machine failed before this node was removed and added again: start the group again";
+            Error::rejected(Code::ApplyFailed, message)
+        });
         tracing::info!(group = self.options.group.group_id, raft_id, "added to the group again");
         self.out.peers = Some(self.peers());
         let applying = self.apply.applying();

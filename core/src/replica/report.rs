@@ -3,7 +3,7 @@
 
 use raft::eraftpb::Message;
 
-use crate::ids::{Index, RaftId};
+use crate::ids::{Index, RaftId, NUMBER_LIMIT};
 
 /// Why a member should not lead. If there are several reasons, it reports the first. The numbers are those on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,6 +97,10 @@ pub struct MemberReport {
     /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
     pub failed_index: Index,
     pub ailment: Option<Ailment>,
+    /// Every configuration entry up to here is in force on it, also after a power cut.
+    pub configured_index: Index,
+    /// The `machine_version` of its program; `None` if its libraft is too old to report it.
+    pub machine_version: Option<u64>,
 }
 
 impl MemberReport {
@@ -107,6 +111,9 @@ impl MemberReport {
         answer.log_term = u64::from(self.feature_level);
         answer.reject_hint = self.failed_index;
         answer.commit_term = self.ailment.map_or(0, |ailment| ailment as u64);
+        answer.commit = self.configured_index;
+        answer.request_snapshot =
+            self.machine_version.map_or(0, |version| version.min(NUMBER_LIMIT - 2) + 1);
     }
 
     pub fn read(answer: &Message) -> MemberReport {
@@ -117,6 +124,8 @@ impl MemberReport {
             feature_level: u32::try_from(answer.log_term).unwrap_or(0),
             failed_index: answer.reject_hint,
             ailment: Ailment::from_number(answer.commit_term),
+            configured_index: answer.commit,
+            machine_version: answer.request_snapshot.checked_sub(1),
         }
     }
 }

@@ -106,14 +106,22 @@ impl<C> Replica<C> {
             return;
         };
         let next_index = raft.raft.raft_log.last_index() + 1;
-        let rises = self.membership.common_machine_version() > self.membership.machine_version();
+        let version_max = self.running_machine_version();
+        let rises = self.membership.common_machine_version().min(version_max)
+            > self.membership.machine_version();
         let is_due = self.membership.get(of).is_some_and(is_news) || rises;
         let mut members = self.membership.members.iter();
         let is_understood = members
             .all(|member| self.understands(member.raft_id, FEATURE_LEVEL_SKIPS_AND_VERSIONS));
         if is_due && is_understood && self.leads() && self.check_no_change().is_ok() {
-            let change =
-                ConfChange::introduce(&self.membership, next_index, of, text, machine_version);
+            let change = ConfChange::introduce(
+                &self.membership,
+                next_index,
+                of,
+                text,
+                machine_version,
+                version_max,
+            );
             let proposed = self.propose_configuration(&change);
             // If it is not proposed, it is tried again.
             debug_assert!(
@@ -121,6 +129,16 @@ impl<C> Replica<C> {
                 "it has its index"
             );
         }
+    }
+
+    /// The newest version of the state machine that all members have reported to this leader. The membership is not enough: a
+    /// program may have been rolled back since it introduced itself.
+    fn running_machine_version(&self) -> u64 {
+        let of = |member: &Member| {
+            let report = self.report_of(member.raft_id);
+            report.map_or(0, |report| report.machine_version.unwrap_or(u64::MAX))
+        };
+        self.membership.members.iter().map(of).min().unwrap_or(0)
     }
 
     /// If a node has two members and only `live` answers, the change with which that takes the place of the other one.

@@ -171,7 +171,7 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     );
     replica.out.peers = Some(replica.peers());
     if replica.membership.is_dead(replica.meta.raft_id) {
-        replica.removed(Removal::Unconfirmed);
+        replica.removed(Removal::default());
     }
     Ok(())
 }

@@ -438,14 +438,14 @@ fn a_leader_that_gives_up_its_vote_is_replaced_without_an_election_timeout() {
             let mut world = World::formed(count);
             let changed = world.change(1, vec![change]);
             world.quiesce();
-            assert!(world.outcome(changed).is_ok());
             assert_eq!(world.status(1).role, role);
+            world.tick(1);
             world.tick(2);
             let call = world.propose(2, "goes on");
             world.quiesce();
             let leader = world.status(2).leader.map(|leader| leader.node_id);
             assert!(leader.is_some_and(|leader| leader != 1), "{count} members, {role:?}");
-            assert!(world.outcome(call).is_ok());
+            assert!(world.has_succeeded(changed) && world.has_succeeded(call));
         }
     }
 }

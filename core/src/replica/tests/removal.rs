@@ -1,6 +1,6 @@
 //! What the others still need a removed replica for, and how it returns.
 
-use super::world::{learner, World};
+use super::world::{learner, options, World};
 use crate::change::Change;
 use crate::error::{Code, Outcome};
 use crate::event::GroupEvent;
@@ -108,7 +108,7 @@ fn one_of_two_goes_on_though_it_lost_power_right_after_it_removed_the_other() {
     let mut world = pair();
     let removed = remove(&mut world, 1, 2);
     until_removed(&mut world, 2, Some(1));
-    assert!(world.is_done(removed));
+    assert!(!world.is_done(removed), "node 1 still needs node 2 after a power cut");
     world.crash(1);
     world.restart(1).unwrap();
     goes_on_alone(&mut world, 1);
@@ -237,4 +237,69 @@ fn a_node_that_was_removed_and_added_again_while_it_was_away_finds_out() {
     world.propose(1, "after");
     world.settle();
     assert_eq!(world.applied(3), ["before", "after"]);
+}
+
+fn voter(node_id: NodeId) -> Change {
+    Change { kind: crate::ChangeKind::AddVoter, ..learner(node_id) }
+}
+
+#[test]
+fn the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded() {
+    let mut world = World::formed(3);
+    (4..=6).for_each(|node_id| world.add(options(node_id, &[])).unwrap());
+    let moved = world.change(1, (4..=6).map(voter).chain((1..=3).map(Change::remove)).collect());
+    world.run_until_done(moved);
+    assert!(world.has_succeeded(moved));
+    // The new voters lose their power at the same moment.
+    (1..=6).for_each(|node_id| world.crash(node_id));
+    (4..=6).for_each(|node_id| world.restart(node_id).unwrap());
+    assert!(world.serves(&[4, 5, 6]));
+}
+
+#[test]
+fn the_leader_may_die_as_soon_as_it_has_replaced_a_lost_voter() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    world.add(options(4, &[])).unwrap();
+    let replaced = world.change(1, vec![voter(4), Change::remove(3)]);
+    world.run_until_done(replaced);
+    assert!(world.has_succeeded(replaced));
+    world.crash(1);
+    assert!(world.serves(&[2, 4]));
+}
+
+#[test]
+fn a_removed_voter_may_not_stop_while_only_a_learner_knows_of_its_removal() {
+    let mut world = pair();
+    world.add(options(3, &[])).unwrap();
+    world.change(1, vec![learner(3)]);
+    world.run(&[&[1, 2, 3]], 10);
+    let removed = remove(&mut world, 1, 1);
+    while world.status(1).failure.is_none() {
+        (1..=3).for_each(|node_id| _ = world.sync(node_id));
+        let packet = world.network.pop_front().expect("the change goes on");
+        world.deliver(packet);
+    }
+    world.crash(2);
+    world.run(&[&[1, 3]], 55);
+    let can_stop = |world: &World| world.node(1).replica.as_ref().unwrap().condition().can_stop;
+    assert!(!can_stop(&world));
+    assert_eq!(world.code(removed), (Code::Timeout, Outcome::Unknown));
+    world.restart(2).unwrap();
+    world.run(&[&[1, 2, 3]], 60);
+    assert!(can_stop(&world));
+}
+
+#[test]
+fn a_learner_that_was_removed_while_it_was_down_learns_of_it() {
+    let mut world = pair();
+    world.add(options(3, &[])).unwrap();
+    world.change(1, vec![learner(3)]);
+    world.run(&[&[1, 2, 3]], 10);
+    world.crash(3);
+    remove(&mut world, 1, 3);
+    world.run(&[&[1, 2]], 2);
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 30);
+    assert_eq!(world.status(3).failure.map(|failure| failure.code), Some(Code::Removed));
 }

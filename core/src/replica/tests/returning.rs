@@ -323,3 +323,20 @@ fn an_emptied_node_returns_although_its_list_of_initial_members_has_grown() {
     }
     assert_eq!(roles(&world, 3).get(2), Some(&(4, 3, MemberRole::Voter)));
 }
+
+#[test]
+fn a_version_does_not_rise_beyond_that_of_a_program_that_was_rolled_back() {
+    for ticks in 0..8 {
+        let mut world = World::formed(3);
+        world.jitter = ticks;
+        [2, 1].into_iter().for_each(|node_id| upgrade(&mut world, node_id, 5).unwrap());
+        for (node_id, machine_version) in [(3, 5), (1, 0), (2, 0)] {
+            world.crash(node_id);
+            world.node_mut(node_id).options.group.machine_version = machine_version;
+            world.restart(node_id).unwrap();
+            world.run(&[&[3]], ticks * u64::from(node_id == 3));
+        }
+        world.run(&[&[1, 2, 3]], 100);
+        assert_eq!(world.status(3).machine_version, 0);
+    }
+}

@@ -1,0 +1,45 @@
+//! When a change of the voters is done.
+//!
+//! A member leaves the joint configuration only when it learns that the entry which ends it is committed. Until then it needs a
+//! majority of the old voters too. So the call succeeds, and a removed replica may be stopped, only when a majority of the new voters
+//! has the new membership on disk. They tell the leader in their heartbeat responses, and a removed replica when it asks.
+
+use super::core::{Phase, Replica};
+use super::removal::Removal;
+use crate::deliberate::{is_on, Bug};
+use crate::ids::{Index, RaftId, Term};
+
+impl<C> Replica<C> {
+    /// Every configuration entry up to here is in force on this replica, also after a power cut.
+    pub(super) fn configured_index(&self) -> Index {
+        match self.persist.is_durable(self.configuration_number) {
+            true => self.apply.applying(),
+            false => 0,
+        }
+    }
+
+    /// Whether the voters no longer depend on those from before the entry at `index`, which has `term`.
+    pub(super) fn is_confirmed(&self, index: Index, term: Term) -> bool {
+        let knows = |raft_id: RaftId| {
+            self.report_of(raft_id).is_some_and(|report| report.configured_index >= index)
+        };
+        let is_confirmed = match &self.phase {
+            Phase::Removed(removal) => *removal == Removal::Confirmed,
+            _ if self.leads() => self.is_majority_of_others(0, knows),
+            // Only a leader gets the reports. The next one has committed an entry after this one, and has sent the commit index.
+            _ => self.term_of(self.apply.applying()).is_some_and(|last| last > term),
+        };
+        is_confirmed || is_on(Bug::SucceedBeforeTheVotersKnow)
+    }
+
+    /// Whether a majority of the voters other than `without` is chosen.
+    pub(super) fn is_majority_of_others(
+        &self,
+        without: RaftId,
+        is_chosen: impl Fn(RaftId) -> bool,
+    ) -> bool {
+        let voters =
+            || self.membership.voters().map(|voter| voter.raft_id).filter(|id| *id != without);
+        voters().filter(|id| is_chosen(*id)).count() > voters().count() / 2
+    }
+}
