@@ -110,21 +110,18 @@ impl Forming {
 
 /// Starts a replica whose group has not formed on this node. An initial member forms it, once it has the backup that the options
 /// name. Any other node waits to be added.
-///
-/// **Errors**: those of [`resume`].
-pub fn start<C>(replica: &mut Replica<C>) -> Result<()> {
+pub fn start<C>(replica: &mut Replica<C>) {
     let ReplicaOptions { group, node, initial_state, .. } = &replica.options;
     let is_named = group.initial_members.iter().any(|member| member.node_id == node.node_id);
-    let is_resumed = replica.meta.raft_id != 0 && !may_begin_anew(replica);
+    let is_resumed = is_named && replica.meta.raft_id != 0 && !may_begin_anew(replica);
     let lacks_backup = is_named && group.restore_from.is_some() && initial_state.is_none();
     if lacks_backup && !(is_resumed && is_on(Bug::ForgetTheBackupAtARestart)) {
         replica.phase = Phase::Fetching(None);
     } else if is_resumed {
-        return resume(replica);
+        resume(replica);
     } else {
         begin(replica);
     }
-    Ok(())
 }
 
 fn begin<C>(replica: &mut Replica<C>) {
@@ -160,22 +157,13 @@ pub fn may_begin_anew<C>(replica: &Replica<C>) -> bool {
 }
 
 /// Continues to form a group that was still forming when the node stopped.
-///
-/// **Errors**: `InitialMembersConflict` if the list of initial members is missing: the others
-/// could not be found without it.
-fn resume<C>(replica: &mut Replica<C>) -> Result<()> {
+fn resume<C>(replica: &mut Replica<C>) {
     let mut members = replica.options.group.initial_members.clone();
-    if members.is_empty() {
-        let message =
-            "the group was still forming when the node stopped; start it with its initial members";
-        return Err(Error::rejected(Code::InitialMembersConflict, message));
-    }
     members.sort_by_key(|member| member.node_id);
     replica.meta.formation = Uuid::NIL;
     replica.meta.members = digest(replica, &members);
     let stored = replica.meta.stored.clone();
     enter(replica, members, stored);
-    Ok(())
 }
 
 fn digest<C>(replica: &Replica<C>, members: &[InitialMember]) -> Uuid {
@@ -220,7 +208,7 @@ impl<C> Replica<C> {
         match result {
             Ok(initial_state) => {
                 self.options.initial_state = Some(initial_state);
-                start(self).unwrap_or_else(|error| self.fail(error));
+                start(self);
             }
             // No other node can take back the only initial member.
             Err(error) if self.options.group.initial_members.len() == 1 => self.fail(error),

@@ -55,7 +55,17 @@ pub fn check_start(
         is_shared |= has_others(&ConfChange::from_bytes(&entry.data)?.1);
         Ok(())
     })?;
-    if !is_shared || is_on(Bug::GrowFromAListOfOne) {
+    match is_shared {
+        true => check_joining(options),
+        false => Ok(()),
+    }
+}
+
+/// Checks a replica that is, or is about to become, one of several members.
+///
+/// **Errors**: `InitialMembersConflict` if the list has one node.
+pub fn check_joining(options: &GroupOptions) -> Result<()> {
+    if options.initial_members.len() != 1 || is_on(Bug::GrowFromAListOfOne) {
         return Ok(());
     }
     let message = format!(

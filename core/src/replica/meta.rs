@@ -45,6 +45,8 @@ struct MetaRecord {
     forgotten: Vec<ForgottenMember>,
     #[prost(string, tag = "14")]
     stop_reason: String,
+    #[prost(bool, tag = "15")]
+    is_contested: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -100,6 +102,8 @@ pub struct Meta {
     pub forgotten: BTreeMap<Uuid, RaftId>,
     /// Why the replica must not run, as text for people; empty if it may. See `rivals.rs`.
     pub stop_reason: String,
+    /// This formation had a leader when it last met another one, which may still exist.
+    pub is_contested: bool,
 }
 
 impl Meta {
@@ -163,6 +167,7 @@ impl Meta {
             repaired_index: self.repaired_index,
             forgotten: forgotten.collect(),
             stop_reason: self.stop_reason.clone(),
+            is_contested: self.is_contested,
         };
         record.encode_to_vec().into()
     }
@@ -202,6 +207,7 @@ impl Meta {
             repaired_index: record.repaired_index.max(record.state_since),
             forgotten,
             stop_reason: record.stop_reason,
+            is_contested: record.is_contested,
         })
     }
 }
@@ -316,6 +322,7 @@ mod tests {
             failed_through: 71,
             forgotten: BTreeMap::from([(Uuid([4; 16]), 3)]),
             stop_reason: "why".to_string(),
+            is_contested: true,
         };
         assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);
         let formed = Meta { formation: Uuid([9; 16]), ..meta };

@@ -127,4 +127,4 @@ pub use problems::{Condition, ConditionKey};
 pub use propose::Wanted;
 pub use recovery::{recover_alone, HeldGroup};
 pub use skipping::may_hold_skipped;
-pub use tombstone::{is_tombstone, tombstone};
+pub use tombstone::{has_forgotten, is_tombstone, tombstone};

@@ -11,6 +11,7 @@ use super::comparison::asks_for_comparison;
 use super::conf_change::ConfChange;
 use super::core::{Phase, Replica};
 use super::entry::ProposalId;
+use super::initial_members;
 use super::start;
 use super::storage::ReplicaStorage;
 use crate::deliberate::{is_on, Bug};
@@ -92,6 +93,10 @@ impl<C> Replica<C> {
             return false;
         }
         if self.refuses_as_forgotten(peer, envelope) {
+            return false;
+        }
+        if let Err(error) = initial_members::check_joining(&self.options.group) {
+            self.fail(error);
             return false;
         }
         self.options.initial_state = None;

@@ -15,7 +15,7 @@ use crate::ids::{Index, RaftId};
 use crate::log::Record;
 
 impl<C> Replica<C> {
-    /// Gives up the state of a failed machine once the log is twice as long as the options allow. Called at every tick.
+    /// Gives up the state of a failed machine once the log is twice as long as the options allow, or at once if they set no length. Called at every tick.
     pub(super) fn check_log_of_failed_machine(&mut self) {
         if !self.only_votes || self.snapshots.is_state_given_up {
             return;
@@ -24,7 +24,8 @@ impl<C> Replica<C> {
         let is_twice = |limit: u64, value: u64| limit > 0 && value / 2 >= limit;
         let entries = self.apply.applying().saturating_sub(self.apply.submitted());
         let is_long = is_twice(group.snapshot_entries, entries)
-            || is_twice(group.snapshot_log_bytes, self.snapshots.bytes_since());
+            || is_twice(group.snapshot_log_bytes, self.snapshots.bytes_since())
+            || group.snapshot_entries == 0 && group.snapshot_log_bytes == 0;
         // Another member must have gone past the entry, or a skip is the only repair.
         let is_left_behind = self.leader_report().is_some_and(|report| report.is_left_behind);
         self.snapshots.is_state_given_up =

@@ -4,7 +4,7 @@
 //! stops, and keeps its data, when it has proof that its own formation is the wrong one:
 //!
 //! - the leader of another formation lists this node under an earlier incarnation, and this replica has formed its own; or
-//! - another formation has succeeded this one by a recovery, and this one has had no leader recently.
+//! - another formation has succeeded this one by a recovery, and this one has had no leader recently, nor since the two met.
 //!
 //! The log records that, so a restart changes nothing. Without proof, only a person can say which formation counts. While both have
 //! a leader, all their members have a warning.
@@ -21,8 +21,8 @@ use crate::message::{Envelope, PeerIdentity, PeerMessage};
 /// A formation that has had a leader within so many election timeouts is alive. A warning lasts as long.
 const RECENT_ELECTIONS: u64 = 10;
 
-const ADVICE: &str = "This replica has stopped, and keeps its data. To rejoin the group, stop the node, run `raftctl forget-group \
-    --force`, start it, and add it if the group does not take it back. To go on with this replica's data instead, or to back them up, \
+const ADVICE: &str = "This replica has stopped, and keeps its data. Once you are sure that the other side is to be kept: stop the node, run `raftctl forget-group \
+    --force`, start it without `initial_members`, and add it if the group does not take it back. To go on with this replica's data instead, or to back them up, \
     run `raftctl recover`";
 
 impl<C> Replica<C> {
@@ -30,6 +30,10 @@ impl<C> Replica<C> {
     pub(super) fn note_leader(&mut self) {
         if self.hears_leader() {
             self.leader_seen_at = Some(self.now);
+            let warned_until = self.trouble.second_group.as_ref().map_or(0, |(until, _)| *until);
+            if self.now > warned_until.max(RECENT_ELECTIONS * self.options.node.election_ticks) {
+                self.set_contested(false);
+            }
         }
     }
 
@@ -75,6 +79,10 @@ impl<C> Replica<C> {
         if self.had_leader_recently() && !is_on(Bug::StopForAMistakenRecovery) {
             return self.warn_of_rival(&runs_twice(self.options.node.node_id, node), None);
         }
+        if self.meta.is_contested {
+            // This formation went on after the recovery, and may have acknowledged writes. It only lacks a leader at the moment.
+            return;
+        }
         self.stop_for_good(format!(
             "the group was recovered without this member, on node {node}. This member may hold entries that the group lacks. {ADVICE}"
         ));
@@ -93,6 +101,11 @@ impl<C> Replica<C> {
             tracing::error!(group = self.options.group.group_id, "{message}");
         }
         self.trouble.second_group = Some((until, Error::rejected(Code::WrongIdentity, message)));
+        // A leader that has just lost its majority does not count.
+        let has_majority = !self.leads() || self.voters_beyond_majority(0).is_some();
+        if before > self.now && self.hears_leader() && has_majority {
+            self.set_contested(true);
+        }
         let (own, leader) = (self.meta.raft_id, self.leader_id());
         let members = self.membership.members.iter().map(|member| member.raft_id);
         let is_told = |id: &RaftId| self.leads() || *id == leader && told_by.is_none();
@@ -104,12 +117,22 @@ impl<C> Replica<C> {
         }
     }
 
+    fn set_contested(&mut self, is_contested: bool) {
+        if std::mem::replace(&mut self.meta.is_contested, is_contested) != is_contested {
+            self.sync_meta();
+        }
+    }
+
     fn stop_for_good(&mut self, message: String) {
         self.meta.stop_reason.clone_from(&message);
+        self.sync_meta();
+        self.fail(Error::rejected(Code::WrongIdentity, message));
+    }
+
+    fn sync_meta(&mut self) {
         self.out.records.push(Record::Meta(self.meta.to_bytes()));
         self.out.must_sync = true;
         self.persist.requires_sync();
-        self.fail(Error::rejected(Code::WrongIdentity, message));
     }
 }
 

@@ -43,11 +43,13 @@ pub const FOLD_BYTES_MAX: u64 = 1 << 20;
 /// Restores a replica from its log. Without one, the group forms, or the replica waits to be added.
 pub fn recover<C>(replica: &mut Replica<C>, recovered: Option<&RecoveredGroup>) -> Result<()> {
     let Some(group) = recovered.filter(|group| !group.meta.is_empty()) else {
-        return formation::start(replica);
+        formation::start(replica);
+        return Ok(());
     };
     replica.meta = Meta::from_bytes(&group.meta)?;
     if formation::may_begin_anew(replica) {
-        return formation::start(replica);
+        formation::start(replica);
+        return Ok(());
     }
     check_identity(replica)?;
     if replica.meta.is_tombstone() {
@@ -59,7 +61,8 @@ pub fn recover<C>(replica: &mut Replica<C>, recovered: Option<&RecoveredGroup>) 
         return Err(Error::rejected(Code::WrongIdentity, replica.meta.stop_reason.clone()));
     }
     if !has_formed(&replica.meta, group) {
-        return formation::start(replica);
+        formation::start(replica);
+        return Ok(());
     }
     resume(replica, group)
 }

@@ -45,6 +45,12 @@ pub fn is_tombstone(group: &RecoveredGroup) -> bool {
     Meta::from_bytes(&group.meta).is_ok_and(|meta| meta.is_tombstone())
 }
 
+/// Whether the group was forgotten, and its log has been empty since. Its stored snapshots are of the forgotten history then.
+pub fn has_forgotten(group: &RecoveredGroup) -> bool {
+    group.last_index == 0
+        && Meta::from_bytes(&group.meta).is_ok_and(|meta| !meta.forgotten.is_empty())
+}
+
 impl<C> Replica<C> {
     /// Whether a message is addressed to a member that this node has forgotten. If so, a leader is told.
     pub(super) fn refuses_as_forgotten(&mut self, peer: PeerIdentity, envelope: &Envelope) -> bool {

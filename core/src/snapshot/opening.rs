@@ -12,7 +12,7 @@ use super::store::{
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Uuid};
 use crate::log::RecoveredGroup;
-use crate::replica::may_hold_skipped;
+use crate::replica::{has_forgotten, may_hold_skipped};
 use crate::storage::Storage;
 
 /// After so many attempts, a manifest that cannot be read counts as damaged.
@@ -206,10 +206,12 @@ impl SnapshotStore {
     }
 }
 
-/// Whether the log does not know the group. If it knows no group at all, it was probably lost: the snapshots may be all that is
+/// Whether the log does not know the group, or has forgotten it: a later formation may have an entry with the same index and term as
+/// a snapshot of the old one. If it knows no group at all, it was probably lost: the snapshots may be all that is
 /// left.
 fn is_orphaned(group_id: GroupId, recovered: &[RecoveredGroup]) -> bool {
-    !recovered.is_empty() && recovered.iter().all(|held| held.group_id != group_id)
+    !recovered.is_empty()
+        && recovered.iter().all(|held| held.group_id != group_id || has_forgotten(held))
 }
 
 /// Whether a state machine restored from the snapshot can continue with this log. It can if the log contains

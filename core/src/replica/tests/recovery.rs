@@ -146,3 +146,26 @@ fn a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered
     world.crash(3);
     assert_eq!(world.restart(3).unwrap_err().message, failure.message);
 }
+
+#[test]
+fn a_restart_does_not_stop_a_group_that_has_gone_on_after_a_mistaken_recovery() {
+    let mut world = World::formed(3);
+    world.run(&[&[1, 2, 3]], 20);
+    world.crash(3);
+    world.recover(3);
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 40);
+    for node_id in [1, 2] {
+        world.crash(node_id);
+        world.restart(node_id).unwrap();
+    }
+    assert!(world.serves(&[3, 1, 2]));
+
+    // Once the mistake is cleaned up, a real recovery stops them as before.
+    world.run(&[&[1, 2]], 150);
+    world.crash(1);
+    world.recover(1);
+    world.restart(1).unwrap();
+    world.run(&[&[1, 2]], 150);
+    assert_eq!(world.status(2).failure.map(|failure| failure.code), Some(Code::WrongIdentity));
+}
