@@ -53,10 +53,10 @@ impl Uuid {
     }
 
     /// Whether this incarnation of a node was made before `other`. The random ones of earlier builds (version 4) have no time, and
-    /// precede all others.
+    /// precede all others. Nil, and what stands for a member whose log is lost, precede none.
     pub(crate) fn precedes(self, other: Uuid) -> bool {
         let age = |id: Uuid| (id.0[6] >> 4 != 4).then_some(id);
-        !self.is_nil() && age(self) < age(other)
+        self.0[..8] != [0; 8] && age(self) < age(other)
     }
 }
 

@@ -71,3 +71,24 @@ fn without_proof_no_replica_stops_and_all_members_of_both_formations_warn() {
         assert!(warning.message.contains("the group runs twice"), "{warning}");
     }
 }
+
+#[test]
+fn the_first_formation_does_not_stop_for_a_member_that_the_second_has_marked_as_lost() {
+    let mut world = World::formed(3);
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    let mut volumes = std::mem::take(&mut world.nodes);
+    for node_id in 1..=3 {
+        let incarnation = Uuid([node_id as u8 * 11; 16]);
+        world.add(ReplicaOptions { incarnation, ..options(node_id, &[1, 2, 3]) }).unwrap();
+    }
+    world.run(&[&[1, 2, 3]], 10);
+    world.crash(3);
+    world.forget(3);
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 3);
+    world.crash(3);
+    world.nodes.insert(3, volumes.remove(&3).unwrap());
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 10);
+    assert_eq!(world.status(3).failure.map(|failure| failure.message), None);
+}
