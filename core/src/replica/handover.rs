@@ -118,7 +118,7 @@ enum Reason {
     Full,
     /// The machine does not apply.
     Machine,
-    /// Members that lag, or are new, would get no snapshot.
+    /// Members that lag, or are new, would get no snapshot, or one of a state that differs from theirs.
     Snapshots,
     /// The leader stops, or gives up its vote.
     Leaving,
@@ -233,7 +233,7 @@ impl<C> Replica<C> {
             Reason::Full
         } else if self.has_no_state() || self.machine_stuck_since().is_some() {
             Reason::Machine
-        } else if self.snapshots.failure.is_some() {
+        } else if self.snapshots.failure.is_some() || self.is_outvoted() {
             Reason::Snapshots
         } else if self.peer_health.has_above(self.options.group.priority) {
             Reason::Preferred

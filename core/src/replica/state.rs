@@ -149,7 +149,10 @@ impl<C> Replica<C> {
             return;
         }
         let has_failed_before = self.snapshots.take_failed_transfer(from);
-        if self.ailment().is_some_and(Ailment::lacks_state) || has_failed_before {
+        if self.ailment().is_some_and(Ailment::lacks_state)
+            || has_failed_before
+            || self.is_outvoted()
+        {
             return self.post(from, PeerMessage::NoState);
         }
         let Some(raft) = self.raft.as_ref() else { return };
@@ -168,6 +171,13 @@ impl<C> Replica<C> {
                 }
             }
         }
+    }
+
+    /// Whether a comparison has found that this replica's state differs, and that the state of another member does not.
+    pub(super) fn is_outvoted(&self) -> bool {
+        let differs = |raft_id| self.comparisons.different_at(raft_id) > 0;
+        differs(self.meta.raft_id)
+            && self.membership.members.iter().any(|member| !differs(member.raft_id))
     }
 
     /// The member that was asked has no state either. Asks the next one at the next tick.

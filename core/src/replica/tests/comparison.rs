@@ -74,3 +74,16 @@ fn a_quiet_group_whose_members_all_answer_compares_once() {
     assert!(world.status(1).compared_index > 0);
     assert_eq!(pass(&mut world, 100 * INTERVAL_TICKS, true), (0, 0));
 }
+
+#[test]
+fn a_leader_whose_state_differs_hands_over_and_gives_that_state_to_no_new_member() {
+    let mut world = comparing();
+    world.node_mut(1).machine.entries[0].1 = "wrong".into();
+    world.propose(1, "next");
+    world.run(&[&[1, 2, 3]], 50);
+    world.add(options_with(4, &[], |_| {})).unwrap();
+    let leader = world.status(2).leader.unwrap().node_id;
+    world.change(leader, vec![super::world::learner(4)]);
+    world.run(&[&[1, 2, 3, 4]], 10);
+    assert_eq!(world.applied(4), ["first", "next"]);
+}
