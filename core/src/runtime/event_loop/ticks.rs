@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::groups::Stage;
 use super::EventLoop;
-use crate::replica::Event;
+use crate::replica::{ConditionKey, Event};
 
 pub(super) struct Ticks {
     started: Instant,
@@ -92,11 +92,11 @@ impl EventLoop {
             }
             replica.drain(&mut effects);
             // Health changes with time alone, and its sentences say for how long.
-            let is_current = hosted.published.is_some_and(|(at, published)| {
+            let is_current = |(at, published): (u64, ConditionKey)| {
                 let is_old = self.ticks.count - at >= self.node.options.election_ticks;
                 published == replica.condition_key() && !(published.has_problems() && is_old)
-            });
-            if !effects.is_empty() || !is_current {
+            };
+            if !effects.is_empty() || !hosted.published.is_some_and(is_current) {
                 with_effects.push((*key, std::mem::take(&mut effects)));
             }
         }
