@@ -11,6 +11,7 @@ use super::conf_change::ConfChange;
 use super::core::Replica;
 use super::membership::{Member, Membership};
 use super::meta::Meta;
+use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::{Index, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
@@ -118,6 +119,18 @@ impl<C> Replica<C> {
                  program again on one node"
             ));
         }
+        // They would all give up their state, and depend on the few that have failed.
+        let has_applied = |raft_id| {
+            self.report_of(raft_id).is_some_and(|report| {
+                report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)
+            })
+        };
+        if self.is_majority_of_others(0, has_applied) {
+            return refuse(format!(
+                "entry {index} cannot be skipped: a majority has applied it, and the group serves. Give the members that have failed \
+                 a program that can apply it, or start them on an empty directory"
+            ));
+        }
         Ok(())
     }
 
@@ -201,6 +214,6 @@ pub fn may_hold_skipped(group: &RecoveredGroup, index: Index) -> bool {
 
 fn has_applied_skipped(index: Index) -> Error {
     let message =
-        format!("the state machine has applied entry {index}, which the group skips by now");
+        format!("the state machine has applied entry {index}, which the group skips by now (if no member has a state without it, `raftctl recover` goes on with this one)");
     Error::rejected(Code::RestoreFailed, message)
 }

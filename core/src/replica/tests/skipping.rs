@@ -223,3 +223,16 @@ fn a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restore
     skip_at_leader(&mut world, index);
     assert_all_skip_after_restart_of(&mut world, [1, 2]);
 }
+
+#[test]
+fn an_entry_that_a_majority_has_applied_is_not_skipped() {
+    let mut world = World::formed(3);
+    let index = with_poison(&mut world, &[1, 2]);
+    world.run(&[&[1, 2, 3]], 5);
+    let skipped = skip(&mut world, 1, index);
+    world.run(&[&[1, 2, 3]], 5);
+    let message = &world.outcome(skipped).as_ref().unwrap_err().message;
+    assert!(message.contains("a majority has applied it"), "{message}");
+    world.crash(3);
+    assert!(world.serves(&[1, 2]));
+}
