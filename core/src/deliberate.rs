@@ -186,6 +186,8 @@ bugs! {
     GoOnFromAnOldState,
     /// A state that another member has offered is restored although a newer snapshot has replaced the log since.
     RestoreAnOldOffer,
+    /// An on-disk state machine keeps a state of another history, if the log grows past its index while it opens.
+    AdoptAForeignState,
     /// A member that lost its state refuses a snapshot that was taken before it joined.
     RefuseStateFromBeforeItJoined,
     /// The log that a peer needs after its snapshot is compacted during the transfer.

@@ -111,6 +111,8 @@ pub struct Replica<C> {
     pub(super) reads: Reads<C>,
     pub(super) room: RoomWaiters<C>,
     pub(super) apply: ApplyQueue,
+    /// Where the log ended when the replica was opened. An on-disk state machine cannot have applied more.
+    pub(super) last_index_at_start: Index,
     pub(super) snapshots: Snapshots<C>,
     pub(super) comparisons: Comparisons,
     pub(super) changes: Vec<ChangeCall<C>>,
@@ -185,6 +187,7 @@ impl<C> Replica<C> {
             reads: Reads::new(options.first_sequence),
             room: RoomWaiters::new(),
             apply: ApplyQueue::new(0, 0),
+            last_index_at_start: 0,
             snapshots: Snapshots::new(options.first_sequence),
             comparisons: Comparisons::default(),
             changes: Vec::new(),

@@ -148,6 +148,7 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     if replica.membership.is_joint() && is_on(Bug::ForgetTheOldHalf) {
         replica.membership = replica.membership.after_joint();
     }
+    replica.last_index_at_start = group.last_index;
     replica.apply = ApplyQueue::new(0, commit);
     replica.snapshots.start(group.compacted_index, group.last_index);
     replica.comparisons.start(group.last_index);
@@ -187,18 +188,26 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
     if std::mem::replace(&mut replica.apply.is_open, true) {
         return Ok(());
     }
-    let last_index = replica.raft.as_ref().map_or(0, |raft| raft.raft.raft_log.last_index());
+    let last_index = match replica.options.machine_kind {
+        // The log may have grown past the index of a foreign state while that was being opened.
+        MachineKind::OnDisk if !is_on(Bug::AdoptAForeignState) => replica.last_index_at_start,
+        _ => replica.raft.as_ref().map_or(0, |raft| raft.raft.raft_log.last_index()),
+    };
     if machine_applied > last_index {
-        return Err(Error::rejected(
-            Code::MachineAhead,
-            format!(
-                "the state machine has applied up to index {machine_applied} and the log of \
-                 group {} ends at {last_index}: they do not belong together, or the log has \
-                 lost entries. {}",
-                replica.options.group.group_id,
+        let group = replica.options.group.group_id;
+        let message = match last_index {
+            0 => format!(
+                "the state machine has applied up to index {machine_applied}, but this node has no log of group {group}. If its data \
+                 directory is not mounted, mount it. If that was emptied, or the group forgotten, move the files of the state machine \
+                 away and start again"
+            ),
+            _ => format!(
+                "the state machine has applied up to index {machine_applied} and the log of group {group} ends at {last_index}: they do \
+                 not belong together, or the log has lost entries. {}",
                 Error::REPLACE_NODE
             ),
-        ));
+        };
+        return Err(Error::rejected(Code::MachineAhead, message));
     }
     // A snapshot that has arrived in the meantime replaces whatever the machine has.
     let Some(raft) = replica.raft.as_mut().filter(|_| replica.snapshots.installing.is_none())

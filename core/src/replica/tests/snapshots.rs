@@ -805,3 +805,20 @@ fn a_call_for_a_snapshot_times_out_while_the_replica_has_no_state() {
     let message = &world.outcome(completion).as_ref().unwrap_err().message;
     assert!(message.contains("waits for a snapshot of another member"), "{message}");
 }
+
+#[test]
+fn a_state_of_another_history_is_refused_however_long_it_takes_to_open() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let machine_kind = MachineKind::OnDisk;
+        world.add(ReplicaOptions { machine_kind, ..options(node_id, &[1, 2, 3]) }).unwrap();
+    }
+    world.crash(3);
+    world.restart_without_machine(3).unwrap();
+    (0..10).for_each(|_| _ = world.propose(1, "new"));
+    world.run(&[&[1, 2, 3]], 5);
+    assert!(world.status(3).commit_index > 10);
+    world.step(3, Event::MachineOpened { applied_index: 8 });
+    let failure = world.status(3).failure.expect("it is refused");
+    assert!(failure.message.contains("move the files of the state machine away"), "{failure}");
+}

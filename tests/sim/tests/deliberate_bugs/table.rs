@@ -133,6 +133,7 @@ pub const TABLE: &[Row] = &[
     row(Bug::ServeASecondFormation, &[core("replica::tests::rivals", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it")]),
     row(Bug::StartFromASnapshotWithASkippedEntry, &[core("replica::tests::skipping", "a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored")]),
     row(Bug::SucceedBeforeTheVotersKnow, &[core("replica::tests::removal", "the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded")]),
+    row(Bug::AdoptAForeignState, &[core("replica::tests::snapshots", "a_state_of_another_history_is_refused_however_long_it_takes_to_open")]),
     row(Bug::MoveBeforeTheRestIsDurable, &[LOG]),
     row(
         Bug::KeepTruncatedInTheCheckpoint,
