@@ -12,7 +12,7 @@ use raft::ProgressState;
 use super::core::{Phase, Replica};
 use super::membership::{ConfiguredRole, Member};
 use super::removal::Removal;
-use super::report::{Ailment, LeaderReport, MemberReport};
+use super::report::{Ailment, LeaderReport, MemberReport, MemberSet};
 use crate::ids::{Index, NodeId, RaftId, Term};
 
 /// Why the last attempt to connect has failed, for each node that cannot be reached.
@@ -271,17 +271,30 @@ impl<C> Replica<C> {
         }
     }
 
-    /// Whether the other voters are a majority that stores entries, and one of them can lead.
+    /// Whether the other voters are a majority that stores entries, and one of them can lead and be elected.
     fn survives_without(&self, member: RaftId) -> bool {
         let can_lead = |voter: &Member| {
             voter.raft_id != member
                 && self.stores_entries(voter.raft_id)
                 && self.ailment_of(voter.raft_id).is_none_or(Ailment::is_mild)
+                && self.is_majority_of_others(0, |other| {
+                    other != member && self.can_elect(other, voter.raft_id)
+                })
         };
         let votes = |member: &Member| member.role() == ConfiguredRole::Voter || member.outgoing;
         !self.membership.get(member).is_some_and(votes)
             || self.voters_beyond_majority(member).is_some()
                 && self.membership.voters().any(can_lead)
+    }
+
+    /// Whether a voter stores entries, and it and a candidate can connect to each other. They need not while a third one leads.
+    fn can_elect(&self, voter: RaftId, candidate: RaftId) -> bool {
+        let fails = |from: RaftId, to| {
+            let peer = self.peer_health.get(from).filter(|_| to != self.meta.raft_id);
+            peer.is_some_and(|peer| peer.reported.unreachable.contains(to))
+        };
+        self.stores_entries(voter)
+            && (voter == candidate || !fails(voter, candidate) && !fails(candidate, voter))
     }
 
     /// Whether a member helps to commit. One that answers may still have a disk that is full or hangs, or wait for a snapshot.
@@ -303,6 +316,8 @@ impl<C> Replica<C> {
 
     /// What this replica reports about itself.
     pub(super) fn own_report(&self) -> MemberReport {
+        let is_cut_off = |member: &&Member| self.peer_health.dial_failure(member.node_id).is_some();
+        let unreachable = self.membership.members.iter().filter(is_cut_off);
         MemberReport {
             applied_index: self.apply.applied(),
             refuses_entries: self.trouble.refuses_entries(),
@@ -310,6 +325,7 @@ impl<C> Replica<C> {
             feature_level: self.options.feature_level,
             failed_index: self.failed_entry().unwrap_or(0),
             ailment: self.ailment(),
+            unreachable: MemberSet::of(unreachable.map(|member| member.raft_id)),
             configured_index: self.configured_index(),
             machine_version: Some(self.options.group.machine_version),
         }

@@ -66,10 +66,8 @@ impl<C> Replica<C> {
     fn why_not_ready(&self, readiness: &Readiness, member: &Member) -> Option<String> {
         let Member { raft_id, node_id, .. } = member;
         if !self.has_reported(*raft_id, readiness) {
-            let advice = match self.matched(*raft_id) == 0 && !self.is_voter(*raft_id) {
-                true => ": it must run, with this group started",
-                false => "",
-            };
+            let is_connected = self.peer_health.dial_failure(*node_id).is_none();
+            let advice = if is_connected { ": `raftctl health` on that node says why" } else { "" };
             return Some(format!("{}{advice}", self.describe_silence(member)));
         }
         let is_unready = |ailment: &Ailment| {

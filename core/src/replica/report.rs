@@ -84,6 +84,22 @@ impl Ailment {
     }
 }
 
+const AILMENT_BITS: u32 = 8;
+
+/// Raft ids, one bit for each remainder of 53. In a group with an old and a very new member, it may contain one too many.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MemberSet(u64);
+
+impl MemberSet {
+    pub fn of(raft_ids: impl Iterator<Item = RaftId>) -> MemberSet {
+        MemberSet(raft_ids.fold(0, |bits, raft_id| bits | 1 << (raft_id % 53)))
+    }
+
+    pub fn contains(self, raft_id: RaftId) -> bool {
+        self.0 & MemberSet::of([raft_id].into_iter()).0 != 0
+    }
+}
+
 /// What a member reports about itself in each heartbeat response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
@@ -97,6 +113,8 @@ pub struct MemberReport {
     /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
     pub failed_index: Index,
     pub ailment: Option<Ailment>,
+    /// The members that it cannot connect to.
+    pub unreachable: MemberSet,
     /// Every configuration entry up to here is in force on it, also after a power cut.
     pub configured_index: Index,
     /// The `machine_version` of its program; `None` if its libraft is too old to report it.
@@ -110,7 +128,8 @@ impl MemberReport {
         answer.priority = self.priority;
         answer.log_term = u64::from(self.feature_level);
         answer.reject_hint = self.failed_index;
-        answer.commit_term = self.ailment.map_or(0, |ailment| ailment as u64);
+        answer.commit_term =
+            self.ailment.map_or(0, |ailment| ailment as u64) | self.unreachable.0 << AILMENT_BITS;
         answer.commit = self.configured_index;
         answer.request_snapshot =
             self.machine_version.map_or(0, |version| version.min(NUMBER_LIMIT - 2) + 1);
@@ -123,7 +142,8 @@ impl MemberReport {
             priority: answer.priority,
             feature_level: u32::try_from(answer.log_term).unwrap_or(0),
             failed_index: answer.reject_hint,
-            ailment: Ailment::from_number(answer.commit_term),
+            ailment: Ailment::from_number(answer.commit_term % (1 << AILMENT_BITS)),
+            unreachable: MemberSet(answer.commit_term >> AILMENT_BITS),
             configured_index: answer.commit,
             machine_version: answer.request_snapshot.checked_sub(1),
         }

@@ -236,7 +236,10 @@ fn a_healthy_voter_is_not_removed_while_the_group_needs_it() {
     }
     assert_eq!(world.code(removed), (Code::Timeout, Outcome::Rejected));
     let message = &world.outcome(removed).as_ref().unwrap_err().message;
-    assert!(message.contains("node 4 at host4:1 does not answer, and node 5 at"), "{message}");
+    assert!(
+        message.contains("node 4 at host4:1 does not answer") && message.contains("node 5 at"),
+        "{message}"
+    );
     // A voter that is away can be removed, and then the healthy one too.
     let removed = world.change(1, vec![Change::remove(5)]);
     world.settle();

@@ -5,6 +5,7 @@ use crate::change::Change;
 use crate::error::{Code, Outcome};
 use crate::event::GroupEvent;
 use crate::ids::NodeId;
+use crate::replica::Event;
 use crate::status::Role;
 
 /// Two voters; node 1 leads.
@@ -302,4 +303,17 @@ fn a_learner_that_was_removed_while_it_was_down_learns_of_it() {
     world.restart(3).unwrap();
     world.run(&[&[1, 2, 3]], 30);
     assert_eq!(world.status(3).failure.map(|failure| failure.code), Some(Code::Removed));
+}
+
+#[test]
+fn a_leader_may_not_stop_while_its_followers_cannot_reach_each_other() {
+    let mut world = World::formed(3);
+    let can_stop =
+        |world: &World, id| world.node(id).replica.as_ref().unwrap().condition().can_stop;
+    world.step(2, Event::DialFailures { failures: vec![(3, "another key".to_string())].into() });
+    world.run(&[&[1, 2, 3]], 5);
+    assert_eq!([1, 2, 3].map(|node_id| can_stop(&world, node_id)), [false, true, true]);
+    world.step(2, Event::DialFailures { failures: Vec::new().into() });
+    world.run(&[&[1, 2, 3]], 2);
+    assert!(can_stop(&world, 1));
 }
