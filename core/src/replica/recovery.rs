@@ -13,7 +13,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
 use crate::ids::{NodeId, RaftId, Uuid};
 use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
-use crate::status::Member;
+use crate::status::{Member, MemberRole};
 
 /// What the log of a stopped node says about a group.
 #[derive(Clone, Debug)]
@@ -38,6 +38,13 @@ impl HeldGroup {
             false => Membership::from_bytes(&group.membership)?.to_public(),
         };
         Ok(HeldGroup { raft_id, formation, former_formations, members })
+    }
+
+    /// Whether this node is a voter, and not the only member.
+    pub fn votes_with_others(&self) -> bool {
+        let is_own_vote =
+            |member: &Member| member.raft_id == self.raft_id && member.role == MemberRole::Voter;
+        self.members.len() > 1 && self.members.iter().any(is_own_vote)
     }
 }
 

@@ -231,6 +231,11 @@ pub(super) fn make_event_loop(
         program_storages,
         storage_calls,
         recovered_groups: recovered.iter().map(|group| group.group_id).collect(),
+        awaited_groups: recovered
+            .iter()
+            .filter(|group| HeldGroup::of(group).is_ok_and(|held| held.votes_with_others()))
+            .map(|group| group.group_id)
+            .collect(),
         options,
     }));
     network.recall(&own.meta);

@@ -227,3 +227,23 @@ fn machines_that_block_hold_up_their_own_groups_only() {
     drop(gates);
     node.close().unwrap();
 }
+
+#[test]
+fn a_restarted_node_is_not_healthy_before_all_groups_in_which_it_votes_are_started() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let open = |node_id| Node::open(node_options(&folder, node_id)).unwrap();
+    let nodes = [open(1), open(2)];
+    let members = members_of(&nodes);
+    let start_both = |node| [1, 2].map(|group_id| start(node, &members, group_id).0);
+    for group in nodes.iter().flat_map(start_both).collect::<Vec<Group>>() {
+        group.wait_ready(TIMEOUT).unwrap();
+    }
+    nodes[1].close().unwrap();
+    let node = open(2);
+    start(&node, &members, 1).0.wait_ready(TIMEOUT).unwrap();
+    let problems = node.health().unwrap().problems.join("; ");
+    assert!(problems.contains("group 2: this node is a voter"), "{problems}");
+    start(&node, &members, 2);
+    eventually("health", || node.health().unwrap().healthy.then_some(()));
+}

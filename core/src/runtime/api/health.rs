@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::group_handle::GroupHandle;
+use crate::ids::GroupId;
 use crate::options::NodeOptions;
 use crate::status::{Health, NodeStatus};
 
@@ -23,6 +24,8 @@ pub(super) struct NodeFacts<'a> {
     pub storage_problem: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
     pub oldest_storage_call: Option<(&'static str, Duration)>,
+    /// The groups in which this node is a voter, and which the program has not started since it opened the node.
+    pub awaited_groups: Vec<GroupId>,
 }
 
 pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
@@ -34,6 +37,12 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
         problems.extend(of_group.iter().map(|problem| format!("group {group_id}: {problem}")));
         can_stop &= group_can_stop;
     }
+    problems.extend(facts.awaited_groups.iter().map(|group_id| {
+        format!(
+            "group {group_id}: this node is a voter, but the program has not started the group (if the node was removed from it, \
+             `raftctl forget-group --force` deletes it)"
+        )
+    }));
     if groups.is_empty() && !facts.is_closing {
         problems.push("no group runs on this node".to_string());
     }
@@ -108,6 +117,7 @@ mod tests {
             now_seconds: 1_000,
             since_tick: Duration::ZERO,
             storage_problem: None,
+            awaited_groups: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),
         };
         change(&mut facts);

@@ -69,6 +69,8 @@ pub(crate) struct NodeHandle {
     groups: Mutex<BTreeMap<GroupId, Arc<GroupHandle>>>,
     /// The groups that the log held when the node was opened.
     pub(crate) recovered_groups: BTreeSet<GroupId>,
+    /// Those of them in which other members count on this node's vote, until the program starts them.
+    awaited_groups: Mutex<BTreeSet<GroupId>>,
     next_key: AtomicU64,
     /// Somebody watches the free space, so the next tick has it measured.
     pub(in crate::runtime) wants_free_space: AtomicBool,
@@ -106,6 +108,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) program_storages: ProgramStorages,
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(in crate::runtime) recovered_groups: BTreeSet<GroupId>,
+    pub(in crate::runtime) awaited_groups: BTreeSet<GroupId>,
 }
 
 /// The longest frame body in bytes: the largest entry, and what is sent with it.
@@ -114,7 +117,8 @@ pub(in crate::runtime) const FRAME_BYTES_MAX: usize = 36 << 20;
 impl NodeHandle {
     pub(in crate::runtime) fn new(parts: Parts) -> NodeHandle {
         let Parts { system, options, identity, address, inbox, recovered_groups, .. } = parts;
-        let Parts { snapshots, program_storages, storage_calls, security, .. } = parts;
+        let Parts { snapshots, program_storages, storage_calls, security, awaited_groups, .. } =
+            parts;
         let advertised_address = match options.advertised_address.as_str() {
             "" => address,
             advertised => advertised.to_string(),
@@ -158,6 +162,7 @@ impl NodeHandle {
             connections: BlockingConnections::default(),
             groups: Mutex::default(),
             recovered_groups,
+            awaited_groups: Mutex::new(awaited_groups),
             next_key: AtomicU64::new(1),
             status: Mutex::new(status),
             finished_maintenance: Mutex::default(),
@@ -206,6 +211,7 @@ impl NodeHandle {
             ));
         }
         groups.insert(group_id, group.clone());
+        self.awaited_groups.lock().remove(&group_id);
         Ok(())
     }
 
@@ -274,6 +280,7 @@ impl NodeHandle {
     /// See [`crate::Node::health`].
     pub(crate) fn health(&self) -> Health {
         let now = self.system.now();
+        let awaited_groups = self.awaited_groups.lock().iter().copied().collect();
         let facts = NodeFacts {
             status: self.status(),
             options: &self.options,
@@ -282,6 +289,7 @@ impl NodeHandle {
             since_tick: now.saturating_duration_since(*self.ticked_at.lock()),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
             oldest_storage_call: self.storage_calls.oldest(now),
+            awaited_groups,
         };
         health::of_node(&facts, &self.groups())
     }
