@@ -117,10 +117,11 @@ impl Part<'_> {
             Code::WrongIdentity,
             format!(
                 "the {} directory {} does not hold what this node wrote there: check that its disk \
-                 is mounted; if the directory was changed, move its content along. If the content \
-                 is lost, the node must not vote, for it has lost its memory. {}",
+                 is mounted; if the directory was changed, move its content along; give `raftctl` \
+                 the `--{}-directory` that the node has. If the content is lost, the node must not vote, for it has lost its memory. {}",
                 self.name,
                 self.disk.display(self.folder),
+                self.name,
                 Error::REPLACE_NODE
             ),
         )

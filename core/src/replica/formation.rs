@@ -26,9 +26,6 @@ use crate::options::InitialMember;
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl forget-group`): this node never forms \
     it again. Add the node to the running group, or form a group with another id";
-const NOT_THIS_LIFE: &str =
-    "the group was formed with an earlier data directory of this node, which is gone. It takes the node back by itself if \
-     connections are protected (`cluster_key`); else add the node as a new member, and remove the old one";
 const WIPED: &str = "this member's data directory was wiped while the group formed; \
      form a group with another id on all initial members";
 const OTHER_LIST: &str = "the nodes were given different lists of initial members";
@@ -353,7 +350,11 @@ impl<C> Replica<C> {
             Phase::Active => {
                 let known = self.meta.stored.get(&from) == Some(incarnation);
                 if !known {
-                    self.refuse_peer(peer, from, Code::InitialMembersConflict, NOT_THIS_LIFE);
+                    let reason = format!(
+                        "the group exists already, without this data directory. {}",
+                        self.way_back(peer)
+                    );
+                    self.refuse_peer(peer, from, Code::InitialMembersConflict, &reason);
                 } else if *answer_wanted {
                     self.tell_formation(from, false);
                 }
@@ -370,6 +371,19 @@ impl<C> Replica<C> {
                 }
                 self.meet(from, (*incarnation, *machine_version), stored, *answer_wanted);
             }
+        }
+    }
+
+    /// How a node that is forming the group again gets into the one that exists.
+    fn way_back(&self, peer: PeerIdentity) -> &'static str {
+        if !self.hears_leader() {
+            "It has no leader, and takes no node back without one. If a majority has lost its disks, bring one back, or see \
+             `raftctl recover`"
+        } else if self.membership.of_node(peer.node_id).next().is_none() {
+            "This node is no member of it: use `raftctl add`"
+        } else {
+            "It takes the node back by itself if connections are protected (`cluster_key`); else add the node as a new member, and \
+             remove the old one (`raftctl replace`)"
         }
     }
 
@@ -456,11 +470,11 @@ impl<C> Replica<C> {
         let message: String = message.chars().take(512).collect();
         match (&mut self.phase, code) {
             (Phase::Forming(forming), Code::InitialMembersConflict) => {
+                let message = format!("node {} refuses this member: {message}", peer.node_id);
                 if forming.refusal.is_none() {
-                    let message = format!("node {} refuses this member: {message}", peer.node_id);
                     tracing::warn!(group = self.options.group.group_id, "{message}");
-                    forming.refusal = Some(Error::rejected(code, message));
                 }
+                forming.refusal = Some(Error::rejected(code, message));
             }
             (Phase::Active, Code::WrongIdentity) => self.recovered_without(peer),
             (Phase::Active, Code::GroupExists) => self.warn_of_rival(&message, Some(from)),

@@ -21,9 +21,9 @@ use crate::message::{Envelope, PeerIdentity, PeerMessage};
 /// A formation that has had a leader within so many election timeouts is alive. A warning lasts as long.
 const RECENT_ELECTIONS: u64 = 10;
 
-const ADVICE: &str = "This replica has stopped, and keeps its data. Once you are sure that the other side is to be kept: stop the node, run `raftctl forget-group \
-    --force`, start it without `initial_members`, and add it if the group does not take it back. To go on with this replica's data instead, or to back them up, \
-    run `raftctl recover`";
+const ADVICE: &str = "This replica has stopped, and keeps its data. If the other side is to be kept: stop the node, copy its \
+    directory if you may need it, run `raftctl forget-group --force`, start it without `initial_members`, and add it if the group \
+    does not take it back. If this side is to be kept: stop all nodes of the other side for good, and only then run `raftctl recover` here";
 
 impl<C> Replica<C> {
     /// Called at every tick.

@@ -398,7 +398,7 @@ impl Transport {
     pub fn status(&self) -> TransportStatus {
         let listed = self.peers.iter().filter(|(_, peer)| peer.is_listed());
         let mut troubles: Vec<(NodeId, String)> =
-            listed.filter_map(|(id, peer)| Some((*id, peer.trouble.clone()?))).collect();
+            listed.filter_map(|(id, peer)| Some((*id, peer.why_unreachable(*id)?))).collect();
         troubles.sort();
         TransportStatus { troubles, ..self.status.clone() }
     }

@@ -7,6 +7,7 @@ use super::connection::Phase;
 use super::Transport;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
+use crate::wire::handshake::wrong_incarnation;
 
 /// A node to which a connection is kept, either because it is listed or because it is connected to us.
 pub struct Peer {
@@ -75,6 +76,15 @@ impl Peer {
     /// listed.
     pub fn unlisted(&self) -> Option<&Advertised> {
         self.advertised.as_ref().filter(|advertised| !self.lists(advertised.incarnation))
+    }
+
+    /// Why no listed incarnation of the node can be reached, as text for people.
+    pub fn why_unreachable(&self, node_id: NodeId) -> Option<String> {
+        let emptied = self.unlisted().zip(self.incarnations.first()).map(|(unlisted, listed)| {
+            let actual = PeerIdentity { node_id, incarnation: unlisted.incarnation };
+            wrong_incarnation(actual, *listed).sentence
+        });
+        self.trouble.clone().or(emptied)
     }
 
     /// The listed incarnation that is connected to us, if `newcomer` must not take its place: that is not listed, or is an earlier

@@ -79,9 +79,10 @@ fn a_wiped_node_is_refused_under_its_old_identity_and_replaced_in_one_change() {
     let node = Node::open(node_options(&folder, 3)).unwrap();
     let (machine, _probe) = recorder(Behaviour::default());
     let group = node.start_group(keeping_nothing(group_options(&initial)), machine).unwrap();
-    let failure = eventually("the refusal", || status(&group).warning);
+    // The advice is another one while the others elect a leader.
+    let has_advice = |warning: &libraft::Error| warning.message.contains("remove the old one");
+    let failure = eventually("the refusal", || status(&group).warning.filter(has_advice));
     assert_eq!(failure.code, Code::InitialMembersConflict);
-    assert!(failure.message.contains("remove the old one"), "{}", failure.message);
     propose(&members[0].group, "the others do not mind").unwrap();
 
     let steps = [Change::remove(3), add_voter(&folder, 3)];

@@ -340,3 +340,13 @@ fn a_version_does_not_rise_beyond_that_of_a_program_that_was_rolled_back() {
         assert_eq!(world.status(3).machine_version, 0);
     }
 }
+
+#[test]
+fn an_emptied_node_is_told_when_its_group_has_no_leader_to_take_it_back() {
+    let mut world = World::formed(3);
+    world.crash(2);
+    empty(&mut world, 33);
+    world.run(&[&[1, 3]], 40);
+    let warning = world.status(3).warning.expect("it is refused");
+    assert!(warning.message.contains("It has no leader, and takes no node back"), "{warning}");
+}
