@@ -11,9 +11,13 @@ use super::meta::{recovered_formation_id, Meta};
 use super::start::FOLD_BYTES_MAX;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, RaftId, Uuid};
+use crate::ids::{NodeId, RaftId, Term, Uuid};
 use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
 use crate::status::{Member, MemberRole};
+
+/// A recovery raises the term by this much. An operator who compares logs for the next recovery then never prefers a disk of the
+/// formation before, whose members may have had later elections.
+const RECOVERY_TERMS: Term = 1_000_000;
 
 /// What the log of a stopped node says about a group.
 #[derive(Clone, Debug)]
@@ -92,7 +96,7 @@ pub fn recover_alone(
     meta.stop_reason.clear();
     let membership =
         Record::Membership { index: group.last_index, membership: membership.to_bytes() };
-    let term = group.hard_state.term.max(group.last_term()) + 1;
+    let term = group.hard_state.term.max(group.last_term()) + RECOVERY_TERMS;
     let hard_state = HardState { term, vote: 0, commit: group.last_index };
     // The formation comes first: an interrupted recovery must not leave a second quorum within the old one.
     Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])

@@ -169,3 +169,19 @@ fn a_restart_does_not_stop_a_group_that_has_gone_on_after_a_mistaken_recovery() 
     world.run(&[&[1, 2]], 150);
     assert_eq!(world.status(2).failure.map(|failure| failure.code), Some(Code::WrongIdentity));
 }
+
+#[test]
+fn the_log_of_a_recovered_group_ends_after_those_of_the_lost_members() {
+    let mut world = World::formed(3);
+    world.crash(1);
+    for _ in 0..3 {
+        world.crash(2);
+        world.restart(2).unwrap();
+        world.run(&[&[2, 3]], 40);
+    }
+    world.recover(1);
+    world.restart(1).unwrap();
+    world.run(&[&[1]], 2);
+    let last_term = |node_id| world.node(node_id).durable.recovered().last_term();
+    assert!(last_term(1) > last_term(3), "{} and {}", last_term(1), last_term(3));
+}
