@@ -44,7 +44,7 @@ pub struct Load {
 
 impl Load {
     pub fn drawn(random: &mut Random) -> Load {
-        let pause_max_ms = 200 << random.below(3);
+        let pause_max_ms = 200 << random.below(4);
         Load { pause_max_ms, reads: random.between(1, 7), waits: random.once_in(2) }
     }
 }

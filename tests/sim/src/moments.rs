@@ -83,7 +83,7 @@ impl Core {
         self.counters.count(moment.counters()[0]);
         if self.aims_at(moment) && (RARE.contains(&moment) || self.random.once_in(3)) {
             self.rest(moment);
-            let delay = self.random.skewed(0, 4 * MS);
+            let delay = self.random.below(2) * self.random.skewed(0, 4 * MS);
             self.after(delay, Event::Strike { moment, node });
         }
     }

@@ -3,7 +3,8 @@
 //! The world does not know the rules, and the checks do not know how a world is made. These observations
 //! connect the two, in the order in which they happened.
 
-use libraft::ids::{GroupId, Index, NodeId, RaftId, Uuid};
+use bytes::Bytes;
+use libraft::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 use libraft::log::{Lsn, Record, RecoveredGroup};
 use libraft::machine::{AppliedEntry, MachineKind};
 use libraft::{Completion, GroupStatus};
@@ -105,6 +106,8 @@ pub enum Observation<'a> {
     /// The status of a group after a turn of its node, and its voters there: the incoming and the outgoing
     /// half.
     Status { place: Place, group_id: GroupId, status: &'a GroupStatus, voters: [Vec<RaftId>; 2] },
+    /// A leader asks a member to confirm its reads, with a heartbeat that has this context.
+    ConfirmsRead { place: Place, group_id: GroupId, term: Term, to: RaftId, context: Bytes },
     /// A group was stopped on a node, and its data deleted there if `removed`.
     Stopped { place: Place, group_id: GroupId, removed: bool },
 

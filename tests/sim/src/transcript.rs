@@ -94,6 +94,9 @@ impl fmt::Display for Observation<'_> {
                 write!(f, "{place} of group {}: ", status.group_id)?;
                 show_status(f, status, voters)
             }
+            Observation::ConfirmsRead { place, group_id, to, .. } => {
+                write!(f, "{place} asks member {to} of group {group_id} to confirm reads")
+            }
             Observation::Stopped { place, group_id, removed } => {
                 let how = if *removed { "removes" } else { "stops" };
                 write!(f, "{place} {how} group {group_id}")

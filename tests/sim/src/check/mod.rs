@@ -22,6 +22,7 @@ mod linearizability;
 mod logs;
 mod machines;
 mod order;
+mod reads;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -34,6 +35,7 @@ use entries::{electorate_in, Meaning};
 use histories::{Formed, Histories, History};
 use logs::Logs;
 use machines::Machines;
+use reads::Reads;
 use state::Position;
 use transfers::Transfers;
 
@@ -55,6 +57,7 @@ pub struct Checks {
     machines: Machines,
     transfers: Transfers,
     calls: Calls,
+    reads: Reads,
     /// A forced change names these nodes, so they may vote without the state.
     forced: BTreeSet<(GroupId, NodeId)>,
 }
@@ -302,6 +305,9 @@ impl Judge for Checks {
                 self.histories.require_memory(*place, history, status)?;
                 self.commits.status(*place, history, status, voters, &self.logs)?;
                 self.elections.status(*place, history, status, &self.logs, &self.commits)
+            }
+            Observation::ConfirmsRead { place, group_id, term, to, context } => {
+                self.reads.asked(self.histories.of(*place, *group_id), *term, *to, context)
             }
             Observation::Stopped { place, group_id, .. } => {
                 self.ended(*place, *group_id);

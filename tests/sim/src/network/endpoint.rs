@@ -18,6 +18,7 @@ use libraft::runtime::Network;
 use libraft::transport::{ConnectedOpening, Inbound, Refuser, RollbackDetector, TransportStatus};
 use libraft::wire::handshake::{check_proof, decode_answer, wrong_incarnation};
 use libraft::wire::{frame, message, Frame, FrameKind, Hello, Intent, PeerInfo, Refuse, WireError};
+use raft::eraftpb::MessageType;
 
 use super::{address, node_at, parse, Arrival, ConnectionId, PipeEnd};
 use crate::event::MS;
@@ -277,6 +278,16 @@ impl Endpoint {
         Ok(actual)
     }
 
+    fn tell_of_read(&self, envelope: &Envelope) {
+        let PeerMessage::Raft(message) = &envelope.body else { return };
+        if message.get_msg_type() == MessageType::MsgHeartbeat && !message.context.is_empty() {
+            let (place, group_id, to) = (self.life.place, envelope.group_id, envelope.to);
+            let (term, context) = (message.term, message.context.clone());
+            let told = Observation::ConfirmsRead { place, group_id, term, to, context };
+            self.life.tell(move |see| see(&told));
+        }
+    }
+
     /// From now on the node must keep itself from voting, unless its disk cannot take the mark.
     fn told_of_rollback(&self) {
         let (mut core, place) = (self.core(), self.life.place);
@@ -454,6 +465,7 @@ impl Network for Endpoint {
         // A forwarded proposal is not a Raft message. It relies on the connection not to deliver anything
         // twice.
         let may_double = !matches!(envelope.body, PeerMessage::Propose { .. });
+        self.tell_of_read(envelope);
         self.core().watch_message(self.life.node, to, envelope);
         self.core().send(connection, bytes.flat().into_owned(), may_double)
     }

@@ -178,6 +178,17 @@ fn a_read_covers_acknowledged_writes_to_other_registers() {
 }
 
 #[test]
+fn a_leader_never_returns_to_an_earlier_read_context() {
+    let mut trial = Trial::begun();
+    let mut ask = |context: &'static str| {
+        let (place, context) = (place(1), context.into());
+        trial.see(Observation::ConfirmsRead { place, group_id: GROUP, term: 2, to: 2, context })
+    };
+    ["a", "a", "b"].into_iter().try_for_each(&mut ask).unwrap();
+    breaks("read context", ask("a"));
+}
+
+#[test]
 fn a_swap_of_which_nobody_knows_happens_at_any_time_after_its_call() {
     let read = |trial: &mut Trial, call, saw| {
         trial.call(1, call, Operation::Read { key: 1 }).unwrap();
