@@ -40,12 +40,15 @@ pub struct Load {
     reads: u64,
     /// A client waits for the end of a call before it makes the next one. Then all clients soon wait at a node that hangs.
     waits: bool,
+    /// Most proposals take a block of the journal or two, so that many barriers are written in pieces.
+    is_heavy: bool,
 }
 
 impl Load {
     pub fn drawn(random: &mut Random) -> Load {
         let pause_max_ms = 200 << random.below(4);
-        Load { pause_max_ms, reads: random.between(1, 7), waits: random.once_in(2) }
+        let (reads, waits, is_heavy) = (random.between(1, 7), random.once_in(2), random.once_in(3));
+        Load { pause_max_ms, reads, waits, is_heavy }
     }
 }
 
@@ -256,7 +259,10 @@ impl Caller {
     }
 
     fn drawn_padding(&self) -> usize {
-        self.hub.core().random.skewed(0, 4_000) as usize
+        match self.load.is_heavy {
+            true => self.draw(8_000) as usize,
+            false => self.hub.core().random.skewed(0, 4_000) as usize,
+        }
     }
 
     fn fresh_value(&self) -> u64 {

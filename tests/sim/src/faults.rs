@@ -54,6 +54,11 @@ impl World {
                 self.hub.count("stalled connections");
                 self.hub.core().stall(node, lasts / 2, lasts);
             }
+            Fault::LateCommit => {
+                self.hub.count("nodes that learn of commits late");
+                let until = self.now() + lasts;
+                self.hub.core().net.late_commits.insert(node, until);
+            }
             Fault::Disconnect => self.disconnect(node),
             Fault::PowerCut => self.down(node, true, lasts),
             Fault::Kill => self.down(node, false, lasts),

@@ -49,14 +49,14 @@ moments! {
     Joint => "in a joint configuration",
     Return => "while a node is two members",
     Restore => "while a snapshot is restored",
-    Search => "while a member asks for a state",
+    Search => "while a member lacks its state",
     Offer => "while an offered state waits",
 }
 
-/// Few worlds get to these, so every world aims at them, each time.
+/// Few worlds get to these, so every world aims at them each time, and tries to hold the node in them.
 const RARE: [Moment; 2] = [Moment::Search, Moment::Offer];
 /// These faults keep a node in its state while the others go on. Every world that aims has them.
-const HOLDS: [Fault; 3] = [Fault::Stall, Fault::Partition, Fault::Pause];
+const HOLDS: [Fault; 4] = [Fault::Stall, Fault::LateCommit, Fault::Partition, Fault::Pause];
 /// A barrier in one piece is a write and a sync.
 const ONE_PIECE_OPERATIONS: u64 = 2;
 
@@ -100,7 +100,6 @@ impl Core {
     pub fn watch_message(&mut self, node: usize, to: NodeId, envelope: &Envelope) {
         let moment = match &envelope.body {
             PeerMessage::Formation { .. } => Moment::Forming,
-            PeerMessage::StateWanted { .. } => Moment::Search,
             PeerMessage::Raft(message) => match message.get_msg_type() {
                 MessageType::MsgRequestVote => Moment::Campaign,
                 MessageType::MsgHeartbeat if !message.context.is_empty() => Moment::Read,
@@ -148,7 +147,7 @@ impl Core {
 impl World {
     /// A fault or an action hits a node in a short-lived state, or one of its peers.
     pub fn strike(&mut self, moment: Moment, node: usize) {
-        let fault = match self.random.below(10) {
+        let fault = match self.random.below(if RARE.contains(&moment) { 4 } else { 10 }) {
             0..=3 => self.random.pick(&HOLDS).copied().filter(|fault| self.swarm.allows(*fault)),
             4..=7 => self.swarm.pick(Family::Trouble, &mut self.random),
             _ => self.swarm.pick(Family::Action, &mut self.random),

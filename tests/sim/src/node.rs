@@ -123,7 +123,7 @@ pub struct Seen {
     role: libraft::Role,
     leader: Option<NodeId>,
     failed: bool,
-    warning: Option<Code>,
+    pub warning: Option<Code>,
     pub has_offer: bool,
     pub voters: [Vec<RaftId>; 2],
 }

@@ -41,7 +41,7 @@ macro_rules! faults {
 
 faults! {
     Constant: Loss Duplication Reordering SlowCallback FailingCallback PendingCallback Reentrant;
-    Trouble: Partition SlowLink Stall Disconnect PowerCut Kill Restart SlowDisk FullDisk WriteError
+    Trouble: Partition SlowLink Stall LateCommit Disconnect PowerCut Kill Restart SlowDisk FullDisk WriteError
         SyncError BitFlip ClockSkew ClockJump Pause;
     Action: Membership ForcedChange Transfer Snapshot Query StopGroup Wipe LostMajority MissingVolume
         OldImage LostState Forget Recover Backup Restore Upgrade Skip;

@@ -21,9 +21,16 @@ pub struct View {
     pub voters: [Vec<(RaftId, Place)>; 2],
     /// It has met another formation, and has stopped for good.
     pub has_stopped: bool,
+    /// It has said that it lacks its state, and has got none since.
+    lacks_state: bool,
 }
 
 impl View {
+    pub fn new(formation: Uuid, raft_id: RaftId) -> View {
+        let voters = Default::default();
+        View { formation, raft_id, commit: 0, voters, has_stopped: false, lacks_state: false }
+    }
+
     pub fn has_voters(&self) -> bool {
         !self.voters[0].is_empty()
     }
@@ -71,11 +78,15 @@ impl World {
         let members = self.group_on(node, group_id).filter(|_| !is_same);
         let members = members.and_then(|group| group.members().ok());
         let (place, known) = (self.nodes[node].place(), &mut self.nodes[node]);
-        let new =
-            View { formation, raft_id, commit: 0, voters: Default::default(), has_stopped: false };
-        let view = known.views.entry(group_id).or_insert(new);
+        let view = known.views.entry(group_id).or_insert(View::new(formation, raft_id));
         (view.formation, view.raft_id) = (formation, raft_id);
         view.commit = if status.first_index > 0 { commit_index } else { view.commit };
+        let mut problems = status.warning.iter().chain(&status.failure);
+        if problems.any(|problem| matches!(problem.code, Code::RestoreFailed | Code::Corrupted)) {
+            view.lacks_state = true;
+        } else if status.first_index > 0 && status.applied_index + 1 >= status.first_index {
+            view.lacks_state = false;
+        }
         if let Some(members) = members {
             let voter = |id: &RaftId| {
                 members.iter().find(|member| member.raft_id == *id).map(|m| (*id, place_of(m)))
@@ -153,11 +164,6 @@ impl World {
             let is_member = members.as_ref().is_none_or(|members| members.contains(&node.place()));
             Some(view.formation) == kept && view.has_voters() && is_member
         });
-        let lacks_state = |node: &Node| {
-            let Some(status) = self.status_on(node.index, group_id) else { return false };
-            let mut problems = status.warning.iter().chain(&status.failure);
-            problems.any(|problem| matches!(problem.code, Code::RestoreFailed | Code::Corrupted))
-        };
-        self.destroys_states && kept.is_some() && holders.all(|(node, _)| lacks_state(node))
+        self.destroys_states && kept.is_some() && holders.all(|(_, view)| view.lacks_state)
     }
 }

@@ -380,8 +380,12 @@ impl World {
                 continue;
             }
             self.hub.core().counters.note_change(hosted.seen.as_ref(), &seen);
-            if has_offer && hosted.seen.as_ref().is_none_or(|seen| !seen.has_offer) {
+            let is_new =
+                |has: fn(&Seen) -> bool| has(&seen) && !hosted.seen.as_ref().is_some_and(has);
+            if is_new(|seen| seen.has_offer) {
                 self.hub.core().reach(Moment::Offer, node);
+            } else if is_new(|seen| seen.warning == Some(Code::RestoreFailed)) {
+                self.hub.core().reach(Moment::Search, node);
             }
             hosted.seen = Some(seen);
             reports.push((status, voters));

@@ -278,6 +278,15 @@ impl Endpoint {
         Ok(actual)
     }
 
+    fn is_late_commit(&self, to: NodeId, envelope: &Envelope) -> bool {
+        let PeerMessage::Raft(message) = &envelope.body else { return false };
+        let kinds = [MessageType::MsgHeartbeat, MessageType::MsgAppend];
+        let core = self.core();
+        let is_late =
+            core.net.late_commits.get(&(to as usize - 1)).is_some_and(|end| core.now < *end);
+        is_late && kinds.contains(&message.get_msg_type()) && message.entries.is_empty()
+    }
+
     fn tell_of_read(&self, envelope: &Envelope) {
         let PeerMessage::Raft(message) = &envelope.body else { return };
         if message.get_msg_type() == MessageType::MsgHeartbeat && !message.context.is_empty() {
@@ -465,6 +474,9 @@ impl Network for Endpoint {
         // A forwarded proposal is not a Raft message. It relies on the connection not to deliver anything
         // twice.
         let may_double = !matches!(envelope.body, PeerMessage::Propose { .. });
+        if self.is_late_commit(to, envelope) {
+            return true;
+        }
         self.tell_of_read(envelope);
         self.core().watch_message(self.life.node, to, envelope);
         self.core().send(connection, bytes.flat().into_owned(), may_double)

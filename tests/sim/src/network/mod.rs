@@ -95,6 +95,8 @@ pub struct Net {
     positions: BTreeMap<(usize, usize), (LifeId, Lsn)>,
     /// A node with an older image of its directory reaches only these lives of other nodes.
     pub witnesses: BTreeMap<usize, Vec<LifeId>>,
+    /// Until when the messages to a node are lost that only tell it the commit index.
+    pub late_commits: BTreeMap<usize, Time>,
     next: u64,
 }
 
@@ -114,6 +116,7 @@ impl Net {
             pipe_breaks: Vec::new(),
             positions: BTreeMap::new(),
             witnesses: BTreeMap::new(),
+            late_commits: BTreeMap::new(),
             next: 1,
         }
     }
@@ -153,6 +156,7 @@ impl Net {
     pub fn heal(&mut self, until: Time) {
         let links = self.links.iter_mut().flatten().filter(|link| link.until <= until);
         links.for_each(|link| *link = Link::default());
+        self.late_commits.retain(|_, end| *end > until);
     }
 
     fn next(&mut self) -> u64 {

@@ -183,11 +183,10 @@ impl World {
             return false;
         };
         self.hub.count("groups recovered");
-        let (commit, voters) = (held.group.last_index, [vec![(raft_id, place)], Vec::new()]);
+        let mut view = View::new(formation, raft_id);
+        (view.commit, view.voters[0]) = (held.group.last_index, vec![(raft_id, place)]);
         let known = &mut self.nodes[node];
-        known
-            .views
-            .insert(group_id, View { formation, raft_id, commit, voters, has_stopped: false });
+        known.views.insert(group_id, view);
         known.has_voted_alone = true;
         self.groups[group].formations.push(formation);
         self.groups[group].recovered.push(formation);
