@@ -170,6 +170,7 @@ impl World {
         }
         let Some(running) = &mut known.running else { return false };
         running.reopen_after = reopen_after;
+        self.hub.core().nodes[node].is_closing = true;
         // The callback does nothing, because the world sees the end by itself.
         running.node.close_async(Box::new(|_| {}));
         true

@@ -59,6 +59,8 @@ pub struct NodeClock {
     rate: u64,
     /// A fault may take blocks of snapshots that arrive now.
     pub may_lose_blocks: bool,
+    /// It was told to close, so it has no use for what it still reads.
+    pub is_closing: bool,
     /// Its process is paused until then.
     pub paused_until: Time,
     /// The length of all its pauses, the present one included.
@@ -194,7 +196,7 @@ impl Core {
     /// Begins a node's life, with no turn due. 0 ends a life.
     pub fn set_life(&mut self, node: usize, life: LifeId) {
         let clock = &mut self.nodes[node];
-        clock.life = life;
+        (clock.life, clock.is_closing) = (life, false);
         clock.turn_at = Time::MAX;
         clock.turn_number += 1;
     }
@@ -211,6 +213,7 @@ impl NodeClock {
             shown_at: now,
             rate: EVEN_RATE,
             may_lose_blocks: false,
+            is_closing: false,
             paused_until: 0,
             paused_for: 0,
             writes_change: false,

@@ -102,7 +102,8 @@ impl PipeEnd {
         let core = self.life.hub.core();
         // Before this end closes the connection, it reads what it has no use for.
         let has_ended = core.net.pipes.get(&self.pipe).is_none_or(|pipe| pipe.ways[0].ended);
-        let may_lose_blocks = core.nodes[self.life.node].may_lose_blocks;
+        let node = &core.nodes[self.life.node];
+        let may_lose_blocks = node.may_lose_blocks || node.is_closing;
         drop(core);
         if self.side == 0 || has_ended {
             return;
