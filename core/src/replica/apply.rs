@@ -291,7 +291,7 @@ impl<C> Replica<C> {
     }
 
     fn wanted_by_machine(&self) -> Option<(Index, Index)> {
-        self.apply.wanted().filter(|_| self.persist.is_durable(self.skip_recorded_with))
+        self.apply.wanted().filter(|_| self.persist.is_durable(self.meta_recorded_with))
     }
 
     fn submit(&mut self, entries: &[Entry]) {

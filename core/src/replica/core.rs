@@ -143,8 +143,8 @@ pub struct Replica<C> {
     pub(super) trouble: Trouble,
     pub(super) reported_leadership: ReportedLeadership,
     pub(super) failure: Option<Error>,
-    /// The number of the effects that last recorded whether the machine has applied a skipped entry.
-    pub(super) skip_recorded_with: u64,
+    /// The number of the effects that must be durable before the state machine gets more entries.
+    pub(super) meta_recorded_with: u64,
     /// The state machine has failed, and gets nothing more. The replica only votes and acknowledges.
     pub(super) only_votes: bool,
 }
@@ -210,7 +210,7 @@ impl<C> Replica<C> {
             trouble: Trouble::default(),
             reported_leadership: ReportedLeadership::default(),
             failure: None,
-            skip_recorded_with: 0,
+            meta_recorded_with: 0,
             only_votes: false,
             options,
         }

@@ -127,7 +127,8 @@ fn begin<C>(replica: &mut Replica<C>) {
     let own = members.iter().position(|member| member.node_id == replica.options.node.node_id);
     let Some(own) = own else {
         // A node that joins later may well be started with the same options as the initial members.
-        replica.meta = Meta::new(replica.options.incarnation);
+        let Meta { incarnation, expects_empty_machine, .. } = replica.meta;
+        replica.meta = Meta { expects_empty_machine, ..Meta::new(incarnation) };
         return;
     };
     let raft_id = own as u64 + 1;

@@ -47,6 +47,8 @@ struct MetaRecord {
     stop_reason: String,
     #[prost(bool, tag = "15")]
     is_contested: bool,
+    #[prost(bool, tag = "16")]
+    expects_empty_machine: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -104,6 +106,8 @@ pub struct Meta {
     pub stop_reason: String,
     /// This formation had a leader when it last met another one, which may still exist.
     pub is_contested: bool,
+    /// No on-disk state machine has been opened with this log yet. So any state that one has is of another history.
+    pub expects_empty_machine: bool,
 }
 
 impl Meta {
@@ -168,6 +172,7 @@ impl Meta {
             forgotten: forgotten.collect(),
             stop_reason: self.stop_reason.clone(),
             is_contested: self.is_contested,
+            expects_empty_machine: self.expects_empty_machine,
         };
         record.encode_to_vec().into()
     }
@@ -208,6 +213,7 @@ impl Meta {
             forgotten,
             stop_reason: record.stop_reason,
             is_contested: record.is_contested,
+            expects_empty_machine: record.expects_empty_machine,
         })
     }
 }
@@ -323,6 +329,7 @@ mod tests {
             forgotten: BTreeMap::from([(Uuid([4; 16]), 3)]),
             stop_reason: "why".to_string(),
             is_contested: true,
+            expects_empty_machine: true,
         };
         assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);
         let formed = Meta { formation: Uuid([9; 16]), ..meta };

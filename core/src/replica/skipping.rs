@@ -159,7 +159,7 @@ impl<C> Replica<C> {
             meta.skipped_index = if is_first { index } else { meta.skipped_index.min(index) };
             meta.state_since = since;
         }
-        self.record_skip();
+        self.record_before_applying();
         if may_have_applied && self.apply.is_open {
             self.state_lost(has_applied_skipped(index), true);
         }
@@ -192,17 +192,17 @@ impl<C> Replica<C> {
     pub(super) fn trust_state(&mut self) {
         if self.meta.state_since != 0 {
             (self.meta.skipped_index, self.meta.state_since) = (0, 0);
-            self.record_skip();
+            self.record_before_applying();
         }
     }
 
-    /// The machine gets no entry until this is durable. Otherwise the next start could not tell whether it has applied the
-    /// skipped entry, or has gone past it.
-    fn record_skip(&mut self) {
+    /// Records what is known of the state machine, which gets no entry until that is durable. Otherwise the next start could not tell,
+    /// for example, whether it has applied a skipped entry or has gone past it.
+    pub(super) fn record_before_applying(&mut self) {
         self.out.records.push(Record::Meta(self.meta.to_bytes()));
         self.out.must_sync = true;
         self.persist.requires_sync();
-        self.skip_recorded_with = self.persist.next_number();
+        self.meta_recorded_with = self.persist.next_number();
     }
 }
 

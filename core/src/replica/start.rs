@@ -42,7 +42,9 @@ pub const FOLD_BYTES_MAX: u64 = 1 << 20;
 
 /// Restores a replica from its log. Without one, the group forms, or the replica waits to be added.
 pub fn recover<C>(replica: &mut Replica<C>, recovered: Option<&RecoveredGroup>) -> Result<()> {
+    let is_on_disk = replica.options.machine_kind == MachineKind::OnDisk;
     let Some(group) = recovered.filter(|group| !group.meta.is_empty()) else {
+        replica.meta.expects_empty_machine = is_on_disk;
         formation::start(replica);
         return Ok(());
     };
@@ -53,6 +55,7 @@ pub fn recover<C>(replica: &mut Replica<C>, recovered: Option<&RecoveredGroup>) 
     }
     check_identity(replica)?;
     if replica.meta.is_tombstone() {
+        replica.meta.expects_empty_machine = is_on_disk;
         let group = group.group_id;
         tracing::info!(group, "the group was forgotten on this node, which waits to be added");
         return Ok(());
@@ -148,7 +151,9 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     if replica.membership.is_joint() && is_on(Bug::ForgetTheOldHalf) {
         replica.membership = replica.membership.after_joint();
     }
-    replica.last_index_at_start = group.last_index;
+    // A restore that was interrupted replaces whatever the state machine has.
+    let is_new = replica.meta.expects_empty_machine && unrestored.is_none();
+    replica.last_index_at_start = if is_new { 0 } else { group.last_index };
     replica.apply = ApplyQueue::new(0, commit);
     replica.snapshots.start(group.compacted_index, group.last_index);
     replica.comparisons.start(group.last_index);
@@ -197,7 +202,7 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
         let group = replica.options.group.group_id;
         let message = match last_index {
             0 => format!(
-                "the state machine has applied up to index {machine_applied}, but this node has no log of group {group}. If its data \
+                "the state machine has applied up to index {machine_applied}, but this node had no log of group {group}. If its data \
                  directory is not mounted, mount it. If that was emptied, or the group forgotten, move the files of the state machine \
                  away and start again"
             ),
@@ -208,6 +213,9 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
             ),
         };
         return Err(Error::rejected(Code::MachineAhead, message));
+    }
+    if std::mem::take(&mut replica.meta.expects_empty_machine) && replica.meta.raft_id != 0 {
+        replica.record_before_applying();
     }
     // A snapshot that has arrived in the meantime replaces whatever the machine has.
     let Some(raft) = replica.raft.as_mut().filter(|_| replica.snapshots.installing.is_none())

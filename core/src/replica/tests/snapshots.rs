@@ -821,4 +821,13 @@ fn a_state_of_another_history_is_refused_however_long_it_takes_to_open() {
     world.step(3, Event::MachineOpened { applied_index: 8 });
     let failure = world.status(3).failure.expect("it is refused");
     assert!(failure.message.contains("move the files of the state machine away"), "{failure}");
+    // The log of the next start reaches beyond that index from the beginning.
+    world.crash(3);
+    world.restart_without_machine(3).unwrap();
+    world.step(3, Event::MachineOpened { applied_index: 8 });
+    assert_eq!(world.status(3).failure.map(|failure| failure.code), Some(Code::MachineAhead));
+    world.crash(3);
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 5);
+    assert_eq!(world.applied(3), world.applied(1));
 }
