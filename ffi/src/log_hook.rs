@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(set(LIBRAFT_LOG_OFF, None, &second), LIBRAFT_OK);
         log();
         let records = |received: &Received| received.records.lock().unwrap().clone();
-        let info = (LIBRAFT_LOG_INFO, "snapshot taken group=7 name=a\u{FFFD}b".to_string());
+        let info = (LIBRAFT_LOG_INFO, "snapshot taken group=7 name=a\\u{0}b".to_string());
         let debug = (LIBRAFT_LOG_DEBUG, "detail".to_string());
         assert_eq!(records(&second), [info.clone(), debug]);
         assert_eq!(records(&first), [info]);
