@@ -106,6 +106,7 @@ pub enum PeerMessage {
     /// | code | meaning |
     /// |---|---|
     /// | `Removed` | the receiver was removed |
+    /// | `UnknownMember` | follows `Removed` if a majority of the voters has the removal on disk |
     /// | `InitialMembersConflict` | the receiver cannot form the group with the sender |
     /// | `WrongIdentity` | the group was recovered without the receiver |
     /// | `GroupNotFound` | the sender has forgotten the group |

@@ -201,7 +201,7 @@ impl StoppedNode {
         if !even_if_formed && tombstone.is_some() {
             let message = format!(
                 "group {group_id} has formed, and its members may count on what this node holds. If it was removed from the \
-                 group, or the group was recovered without it, repeat this with --force"
+                 group, or the group was recovered without it, repeat this with --force. If this node is its only member, that deletes the group"
             );
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }

@@ -353,8 +353,8 @@ impl<C> Replica<C> {
             index: entry.index,
             membership: change.membership().clone(),
         });
-        if changes_voters {
-            // The leader waits for this record.
+        if !self.membership.is_joint() {
+            // The leader and removed replicas wait for this record.
             self.out.must_sync = true;
             self.persist.requires_sync();
         }
@@ -427,7 +427,7 @@ impl<C> Replica<C> {
     pub(super) fn complete_confirmed_changes(&mut self) {
         for position in (0..self.changes.len()).rev() {
             let Stage::Unconfirmed { index, term } = self.changes[position].stage else { continue };
-            if self.is_confirmed(index, term) {
+            if self.is_confirmed(index) {
                 let (call, completion) = (
                     self.changes.remove(position),
                     Completion { index, term, ..Completion::default() },

@@ -75,6 +75,11 @@ impl Comparisons {
             .map_or(0, |verdict| verdict.index)
     }
 
+    /// Whether the comparison at `index`, or a later one, has found the state of some member to be the right one.
+    pub fn has_majority_at(&self, index: Index) -> bool {
+        self.verdicts.values().any(|verdict| verdict.index >= index && !verdict.differs)
+    }
+
     fn has_told(&self, member: RaftId, index: Index) -> bool {
         self.hashes.get(&index).is_some_and(|hashes| hashes.contains_key(&member))
     }

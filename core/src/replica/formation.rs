@@ -15,6 +15,7 @@ use super::core::{Phase, Replica, ReplicaOptions};
 use super::event::InitialState;
 use super::membership::{ConfiguredRole, MachineVersion, Member, Membership};
 use super::meta::{formation_id, have_same_members, members_digest, Meta};
+use super::removal::Removal;
 use super::start;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
@@ -481,6 +482,7 @@ impl<C> Replica<C> {
             (Phase::Active, Code::GroupExists) => self.warn_of_rival(&message, Some(from)),
             (Phase::Active, Code::GroupNotFound) => self.member_forgotten(from),
             (Phase::Active | Phase::Removed(_), Code::Removed) => self.removal_confirmed_by(from),
+            (Phase::Removed(_), Code::UnknownMember) => self.removed(Removal::Confirmed),
             _ => self.drop_message("a refusal that makes no sense"),
         }
     }

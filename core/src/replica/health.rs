@@ -198,10 +198,11 @@ impl<C> Replica<C> {
             || self.leads() && !raft.commit_to_current_term()
     }
 
-    /// Whether this replica leads, or has heard from its leader within an election timeout. raft-rs forgets a leader only when it
-    /// campaigns, which a learner never does.
+    /// Whether this replica leads, or has had an append or a heartbeat within an election timeout. raft-rs forgets a leader only when it
+    /// campaigns, which a learner never does. Other messages do not count: their sender may have stopped leading.
     pub(super) fn hears_leader(&self) -> bool {
-        self.leader_id() != 0 && self.answers(self.leader_id())
+        let is_recent = |at| self.now - at <= self.options.node.election_ticks;
+        self.leads() || self.leader_id() != 0 && self.past_commit.heard_at.is_some_and(is_recent)
     }
 
     /// The last report of the leader that this replica follows.
@@ -221,6 +222,7 @@ impl<C> Replica<C> {
             can_stop: self.survives_without(member),
             is_unheard: has_led_for_long && !self.answers(member),
             is_stalled: self.is_stalled(),
+            is_confirmed: self.is_membership_confirmed(),
             is_left_behind: self.has_left_behind(member),
             successor: self.successor_of_leaving_leader().unwrap_or(0),
             released_index: self.released_index(member),
@@ -261,7 +263,8 @@ impl<C> Replica<C> {
             |(_, at, _): (Term, u64, LeaderReport)| lost_at.is_none_or(|lost| at > lost + 1);
         match &self.phase {
             Phase::Active if self.leads() => self.survives_without(self.meta.raft_id),
-            Phase::Active if is_learner && self.leader_report().is_none() => true,
+            // Any other learner may be a voter in the joint configuration that others are still in.
+            Phase::Active if own.is_none() => true,
             Phase::Active => {
                 self.leader_report().is_some_and(|report| report.can_stop)
                     && (is_learner || self.peer_health.of_leader.is_some_and(is_recent))
@@ -282,9 +285,13 @@ impl<C> Replica<C> {
                 })
         };
         let votes = |member: &Member| member.role() == ConfiguredRole::Voter || member.outgoing;
-        !self.membership.get(member).is_some_and(votes)
-            || self.voters_beyond_majority(member).is_some()
-                && self.membership.voters().any(can_lead)
+        match self.membership.get(member).is_some_and(votes) {
+            true => {
+                self.voters_beyond_majority(member).is_some()
+                    && self.membership.voters().any(can_lead)
+            }
+            false => self.is_membership_confirmed(),
+        }
     }
 
     /// Whether a voter stores entries, and it and a candidate can connect to each other. They need not while a third one leads.

@@ -48,7 +48,8 @@ impl<C> Replica<C> {
             // An earlier snapshot waits for the next start. The leader would send this one again and again.
             return self.fail(failure);
         }
-        if self.is_removed() || is_installing {
+        // A removed replica takes it too. A leader that is still in the joint configuration may need its acknowledgements.
+        if is_installing {
             return;
         }
         let Some(raft) = self.raft.as_ref() else { return };

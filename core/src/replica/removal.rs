@@ -53,11 +53,11 @@ impl<C> Replica<C> {
         let own = self.meta.raft_id;
         // Any node can make up a raft id, so the set grows only by those of members.
         members.extend(self.membership.get(from).map(|member| member.raft_id));
-        // A replica that has missed the whole change does not know the voters, and would wait for ever.
-        let has_missed_it =
-            self.membership.get(own).is_none_or(|own| own.role() != ConfiguredRole::Leaving)
-                && !self.membership.is_dead(own);
-        match has_missed_it || self.is_majority_of_others(own, |id| members.contains(&id)) {
+        // A replica that has missed the whole change does not know the voters. It waits for the word of their leader.
+        let is_leaving =
+            self.membership.get(own).is_some_and(|own| own.role() == ConfiguredRole::Leaving);
+        let knows_voters = is_leaving || self.membership.is_dead(own);
+        match knows_voters && self.is_majority_of_others(own, |id| members.contains(&id)) {
             true => self.removed(Removal::Confirmed),
             false => self.removed(Removal::Unconfirmed(members)),
         }
@@ -126,6 +126,14 @@ impl<C> Replica<C> {
     pub(super) fn confirm_removal(&mut self, peer: PeerIdentity, from: RaftId) {
         if self.persist.is_durable(self.configuration_number) {
             self.refuse_peer(peer, from, Code::Removed, "this replica was removed from the group");
+            if self.is_membership_confirmed() {
+                self.refuse_peer(
+                    peer,
+                    from,
+                    Code::UnknownMember,
+                    "the group no longer needs this replica",
+                );
+            }
         }
     }
 

@@ -165,6 +165,8 @@ pub struct LeaderReport {
     pub is_stalled: bool,
     /// The member's state machine has failed, and a majority has gone on without it.
     pub is_left_behind: bool,
+    /// A majority of the voters has the membership as of `commit_index` on disk: see `confirmation.rs`.
+    pub is_confirmed: bool,
     /// The voter that is to campaign when the leader has given up its vote; 0 if there is none.
     pub successor: RaftId,
     /// A member whose state machine has failed may compact its log up to here: see `released_log.rs`.
@@ -175,6 +177,7 @@ const CAN_STOP: u64 = 1;
 const IS_UNHEARD: u64 = 2;
 const IS_STALLED: u64 = 4;
 const IS_LEFT_BEHIND: u64 = 8;
+const IS_CONFIRMED: u64 = 16;
 
 impl LeaderReport {
     pub fn write(self, heartbeat: &mut Message) {
@@ -185,7 +188,8 @@ impl LeaderReport {
         heartbeat.commit_term = flag(self.can_stop, CAN_STOP)
             | flag(self.is_unheard, IS_UNHEARD)
             | flag(self.is_stalled, IS_STALLED)
-            | flag(self.is_left_behind, IS_LEFT_BEHIND);
+            | flag(self.is_left_behind, IS_LEFT_BEHIND)
+            | flag(self.is_confirmed, IS_CONFIRMED);
         heartbeat.priority = i64::try_from(self.successor).unwrap_or(0);
         heartbeat.request_snapshot = self.released_index;
     }
@@ -200,6 +204,7 @@ impl LeaderReport {
             is_unheard: has(IS_UNHEARD),
             is_stalled: has(IS_STALLED),
             is_left_behind: has(IS_LEFT_BEHIND),
+            is_confirmed: has(IS_CONFIRMED),
             successor: u64::try_from(heartbeat.priority).unwrap_or(0),
             released_index: heartbeat.request_snapshot,
         }

@@ -175,9 +175,8 @@ impl<C> Replica<C> {
 
     /// Whether a comparison has found that this replica's state differs, and that the state of another member does not.
     pub(super) fn is_outvoted(&self) -> bool {
-        let differs = |raft_id| self.comparisons.different_at(raft_id) > 0;
-        differs(self.meta.raft_id)
-            && self.membership.members.iter().any(|member| !differs(member.raft_id))
+        let index = self.comparisons.different_at(self.meta.raft_id);
+        index > 0 && self.comparisons.has_majority_at(index)
     }
 
     /// The member that was asked has no state either. Asks the next one at the next tick.

@@ -448,7 +448,9 @@ fn a_leader_that_gives_up_its_vote_is_replaced_without_an_election_timeout() {
             world.quiesce();
             let leader = world.status(2).leader.map(|leader| leader.node_id);
             assert!(leader.is_some_and(|leader| leader != 1), "{count} members, {role:?}");
-            assert!(world.has_succeeded(changed) && world.has_succeeded(call));
+            assert!(world.has_succeeded(call));
+            world.settle();
+            assert!(world.has_succeeded(changed));
         }
     }
 }

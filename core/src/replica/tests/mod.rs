@@ -2,6 +2,7 @@
 
 mod calls;
 mod comparison;
+mod confirmation;
 mod flow;
 mod formation;
 mod fuzz;

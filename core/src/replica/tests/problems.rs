@@ -115,7 +115,8 @@ fn a_learner_notices_that_its_leader_is_gone() {
     world.crash(1);
     live(&mut world, 12, &[], &[]);
     assert_eq!(problems(&world, 3), "the group has no leader: node 1 at host1:1 does not answer");
-    assert!(condition(&world, 3).can_stop && !condition(&world, 2).can_stop);
+    // Without a leader it cannot tell whether a voter still counts on it, from before a demotion.
+    assert!(!condition(&world, 3).can_stop && !condition(&world, 2).can_stop);
 }
 
 #[test]

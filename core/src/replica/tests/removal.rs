@@ -249,7 +249,7 @@ fn the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded() {
     let mut world = World::formed(3);
     (4..=6).for_each(|node_id| world.add(options(node_id, &[])).unwrap());
     let moved = world.change(1, (4..=6).map(voter).chain((1..=3).map(Change::remove)).collect());
-    world.run_until_done(moved);
+    world.run_until(|world| world.is_done(moved));
     assert!(world.has_succeeded(moved));
     // The new voters lose their power at the same moment.
     (1..=6).for_each(|node_id| world.crash(node_id));
@@ -263,7 +263,7 @@ fn the_leader_may_die_as_soon_as_it_has_replaced_a_lost_voter() {
     world.crash(3);
     world.add(options(4, &[])).unwrap();
     let replaced = world.change(1, vec![voter(4), Change::remove(3)]);
-    world.run_until_done(replaced);
+    world.run_until(|world| world.is_done(replaced));
     assert!(world.has_succeeded(replaced));
     world.crash(1);
     assert!(world.serves(&[2, 4]));

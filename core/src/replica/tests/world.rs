@@ -483,10 +483,10 @@ impl World {
         }
     }
 
-    /// Runs all nodes, one message at a time, until a call is done. What is sent at that moment is still in the network.
-    pub fn run_until_done(&mut self, call: u64) {
+    /// Runs all nodes, one message at a time, until a condition holds. What is sent at that moment is still in the network.
+    pub fn run_until(&mut self, holds: impl Fn(&World) -> bool) {
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
-        while !self.is_done(call) {
+        while !holds(self) {
             let mut act = |id: &NodeId| self.sync(*id) || self.work(*id) || self.transfer(*id);
             if !nodes.iter().any(&mut act) {
                 match self.network.pop_front() {

@@ -77,7 +77,9 @@ fn accept(node: &NodeHandle, peer: PeerIdentity, begin: &Begin) -> Result<Arc<Gr
         return Err(Error::rejected(Code::UnknownMember, message));
     }
     // A machine that fails at an entry does so after every start. If the group has gone on, only a snapshot gets it past that entry.
-    if let Some(error) = group.check_in_service().err().filter(|e| e.code != Code::ApplyFailed) {
+    // A removed replica may still be needed to commit.
+    let is_final = |error: &Error| !matches!(error.code, Code::ApplyFailed | Code::Removed);
+    if let Some(error) = group.check_in_service().err().filter(is_final) {
         return Err(error);
     }
     let status = group.status();
