@@ -16,7 +16,7 @@ impl World {
         self.crash(node, false, SECOND);
         self.wipe(node);
         let random = &mut self.random;
-        let breaks = (0..3).map(|_| random.skewed(500, 100_000)).collect();
+        let breaks = (0..3).map(|_| random.skewed(8_000, 100_000)).collect();
         self.hub.core().net.pipe_breaks = breaks;
         self.wait_until_equal(judge);
         self.hub.core().net.pipe_breaks.clear();

@@ -120,16 +120,16 @@ pub const TABLE: &[Row] = &[
         Bug::PassOverAFailedSync,
         &[core("log::tests::space", "a_failed_sync_is_final"), worlds(200)],
     ),
-    row(Bug::SameSaltAfterRecycling, &[LOG, POWER_CUT, worlds(10)]),
-    row(Bug::ReleaseBeforeTheCheckpointIsSynced, &[LOG, POWER_CUT, worlds(10)]),
-    row(Bug::ReuseReadContexts, &[core("replica::tests::calls", "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began")]),
+    row(Bug::SameSaltAfterRecycling, &[LOG, POWER_CUT, worlds(40)]),
+    row(Bug::ReleaseBeforeTheCheckpointIsSynced, &[LOG, POWER_CUT, worlds(40)]),
+    row(Bug::ReuseReadContexts, &[core("replica::tests::calls", "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began"), worlds(40)]),
     row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log")]),
-    row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader")]),
-    row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state")]),
-    row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens")]),
-    row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader")]),
-    row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id")]),
-    row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node")]),
+    row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader"), worlds(570)]),
+    row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state"), worlds(40)]),
+    row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens"), worlds(570)]),
+    row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader"), worlds(570)]),
+    row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id"), worlds(40)]),
+    row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node"), worlds(200)]),
     row(Bug::ServeASecondFormation, &[core("replica::tests::rivals", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it")]),
     row(Bug::StartFromASnapshotWithASkippedEntry, &[core("replica::tests::skipping", "a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored")]),
     row(Bug::SucceedBeforeTheVotersKnow, &[core("replica::tests::removal", "the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded")]),
@@ -145,7 +145,7 @@ pub const TABLE: &[Row] = &[
             POWER_CUT,
         ],
     ),
-    row(Bug::ReplayTheCheckpointOverTheJournal, &[LOG, POWER_CUT, worlds(10)]),
+    row(Bug::ReplayTheCheckpointOverTheJournal, &[LOG, POWER_CUT, worlds(40)]),
     row(
         Bug::TakeDamageForATornEnd,
         &[core(
@@ -161,12 +161,12 @@ pub const TABLE: &[Row] = &[
                 "transport::tests::refusals",
                 "of_two_copies_of_a_directory_the_second_must_stop_and_the_first_goes_on",
             ),
-            worlds(10),
+            worlds(200),
         ],
     ),
     row(
         Bug::VoteAfterARollback,
-        &[core("transport::tests::refusals", "a_node_whose_data_directory_was_set_back_is_refused")],
+        &[core("transport::tests::refusals", "a_node_whose_data_directory_was_set_back_is_refused"), worlds(40)],
     ),
     row(
         Bug::StartWithAMarkedDirectory,
@@ -174,7 +174,7 @@ pub const TABLE: &[Row] = &[
             suite: Suite::Nodes,
             module: "directories",
             name: "a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force",
-        }],
+        }, worlds(40)],
     ),
     row(
         Bug::ObeyAnyNode,
@@ -203,7 +203,7 @@ pub const TABLE: &[Row] = &[
         Bug::BelieveAnyClaim,
         &[
             core("transport::tests::secure", "who_is_not_the_node_that_it_says_it_is_is_refused"),
-            worlds(10),
+            worlds(40),
         ],
     ),
     row(
@@ -228,7 +228,7 @@ pub const TABLE: &[Row] = &[
         &[core(
             "snapshot::exchange::tests",
             "a_transfer_goes_on_where_it_was_interrupted_even_after_a_restart",
-        ), worlds(40)],
+        ), worlds(570)],
     ),
     row(
         Bug::TrustBlocksFoundAtTheStart,
@@ -241,10 +241,10 @@ pub const TABLE: &[Row] = &[
         Bug::KeepUnusedBlocks,
         &[
             core("snapshot::store::tests", "a_writer_dropped_before_it_is_finished_leaves_nothing"),
-            worlds(10),
+            worlds(40),
         ],
     ),
-    row(Bug::LeaveWhatCouldNotBeDeleted, &[worlds(10)]),
+    row(Bug::LeaveWhatCouldNotBeDeleted, &[worlds(40)]),
     row(
         Bug::ReadDamagedBlocks,
         &[
@@ -252,7 +252,7 @@ pub const TABLE: &[Row] = &[
                 "snapshot::store::tests",
                 "any_damaged_byte_of_a_block_is_found_before_a_byte_of_it_is_read",
             ),
-            worlds(110),
+            worlds(570),
         ],
     ),
     row(
@@ -283,7 +283,7 @@ pub const TABLE: &[Row] = &[
             "a_power_cut_while_a_new_group_begins_with_a_backup_costs_nothing",
         )],
     ),
-    row(Bug::AcknowledgeBeforeTheBarrier, &[REPLICA, worlds(10)]),
+    row(Bug::AcknowledgeBeforeTheBarrier, &[REPLICA, worlds(40)]),
     row(
         Bug::TellOfATermBeforeItIsDurable,
         &[core(
@@ -291,9 +291,9 @@ pub const TABLE: &[Row] = &[
             "a_lone_voter_tells_its_learner_of_no_term_that_a_power_cut_can_take_back",
         )],
     ),
-    row(Bug::ForgetTheVote, &[TRANSCRIPTS, worlds(10)]),
-    row(Bug::ForgetTheTerm, &[REPLICA, worlds(100)]),
-    row(Bug::CommitWithoutAQuorum, &[REPLICA, worlds(10)]),
+    row(Bug::ForgetTheVote, &[TRANSCRIPTS, worlds(40)]),
+    row(Bug::ForgetTheTerm, &[REPLICA, worlds(40)]),
+    row(Bug::CommitWithoutAQuorum, &[REPLICA, worlds(40)]),
     row(
         Bug::TrustACommitBeyondTheLog,
         &[core("replica::tests::messages", "a_heartbeat_that_commits_beyond_the_log_is_refused")],
@@ -305,10 +305,10 @@ pub const TABLE: &[Row] = &[
                 "replica::tests::members",
                 "a_membership_that_was_not_recorded_is_found_in_the_log_at_the_start",
             ),
-            worlds(40),
+            worlds(200),
         ],
     ),
-    row(Bug::LoseTheMembershipOfASnapshot, &[REPLICA, worlds(40)]),
+    row(Bug::LoseTheMembershipOfASnapshot, &[REPLICA, worlds(200)]),
     row(Bug::CountTheVotesOfLearners, &[REPLICA, worlds(40)]),
     row(
         Bug::ForgetTheOldHalf,
@@ -325,20 +325,20 @@ pub const TABLE: &[Row] = &[
         &[core("replica::tests::members", "a_group_of_one_grows_to_three"), worlds(40)],
     ),
     row(Bug::ReuseRaftIds, &[REPLICA]),
-    row(Bug::IgnoreTheIncarnation, &[REPLICA, worlds(100)]),
+    row(Bug::IgnoreTheIncarnation, &[REPLICA, worlds(40)]),
     row(
         Bug::BeginAtVersionZero,
         &[core(
             "replica::tests::formation",
             "the_first_entry_has_the_newest_version_that_all_initial_members_understand",
-        )],
+        ), worlds(40)],
     ),
     row(
         Bug::GrowFromAListOfOne,
         &[core(
             "replica::tests::initial_members",
             "a_group_that_was_started_with_a_list_of_one_grows_only_once_it_is_started_without",
-        )],
+        ), worlds(40)],
     ),
     row(
         Bug::FormBeforeAllHaveStoredAll,
@@ -347,8 +347,8 @@ pub const TABLE: &[Row] = &[
             "a_member_that_was_wiped_while_the_group_formed_is_refused_with_a_reason",
         )],
     ),
-    row(Bug::ApplyTwiceAfterARestart, &[REPLICA, worlds(10)]),
-    row(Bug::SkipAnEntryAfterARestart, &[REPLICA, worlds(10)]),
+    row(Bug::ApplyTwiceAfterARestart, &[REPLICA, worlds(40)]),
+    row(Bug::SkipAnEntryAfterARestart, &[REPLICA, worlds(40)]),
     row(Bug::DateASnapshotAhead, &[REPLICA, worlds(200)]),
     row(Bug::CompactBeyondTheApplied, &[REPLICA, worlds(40)]),
     row(
@@ -359,7 +359,7 @@ pub const TABLE: &[Row] = &[
                 module: "damaged_snapshots",
                 name: "a_member_that_joined_with_an_older_snapshot_gets_that_state_again_in_a_quiet_group",
             },
-            worlds(40),
+            worlds(200),
         ],
     ),
     row(
@@ -376,7 +376,7 @@ pub const TABLE: &[Row] = &[
             "a_snapshot_that_was_installed_but_not_restored_is_restored_at_the_start",
         )],
     ),
-    row(Bug::ReuseProposalIds, &[REPLICA, worlds(200)]),
+    row(Bug::ReuseProposalIds, &[REPLICA, worlds(40)]),
     row(
         Bug::ReuseReadIds,
         &[core(
@@ -391,12 +391,11 @@ pub const TABLE: &[Row] = &[
                 "replica::tests::calls",
                 "what_was_on_its_way_when_a_connection_was_lost_is_sent_again_and_applied_once",
             ),
-            worlds(40),
         ],
     ),
-    row(Bug::RejectWhatIsUnknown, &[REPLICA, worlds(100)]),
-    row(Bug::ProposeAgainWhatMayBeApplied, &[REPLICA, worlds(10)]),
-    row(Bug::AnswerAnotherCall, &[REPLICA, worlds(10)]),
+    row(Bug::RejectWhatIsUnknown, &[REPLICA, worlds(40)]),
+    row(Bug::ProposeAgainWhatMayBeApplied, &[REPLICA, worlds(40)]),
+    row(Bug::AnswerAnotherCall, &[REPLICA, worlds(40)]),
     row(Bug::LoseWhatWasOverwritten, &[REPLICA, worlds(40)]),
     row(
         Bug::AdmitAnyBytes,
@@ -412,10 +411,10 @@ pub const TABLE: &[Row] = &[
                 "replica::tests::calls",
                 "a_read_waits_until_this_nodes_machine_has_applied_what_was_committed_before_it",
             ),
-            worlds(10),
+            worlds(40),
         ],
     ),
-    row(Bug::ReadBeforeACommitInTheTerm, &[REPLICA, worlds(260)]),
+    row(Bug::ReadBeforeACommitInTheTerm, &[REPLICA, worlds(200)]),
     row(
         Bug::ReadWithoutAQuorum,
         &[core("replica::tests::calls", "a_leader_that_is_cut_off_serves_no_reads")],
@@ -456,11 +455,11 @@ pub const TABLE: &[Row] = &[
         )],
     ),
     row(Bug::TrustAMachineThatOpens, &[core("replica::tests::skipping", "a_machine_that_opens_after_the_decision_does_not_keep_a_skipped_entry")]),
-    row(Bug::SendASnapshotFromBeforeARepair, &[core("replica::tests::recovery", "a_new_member_joins_although_the_newest_snapshot_names_the_lost_members"), worlds(40)]),
+    row(Bug::SendASnapshotFromBeforeARepair, &[core("replica::tests::recovery", "a_new_member_joins_although_the_newest_snapshot_names_the_lost_members"), worlds(570)]),
     row(Bug::RecoverWithAnOldMembership, &[core("replica::tests::recovery", "entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit")]),
     row(Bug::IgnoreTheVersionOfASnapshot, &[core("replica::tests::returning", "an_old_program_is_refused_when_it_joins_by_a_snapshot")]),
-    row(Bug::OfferLeadershipBlindly, &[core("replica::tests::handover", "a_sick_leader_passes_over_a_member_whose_machine_has_failed")]),
-    row(Bug::KeepTheLogOfAFailedMachine, &[core("replica::tests::released_log", "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start")]),
+    row(Bug::OfferLeadershipBlindly, &[core("replica::tests::handover", "a_sick_leader_passes_over_a_member_whose_machine_has_failed"), worlds(570)]),
+    row(Bug::KeepTheLogOfAFailedMachine, &[core("replica::tests::released_log", "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start"), worlds(200)]),
     row(
         Bug::KeepASickLeader,
         &[
@@ -468,7 +467,7 @@ pub const TABLE: &[Row] = &[
                 "replica::tests::handover",
                 "a_leader_whose_disk_hangs_hands_over_and_the_others_serve",
             ),
-            worlds(220),
+            worlds(40),
         ],
     ),
     row(
