@@ -252,7 +252,9 @@ fn a_node_with_a_wrong_key_says_so() {
     cluster.members.remove(2).0.close().expect("it closes");
     cluster.key = libraft::generate_cluster_key().expect("a key is made");
     let node = cluster.open(3);
-    assert_eq!(cluster.refused(3, &["health"]), "no group runs on this node\n");
+    let problems = cluster.refused(3, &["health"]);
+    assert!(problems.starts_with("group 7: this node is a voter, but the program has not started"));
+    assert!(problems.ends_with("no group runs on this node\n"), "{problems}");
     cluster.join(node, &[]);
     cluster.until(3, &["health"], "it does not use a cluster key that this node has");
 }
