@@ -233,7 +233,7 @@ impl<C> Replica<C> {
             Reason::Full
         } else if self.has_no_state() || self.machine_stuck_since().is_some() {
             Reason::Machine
-        } else if self.snapshots.failure.is_some() || self.is_outvoted() {
+        } else if self.cannot_send_state() {
             Reason::Snapshots
         } else if self.peer_health.has_above(self.options.group.priority) {
             Reason::Preferred
@@ -251,6 +251,11 @@ impl<C> Replica<C> {
         if let Some(raft) = self.raft.as_mut() {
             raft.transfer_leader(successor);
         }
+    }
+
+    /// A disk that has just become full makes snapshots fail too. It gets an election timeout to recover.
+    fn cannot_send_state(&self) -> bool {
+        self.snapshots.failure.is_some() && !self.trouble.refuses_entries() || self.is_outvoted()
     }
 
     fn has_no_state(&self) -> bool {
