@@ -119,9 +119,9 @@ WITHOUT ?=
 sim: ## one simulated world: SEED=1 STEPS=10000 WITHOUT=loss,kill
 	@$(SIM) --seed $(SEED) --steps $(STEPS) --without "$(WITHOUT)"
 
-MINUTES ?= 20
-test-long: build ## simulate for MINUTES=20, and count how often each short-lived state was reached
-	@$(SIM) --long --minutes $(MINUTES) --steps $(STEPS)
+SIM_MINUTES ?= 20
+test-long: build ## simulate for SIM_MINUTES=20, and count how often each short-lived state was reached
+	@$(SIM) --long --minutes $(SIM_MINUTES) --steps $(STEPS)
 
 sim-long: ## simulate one world after the other, until stopped
 	@$(SIM) --long --steps $(STEPS)
