@@ -202,7 +202,9 @@ impl<C> Replica<C> {
     /// campaigns, which a learner never does. Other messages do not count: their sender may have stopped leading.
     pub(super) fn hears_leader(&self) -> bool {
         let is_recent = |at| self.now - at <= self.options.node.election_ticks;
-        self.leads() || self.leader_id() != 0 && self.past_commit.heard_at.is_some_and(is_recent)
+        // A leader that has removed itself has no route.
+        let is_known = || self.route(self.leader_id()).is_some();
+        self.leads() || self.past_commit.heard_at.is_some_and(is_recent) && is_known()
     }
 
     /// The last report of the leader that this replica follows.
