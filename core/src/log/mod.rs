@@ -539,7 +539,10 @@ impl Log {
     /// Writes what is still in memory, seals the journal and closes sled. The directory can be opened again
     /// when this returns. Finish all barriers and jobs first: if a barrier is still under way, nothing can be
     /// written.
+    ///
+    /// **Errors**: `NoSpace` if the disk has no room for the last records; those of a barrier.
     pub fn close(mut self) -> Result<()> {
+        let appended_lsn = self.appended_lsn;
         if !self.is_sealed {
             self.put_seal();
         }
@@ -548,7 +551,12 @@ impl Log {
             None => self.check(),
         };
         self.checkpoint.store().close()?;
-        sealed.map(|_| ())
+        if sealed? < appended_lsn {
+            let message = "the disk is full, so the last records of the log were not written. None of them had been acknowledged: \
+                           free space, and open the node again";
+            return Err(Error::rejected(Code::NoSpace, message));
+        }
+        Ok(())
     }
 
     fn put_seal(&mut self) {
