@@ -7,12 +7,13 @@ use super::block::{BlockHash, BlockSizes};
 use super::catalog::Catalog;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::store::{
-    block_name, parse_group_id, parse_manifest_name, SnapshotStore, BLOCKS, MANIFESTS, PARTIAL,
+    block_name, mark_name, parse_group_id, parse_manifest_name, SnapshotStore, BLOCKS, MANIFESTS,
+    PARTIAL,
 };
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Uuid};
 use crate::log::RecoveredGroup;
-use crate::replica::{has_forgotten, may_hold_skipped};
+use crate::replica::{has_forgotten, is_tombstone, may_hold_skipped};
 use crate::storage::Storage;
 
 /// After so many attempts, a manifest that cannot be read counts as damaged.
@@ -120,6 +121,13 @@ impl SnapshotStore {
                 continue;
             }
             let held = recovered.iter().find(|held| held.group_id == group_id);
+            if held.is_some_and(has_forgotten) {
+                // It may be of the forgotten history, or the first one of the new. The mark keeps its blocks for the next transfer.
+                // Without space for the mark, the blocks are sent again.
+                let _ = self.storage().put(&mark_name(group_id), &Index::MIN.to_le_bytes());
+                self.storage().remove(&name)?;
+                continue;
+            }
             let found = match self.load(&name, group_id, snapshot) {
                 Ok(manifest) => {
                     let fits = held.is_some_and(|held| fits(held, &manifest));
@@ -211,7 +219,7 @@ impl SnapshotStore {
 /// left.
 fn is_orphaned(group_id: GroupId, recovered: &[RecoveredGroup]) -> bool {
     !recovered.is_empty()
-        && recovered.iter().all(|held| held.group_id != group_id || has_forgotten(held))
+        && recovered.iter().all(|held| held.group_id != group_id || is_tombstone(held))
 }
 
 /// Whether a state machine restored from the snapshot can continue with this log. It can if the log contains
