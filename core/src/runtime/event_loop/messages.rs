@@ -27,6 +27,8 @@ pub(super) struct Peers {
     pub(super) changed: bool,
     /// Peers whose lost connection the log file has reported: once each.
     lost: BTreeSet<NodeId>,
+    /// Connected nodes that are no members. Their connection is logged when they become one.
+    strangers: BTreeSet<NodeId>,
     /// Nodes that answer at the address of a silent member, but with another data directory.
     emptied: Vec<EmptiedNode>,
     /// What the replicas were last told.
@@ -112,7 +114,10 @@ impl EventLoop {
                 }
                 match self.peers.lost.remove(&peer) {
                     // Any node can have itself dialed, as often as it likes.
-                    false if !self.is_member(peer) => tracing::debug!(node, peer, "connected"),
+                    false if !self.is_member(peer) => {
+                        self.peers.strangers.insert(peer);
+                        tracing::debug!(node, peer, "connected");
+                    }
                     true => tracing::info!(node, peer, "connected again"),
                     false => tracing::info!(node, peer, "connected"),
                 }
@@ -120,6 +125,7 @@ impl EventLoop {
             Inbound::Disconnected { node_id: peer } => {
                 let node = self.node.identity.node_id;
                 self.node.peer_addresses.lock().remove(&peer);
+                self.peers.strangers.remove(&peer);
                 if self.is_member(peer)
                     && self.peers.lost.insert(peer)
                     && !self.shutdown.has_begun()
@@ -264,6 +270,11 @@ impl EventLoop {
         let known: HashSet<NodeId> = known.map(|(peer, _)| peer.node_id).collect();
         peers.retain(|(peer, _)| !peer.incarnation.is_nil() || !known.contains(&peer.node_id));
         peers.extend(self.peers.emptied.iter().map(|node| (node.identity(), node.address.clone())));
+        for peer in peers.iter().map(|(peer, _)| peer.node_id) {
+            if self.peers.strangers.remove(&peer) {
+                tracing::info!(node = self.node.identity.node_id, peer, "connected");
+            }
+        }
         self.network.set_peers(&peers);
     }
 }
