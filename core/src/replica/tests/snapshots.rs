@@ -45,6 +45,28 @@ fn a_replica_that_lags_behind_the_log_gets_a_snapshot() {
 }
 
 #[test]
+fn a_snapshot_brings_the_members_that_were_added_meanwhile() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![learner(4)]);
+    for _ in 0..5 {
+        world.settle();
+    }
+    let index = world.outcome(added).as_ref().unwrap().index;
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    world.settle();
+    assert!(world.status(1).first_index > index, "the change is in the snapshot only");
+    world.restart(3).unwrap();
+    for _ in 0..5 {
+        world.settle();
+    }
+    let members = world.node(3).replica.as_ref().unwrap().members();
+    assert_eq!(members.iter().map(|member| member.node_id).collect::<Vec<_>>(), [1, 2, 3, 4]);
+}
+
+#[test]
 fn an_installation_survives_a_power_cut_at_every_step() {
     for crash_at in 0..60 {
         let mut world = lagging();

@@ -308,7 +308,7 @@ pub const TABLE: &[Row] = &[
             worlds(200),
         ],
     ),
-    row(Bug::LoseTheMembershipOfASnapshot, &[REPLICA, worlds(200)]),
+    row(Bug::LoseTheMembershipOfASnapshot, &[core("replica::tests::snapshots", "a_snapshot_brings_the_members_that_were_added_meanwhile"), worlds(200)]),
     row(Bug::CountTheVotesOfLearners, &[REPLICA, worlds(40)]),
     row(
         Bug::ForgetTheOldHalf,
