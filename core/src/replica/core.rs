@@ -368,6 +368,12 @@ impl<C> Replica<C> {
                 // passed since it last heard from its leader, and that leader may be gone.
                 raft.raft.election_elapsed += 1;
             }
+            // raft-rs forgets a silent leader only when it campaigns. Any voter that may campaign has done so by now.
+            if raft.raft.state == StateRole::Follower
+                && raft.raft.election_elapsed >= 2 * raft.raft.election_timeout()
+            {
+                raft.raft.leader_id = raft::INVALID_ID;
+            }
         }
     }
 

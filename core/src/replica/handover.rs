@@ -130,7 +130,6 @@ impl<C> Replica<C> {
     /// Called at every tick.
     pub(super) fn look_at_trouble(&mut self) {
         self.trouble.look_at_machine(self.apply.applied(), self.machine_has_work(), self.now);
-        // A replica that does not campaign names its last leader for ever.
         if self.hears_leader() {
             self.trouble.led_at = self.now;
         }

@@ -198,8 +198,8 @@ impl<C> Replica<C> {
             || self.leads() && !raft.commit_to_current_term()
     }
 
-    /// Whether this replica leads, or has had an append or a heartbeat within an election timeout. raft-rs forgets a leader only when it
-    /// campaigns, which a learner never does. Other messages do not count: their sender may have stopped leading.
+    /// Whether this replica leads, or has had an append or a heartbeat within an election timeout. Other messages do not count: their
+    /// sender may have stopped leading.
     pub(super) fn hears_leader(&self) -> bool {
         let is_recent = |at| self.now - at <= self.options.node.election_ticks;
         // A leader that has removed itself has no route.

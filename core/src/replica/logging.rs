@@ -22,6 +22,13 @@ pub struct ReportedLeadership {
     lost_since: Option<u64>,
 }
 
+impl ReportedLeadership {
+    /// The last leader that was known, even if it is lost by now.
+    pub fn leader(&self) -> Option<NodeId> {
+        self.leader
+    }
+}
+
 impl<C> Replica<C> {
     /// Called at every tick. `led_at` is the last one at which a leader was known.
     pub(super) fn tell_leadership(&mut self, led_at: u64) {

@@ -374,12 +374,15 @@ impl<C> Replica<C> {
         let is_asking = self.raft.as_ref().is_some_and(|raft| raft.raft.promotable());
         let is_missed = |member: &&Member| {
             is_asking && self.leader_id() == 0
-                || member.raft_id == self.leader_id()
+                || Some(member.node_id) == self.reported_leadership.leader()
                 || self.peer_health.dial_failure(member.node_id).is_some()
         };
         let missed = voters.filter(silent).filter(is_missed);
         let mut causes: Vec<String> = missed.map(|member| self.describe_silence(member)).collect();
         causes.extend(self.moved());
+        if self.meta.is_contested {
+            causes.push("the group has run twice, and the other formation may still serve".into());
+        }
         match causes.is_empty() {
             true => "the group has no leader that this node knows".to_string(),
             false => format!("the group has no leader: {}", causes.join("; ")),
