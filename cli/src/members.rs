@@ -1,11 +1,18 @@
 //! `raftctl members`, and the commands that change them.
 
+use std::io;
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
 use serde_json::Value;
 
 use crate::arguments::GroupTarget;
 use crate::ask::{ask, group_id};
 use crate::bench::Outcome;
 use crate::text::{confirm, explain, number, print_table, size, text};
+
+/// How long `set-address` tries whether a node is at the new address.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub fn show(group: &GroupTarget) -> Outcome<()> {
     let found = of_group(group)?;
@@ -183,7 +190,10 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     let found = of_group(group)?;
     let members = found["members"].as_array().cloned().unwrap_or_default();
     let leaving = members.iter().find(|member| member["node_id"] == old);
-    let leaving = leaving.ok_or_else(|| format!("node {old} is not a member of the group"))?;
+    let leaving = leaving.ok_or_else(|| match found["status"]["leader"].is_null() {
+        true => "this node knows no leader of the group: `raftctl health` says why. Run the command on a healthy member".to_string(),
+        false => format!("node {old} is not a member of the group"),
+    })?;
     // The node itself may come back with an empty directory, and is then meant twice.
     let incarnation = text(&leaving["incarnation"]);
     let steps =
@@ -193,7 +203,26 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
 
 pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {
     let steps = [step("set_address", node, address, "", false)];
-    change(group, &steps, &format!("node {node} has the address {address}"))
+    change(group, &steps, &format!("node {node} has the address {address}"))?;
+    // Neither is an error: an address may be set before the node moves, and two nodes may swap theirs.
+    let found = of_group(group).unwrap_or_default();
+    let mut members = found["members"].as_array().into_iter().flatten();
+    let other = members.find(|member| member["node_id"] != node && member["address"] == address);
+    match (other, connect(address)) {
+        (Some(other), _) => eprintln!("warning: node {} has this address too", other["node_id"]),
+        (None, Err(error)) => eprintln!("warning: no node can be reached there now: {error}"),
+        (None, Ok(())) => {}
+    }
+    Ok(())
+}
+
+fn connect(address: &str) -> io::Result<()> {
+    let mut outcome = Err(io::ErrorKind::NotFound.into());
+    for candidate in address.to_socket_addrs()? {
+        outcome =
+            outcome.or_else(|_| TcpStream::connect_timeout(&candidate, CONNECT_TIMEOUT).map(drop));
+    }
+    outcome
 }
 
 pub fn transfer(group: &GroupTarget, node: u64) -> Outcome<()> {

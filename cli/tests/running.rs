@@ -247,6 +247,29 @@ fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
 }
 
 #[test]
+fn a_change_that_cannot_be_right_is_refused_or_warned_of_with_its_cause() {
+    let mut cluster = Cluster::start("causes");
+    let address =
+        |cluster: &Cluster, at: usize| cluster.members[at].0.status().expect("it is open").address;
+    let warning = |address: &str| {
+        String::from_utf8(cluster.run(1, &["set-address", "3", address]).stderr)
+            .expect("it is UTF-8")
+    };
+    assert!(warning("0.0.0.0:7311").contains("cannot be dialed"));
+    assert_eq!(warning(&address(&cluster, 1)), "warning: node 2 has this address too\n");
+    assert!(warning("127.0.0.1:1").starts_with("warning: no node can be reached there now"));
+    assert_eq!(warning(&address(&cluster, 2)), "");
+
+    let node = cluster.open(4);
+    cluster.join(node, &[]);
+    let own = address(&cluster, 3);
+    assert!(cluster.refused(4, &["add", "4", &own]).contains("this node waits to be added"));
+    assert!(cluster
+        .refused(4, &["replace", "3", "4", &own])
+        .contains("Run the command on a healthy member"));
+}
+
+#[test]
 fn a_node_with_a_wrong_key_says_so() {
     let mut cluster = Cluster::with_election_ticks("wrong-key", 10);
     cluster.members.remove(2).0.close().expect("it closes");

@@ -36,9 +36,15 @@ pub fn parse(address: &str) -> Result<Option<SocketAddr>> {
 /// **Errors**: `AddressInvalid`.
 pub fn check_dialable(address: &str) -> Result<()> {
     check(address)?;
+    if parse(address)?.is_some_and(|number| number.ip().is_unspecified()) {
+        return Err(invalid(
+            address,
+            "it stands for all addresses of a host, and cannot be dialed",
+        ));
+    }
     match address.rsplit_once(':') {
         Some((_, port)) if port.parse() == Ok(0u16) => {
-            Err(invalid(address, "nobody can be reached at port 0"))
+            Err(invalid(address, "port 0 cannot be dialed"))
         }
         _ => Ok(()),
     }
@@ -101,7 +107,13 @@ mod tests {
             check_dialable(good).unwrap();
         }
         let long = format!("{}:1", "x".repeat(ADDRESS_BYTES_MAX - 1));
-        for (bad, reason) in [("localhost:0", "port 0"), ("x", "no port"), (&*long, "too long")] {
+        for (bad, reason) in [
+            ("localhost:0", "port 0"),
+            ("x", "no port"),
+            ("0.0.0.0:1", "all addresses"),
+            ("[::]:1", "all addresses"),
+            (&*long, "too long"),
+        ] {
             let error = check_dialable(bad).unwrap_err();
             assert_eq!(error.code, Code::AddressInvalid);
             assert!(error.message.contains(reason), "{bad}: {error}");

@@ -290,7 +290,10 @@ impl Request<'_> {
         let address = reached_at.as_ref().unwrap_or(address);
         let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
         let dial = Dial { address, intent: Intent::Control, node_id: *node_id, timeout };
-        let (mut stream, _, _guard) = self.node.dial(&dial)?;
+        let (mut stream, _, _guard) = self.node.dial(&dial).map_err(|error| Error {
+            message: format!("node {node_id}, the leader, was not asked: {}", error.message),
+            ..error
+        })?;
         let gone = |what: &dyn std::fmt::Display| {
             let message = format!(
                 "node {node_id}, the leader, did not answer: {what}. Look at `members` to see whether the change was made"

@@ -188,14 +188,13 @@ impl<C> Replica<C> {
         }
         let leader = self.leader();
         let (code, message) = match (&self.phase, &leader) {
-            (Phase::Active, Some(_)) => {
-                (Code::NotLeader, "only the leader of the group can do this")
+            (Phase::Active, Some(leader)) => {
+                (Code::NotLeader, format!("node {} leads it", leader.node_id))
             }
-            (Phase::Active, None) => {
-                (Code::NoLeader, "the group has no leader now, and only a leader can do this")
-            }
-            _ => (Code::Forming, "the group is still forming"),
+            (Phase::Active, None) => (Code::NoLeader, self.describe_missing_leader()),
+            _ => (Code::Forming, self.what_is_missing()),
         };
+        let message = format!("only the leader of the group can do this, but {message}");
         Err(Error::rejected(code, message).with_leader(leader))
     }
 

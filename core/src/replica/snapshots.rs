@@ -258,7 +258,7 @@ impl<C> Replica<C> {
     pub(super) fn take_snapshot(&mut self, completion: C) {
         let error = self.ended().or_else(|| {
             let idle = !matches!(self.phase, Phase::Active);
-            idle.then(|| Error::rejected(Code::Forming, "the group is still forming"))
+            idle.then(|| Error::rejected(Code::Forming, self.what_is_missing()))
         });
         match error {
             Some(error) => self.out.completions.push((completion, Err(error))),

@@ -48,7 +48,6 @@ use verifier::{Refusal, Verifier};
 /// The longest PEM file that is read.
 const PEM_BYTES_MAX: u64 = 1 << 20;
 /// In place of the parser's error, which repeats its input: that may be a private key.
-const NOT_PEM: &str = "it is not in the PEM format. Has it lost its line breaks, or its end?";
 /// No private key has fewer characters in Base64.
 const KEY_CHARACTERS_MIN: usize = 43;
 const DAY_SECONDS: u64 = 86_400;
@@ -351,10 +350,13 @@ fn from_files(
     }
     let pem = pem("private_key", private_key)?;
     let private_key = PrivateKeyDer::from_pem_slice(&pem).map_err(|error| match error {
-        PemError::NoItemsFound => {
-            invalid("private_key", "no private key without a password is in it")
+        _ if String::from_utf8_lossy(&pem).contains("ENCRYPTED") => {
+            invalid("private_key", "it is encrypted: remove its password with `openssl pkey`")
         }
-        _ => invalid("private_key", &format!("{NOT_PEM} Or does it have a password?")),
+        PemError::NoItemsFound => {
+            invalid("private_key", "no private key in the PEM format is in it")
+        }
+        error => not_pem("private_key", &pem, &error),
     })?;
     Ok((anchors, certified(chain, private_key, provider)?))
 }
@@ -403,8 +405,19 @@ fn certificates(option: &str, given: &str) -> Result<Vec<CertificateDer<'static>
     match read {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         Ok(_) => Err(invalid(option, "no certificate in the PEM format is in it")),
-        Err(_) => Err(invalid(option, NOT_PEM)),
+        Err(error) => Err(not_pem(option, &pem, &error)),
     }
+}
+
+/// The error itself is not shown: it may quote a secret.
+fn not_pem(option: &str, pem: &[u8], error: &PemError) -> Error {
+    let why = match error {
+        _ if !pem.trim_ascii().contains(&b'\n') => "it has no line breaks",
+        PemError::MissingSectionEnd { .. } => "its END line is missing",
+        PemError::IllegalSectionStart { .. } => "its BEGIN line is malformed",
+        _ => "the text between BEGIN and END is not valid Base64",
+    };
+    invalid(option, &format!("it is not in the PEM format: {why}"))
 }
 
 /// `given` is the path of a PEM file, or its content.

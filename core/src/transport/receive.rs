@@ -171,7 +171,7 @@ impl Transport {
             let (remote, phase) = (connection.remote, connection.phase);
             tracing::warn!(%remote, ?phase, %error, "refused a frame and dropped its connection");
         }
-        Next::Close("a bad frame".into())
+        Next::Close(error.to_string().into())
     }
 
     fn frame(

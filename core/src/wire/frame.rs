@@ -50,6 +50,9 @@ pub enum FrameKind {
     Part = 7,
 }
 
+/// How a TLS alert begins (RFC 8446, section 5.1). A node with credentials answers a plain hello with one, which is shorter than a header.
+const TLS_ALERT: [u8; 2] = [0x15, 0x03];
+
 impl FrameKind {
     fn from_byte(byte: u8) -> Option<FrameKind> {
         use FrameKind::*;
@@ -185,6 +188,11 @@ impl FrameReader {
     /// The next frame, if it has arrived completely. After an error the connection must be closed.
     pub fn next_frame(&mut self) -> Result<Option<Frame>, WireError> {
         self.frame_bytes = HEADER_BYTES;
+        if self.buffer.starts_with(&TLS_ALERT) {
+            return Err(WireError::new(
+                "it requires TLS, and this node has neither `cluster_key` nor `certificate`",
+            ));
+        }
         let Some(header) = self.buffer.first_chunk::<HEADER_BYTES>() else {
             return Ok(None);
         };

@@ -117,6 +117,22 @@ fn a_learner_notices_that_its_leader_is_gone() {
     assert_eq!(problems(&world, 3), "the group has no leader: node 1 at host1:1 does not answer");
     // Without a leader it cannot tell whether a voter still counts on it, from before a demotion.
     assert!(!condition(&world, 3).can_stop && !condition(&world, 2).can_stop);
+    live(&mut world, 12, &[], &[]);
+    assert_eq!(world.status(3).leader, None, "clients are not sent to a leader that is gone");
+    assert_eq!(problems(&world, 3), "the group has no leader: node 1 at host1:1 does not answer");
+}
+
+#[test]
+fn a_change_on_a_node_without_a_leader_is_refused_with_the_cause() {
+    let mut world = running(2);
+    world.add(options(3, &[])).unwrap();
+    world.crash(1);
+    live(&mut world, 30, &[], &[]);
+    for (node_id, cause) in [(2, "node 1 at host1:1 does not answer"), (3, "waits to be added")] {
+        let call = world.change(node_id, vec![learner(4)]);
+        let message = &world.outcome(call).as_ref().unwrap_err().message;
+        assert!(message.contains(cause), "{message}");
+    }
 }
 
 #[test]

@@ -281,9 +281,15 @@ fn a_private_key_that_cannot_be_read_is_not_shown_in_the_error() {
     let secret = &bare[48..60];
     let as_numbers = format!("{:?}", secret.as_bytes()).replace(['[', ']'], "");
     // This is what becomes of keys in environment variables.
-    for mangled in [pem.replace('\n', "\\n"), pem.replace('\n', " "), bare.clone()] {
+    for (mangled, cause) in [
+        (pem.replace('\n', "\\n"), "no line break"),
+        (pem.replace('\n', " "), "no line break"),
+        (pem[..pem.rfind("-----END").unwrap()].to_string(), "END line is missing"),
+        (pem.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY"), "is encrypted"),
+        (bare.clone(), ""),
+    ] {
         let why = refusal(mangled);
-        assert!(why.contains("`private_key`"), "{why}");
+        assert!(why.contains("`private_key`") && why.contains(cause), "{why}");
         assert!(!why.contains(secret) && !why.contains(&as_numbers), "{why}");
     }
     let missing = authority.path("missing.key");
