@@ -159,6 +159,9 @@ fn why_needed(group: &Value) -> String {
     let sick = members::sick(group);
     let why = match () {
         () if status["leader"].is_null() => "it has no leader that this node knows".to_string(),
+        () if !text(&status["pending_change"]).is_empty() => {
+            format!("its members are changing: {}", text(&status["pending_change"]))
+        }
         () if voters < 3 => format!("a group of {voters} needs all of its voters"),
         () if !sick.is_empty() => sick.join("; "),
         () => {

@@ -377,12 +377,12 @@ impl<C> Replica<C> {
         }
     }
 
-    /// Whether this replica may start an election. It must not after it was removed, or while the record of
+    /// Whether this replica may start an election. It must not once its removal is certain, or while the record of
     /// a snapshot is on its way to the disk. A single voter must also wait until its log is durable. See
     /// also [`super::handover`].
     pub(super) fn may_campaign(&self) -> bool {
         let Some(raft) = self.raft.as_ref() else { return false };
-        if self.is_removed() {
+        if self.has_left() {
             return false;
         }
         let alone = raft.raft.prs().is_singleton();
@@ -415,7 +415,8 @@ impl<C> Replica<C> {
     /// The state machine has failed. Its calls end with the error, but the replica goes on voting and acknowledging entries, which
     /// needs only the log. So the machine of one member costs the group no vote.
     fn machine_failed(&mut self, error: Error) {
-        let can_vote = matches!(self.phase, Phase::Active) && self.raft.is_some();
+        let can_vote =
+            matches!(self.phase, Phase::Active | Phase::Removed(_)) && self.raft.is_some();
         if !can_vote || self.snapshots.is_installing() || is_on(Bug::StopVotingWithTheMachine) {
             return self.fail(error);
         }
@@ -425,8 +426,11 @@ impl<C> Replica<C> {
         let error = self.name_failed_entries(error);
         let group = self.options.group.group_id;
         tracing::error!(group, "a replica is out of service, and only votes: {error}");
-        self.complete_all(&error);
         self.apply.is_open = false;
+        if self.is_removed() {
+            return;
+        }
+        self.complete_all(&error);
         self.failure = Some(error);
         self.out.group_events.push(GroupEvent::Failed);
     }

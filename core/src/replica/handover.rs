@@ -209,6 +209,7 @@ impl<C> Replica<C> {
         let is_unwell = self.full_since().is_some()
             || self.machine_stuck_since().is_some()
             || self.only_votes
+            || self.is_removed()
             || self.trouble.is_stopping;
         let patience = LAST_RESORT_ELECTIONS * self.options.node.election_ticks;
         !(is_unwell || self.snapshots.needs_state) || self.now - self.trouble.led_at >= patience

@@ -286,14 +286,13 @@ impl<C> Replica<C> {
                     other != member && self.can_elect(other, voter.raft_id)
                 })
         };
-        let votes = |member: &Member| member.role() == ConfiguredRole::Voter || member.outgoing;
-        match self.membership.get(member).is_some_and(votes) {
-            true => {
-                self.voters_beyond_majority(member).is_some()
-                    && self.membership.voters().any(can_lead)
-            }
-            false => self.is_membership_confirmed(),
-        }
+        let votes = |member: &Member| member.role() == ConfiguredRole::Voter;
+        let is_spare = || {
+            self.voters_beyond_majority(member).is_some() && self.membership.voters().any(can_lead)
+        };
+        // Until a change is confirmed, members count the voters differently.
+        self.is_membership_confirmed()
+            && (!self.membership.get(member).is_some_and(votes) || is_spare())
     }
 
     /// Whether a voter stores entries, and it and a candidate can connect to each other. They need not while a third one leads.
@@ -312,9 +311,7 @@ impl<C> Replica<C> {
             !self.trouble.refuses_entries() && self.disk_hangs_since().is_none()
         } else {
             self.peer_health.get(raft_id).is_some_and(|peer| {
-                let is_out =
-                    matches!(peer.reported.ailment, Some(Ailment::DiskHangs | Ailment::Stopping));
-                !peer.is_disconnected && !peer.reported.refuses_entries && !is_out
+                !peer.is_disconnected && !peer.reported.refuses_entries && !peer.reported.is_out
             })
         };
         let progress = self.raft.as_ref().and_then(|raft| raft.raft.prs().get(raft_id));
@@ -334,6 +331,7 @@ impl<C> Replica<C> {
             feature_level: self.options.feature_level,
             failed_index: self.failed_entry().unwrap_or(0),
             ailment: self.ailment(),
+            is_out: self.trouble.is_stopping || self.disk_hangs_since().is_some(),
             unreachable: MemberSet::of(unreachable.map(|member| member.raft_id)),
             configured_index: self.configured_index(),
             machine_version: Some(self.options.group.machine_version),

@@ -153,9 +153,6 @@ impl<C> Replica<C> {
     /// Called after every use of raft-rs. Draws a new election timeout if raft-rs has reset its own,
     /// and reports what changed.
     pub(super) fn settle(&mut self) {
-        if self.is_removed() {
-            return self.tell_changes(Observed::stopped(self));
-        }
         let Some(raft) = self.raft.as_mut() else {
             return self.tell_changes(Observed::stopped(self));
         };
@@ -183,7 +180,8 @@ impl<C> Replica<C> {
         }
         raft.raft.set_randomized_election_timeout(self.election_timeout);
         self.in_raft = now;
-        self.tell_changes(if self.only_votes { Observed::stopped(self) } else { now });
+        let serves = !self.only_votes && !self.is_removed();
+        self.tell_changes(if serves { now } else { Observed::stopped(self) });
     }
 
     pub(super) fn tell_changes(&mut self, now: Observed) {

@@ -5,6 +5,9 @@
 //! in a group of two whose leader removed itself, the other member could never be elected. The replica asks
 //! the others until a majority of the voters confirms that it has the removal on disk. Those can elect a leader without it.
 //!
+//! A voter that was only told of its removal may even campaign, as the last resort: it may have the longest log, and then refuses
+//! its vote to all others. As the leader it commits its own removal, and steps down.
+//!
 //! If the node is added again, the replica returns under its new raft id. Like any member that was
 //! away, it keeps its log and its vote. So it remembers everything it has promised, and only needs
 //! the entries that it missed.
@@ -43,6 +46,12 @@ impl<C> Replica<C> {
         matches!(self.phase, Phase::Removed(_))
     }
 
+    /// Whether this replica is removed, and has applied the entry that says so, or is needed no more.
+    pub(super) fn has_left(&self) -> bool {
+        let is_listed = || self.membership.get(self.meta.raft_id).is_some();
+        matches!(&self.phase, Phase::Removed(removal) if *removal == Removal::Confirmed || !is_listed())
+    }
+
     /// A member says that it has the removal of this replica on its disk.
     pub(super) fn removal_confirmed_by(&mut self, from: RaftId) {
         let mut members = match &self.phase {
@@ -71,16 +80,18 @@ impl<C> Replica<C> {
             self.out.peers = Some(Vec::new());
         }
         self.phase = Phase::Removed(removal);
+        let steps_down = is_news || self.has_left();
+        if let Some(raft) =
+            self.raft.as_mut().filter(|raft| steps_down && raft.raft.state != StateRole::Follower)
+        {
+            let term = raft.raft.term;
+            raft.raft.become_follower(term, 0);
+        }
         if !is_news {
             return;
         }
         let error = removed();
         tracing::warn!(group = self.options.group.group_id, "{error}");
-        if let Some(raft) = self.raft.as_mut().filter(|raft| raft.raft.state != StateRole::Follower)
-        {
-            let term = raft.raft.term;
-            raft.raft.become_follower(term, 0);
-        }
         self.complete_all_but_committed_changes(&error);
         self.failure = Some(error);
         self.out.group_events.push(GroupEvent::Failed);
@@ -103,7 +114,9 @@ impl<C> Replica<C> {
             return;
         }
         let members = self.membership.members.iter().map(|member| member.raft_id);
-        let others: Vec<RaftId> = members.filter(|id| *id != self.meta.raft_id).collect();
+        // A new member knows no other until it has its first snapshot.
+        let known = members.chain(self.contacts.iter().map(|(raft_id, _)| *raft_id));
+        let others: Vec<RaftId> = known.filter(|id| *id != self.meta.raft_id).collect();
         for to in others {
             if let Some(question) = self.question(to) {
                 self.post(to, question);
@@ -126,7 +139,10 @@ impl<C> Replica<C> {
     pub(super) fn confirm_removal(&mut self, peer: PeerIdentity, from: RaftId) {
         if self.persist.is_durable(self.configuration_number) {
             self.refuse_peer(peer, from, Code::Removed, "this replica was removed from the group");
-            if self.is_membership_confirmed() {
+            // The removal of this replica is later than that of the other one.
+            if self.is_membership_confirmed()
+                || matches!(self.phase, Phase::Removed(Removal::Confirmed))
+            {
                 self.refuse_peer(
                     peer,
                     from,

@@ -85,6 +85,8 @@ impl Ailment {
 }
 
 const AILMENT_BITS: u32 = 8;
+/// The highest of them.
+const IS_OUT: u64 = 1 << (AILMENT_BITS - 1);
 
 /// Raft ids, one bit for each remainder of 53. In a group with an old and a very new member, it may contain one too many.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -113,6 +115,8 @@ pub struct MemberReport {
     /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
     pub failed_index: Index,
     pub ailment: Option<Ailment>,
+    /// It stops, or its disk hangs. Another ailment may hide that.
+    pub is_out: bool,
     /// The members that it cannot connect to.
     pub unreachable: MemberSet,
     /// Every configuration entry up to here is in force on it, also after a power cut.
@@ -128,8 +132,9 @@ impl MemberReport {
         answer.priority = self.priority;
         answer.log_term = u64::from(self.feature_level);
         answer.reject_hint = self.failed_index;
-        answer.commit_term =
-            self.ailment.map_or(0, |ailment| ailment as u64) | self.unreachable.0 << AILMENT_BITS;
+        answer.commit_term = self.ailment.map_or(0, |ailment| ailment as u64)
+            | (u64::from(self.is_out) * IS_OUT)
+            | self.unreachable.0 << AILMENT_BITS;
         answer.commit = self.configured_index;
         answer.request_snapshot =
             self.machine_version.map_or(0, |version| version.min(NUMBER_LIMIT - 2) + 1);
@@ -142,7 +147,8 @@ impl MemberReport {
             priority: answer.priority,
             feature_level: u32::try_from(answer.log_term).unwrap_or(0),
             failed_index: answer.reject_hint,
-            ailment: Ailment::from_number(answer.commit_term % (1 << AILMENT_BITS)),
+            ailment: Ailment::from_number(answer.commit_term % IS_OUT),
+            is_out: answer.commit_term & IS_OUT != 0,
             unreachable: MemberSet(answer.commit_term >> AILMENT_BITS),
             configured_index: answer.commit,
             machine_version: answer.request_snapshot.checked_sub(1),

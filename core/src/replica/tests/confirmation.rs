@@ -2,7 +2,7 @@
 
 use super::world::{learner, options, World};
 use crate::change::{Change, ChangeKind};
-use crate::error::Code;
+use crate::error::{Code, Error};
 use crate::ids::NodeId;
 use crate::replica::Event;
 
@@ -67,4 +67,103 @@ fn a_learner_does_not_take_the_questions_of_a_demoted_leader_for_heartbeats() {
     world.run(&[&[1, 3]], 50);
     let problems = world.node(3).replica.as_ref().unwrap().condition().problems;
     assert!(problems[0].contains("no leader"), "{problems:?}");
+}
+
+/// Delivers what is on its way from `from` to `to`, and syncs `to`.
+fn pass(world: &mut World, from: NodeId, to: NodeId) {
+    let all = std::mem::take(&mut world.network).into_iter();
+    let (these, others): (Vec<_>, Vec<_>) = all.partition(|p| (p.from, p.to) == (from, to));
+    world.network = others.into();
+    these.into_iter().for_each(|packet| world.deliver(packet));
+    world.sync(to);
+}
+
+#[test]
+fn a_removed_voter_with_the_longest_log_does_not_block_the_election() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    world.change(1, vec![learner(4)]);
+    world.run(&[&[1, 2, 3, 4]], 30);
+    world.change(1, vec![Change::promote(4), Change::remove(3)]);
+    world.run_until(|world| world.node(1).replica.as_ref().unwrap().membership.is_joint());
+    world.sync(1);
+    [2, 3, 4].into_iter().for_each(|node_id| pass(&mut world, 1, node_id));
+    // A write follows the last entry of the change, and reaches only node 3. Only node 1 learns of the commit.
+    world.propose(1, "write");
+    world.sync(1);
+    for (from, to) in [(1, 3), (2, 1), (4, 1)] {
+        pass(&mut world, from, to);
+    }
+    world.network.clear();
+    while world.network.is_empty() {
+        world.tick(3);
+        world.sync(3);
+    }
+    pass(&mut world, 3, 1);
+    pass(&mut world, 1, 3);
+    assert_eq!(world.status(3).failure.map(|failure| failure.code), Some(Code::Removed));
+    world.network.clear();
+    world.crash(1);
+    world.run(&[&[2, 3, 4]], 100);
+    assert!(world.serves(&[3, 2, 4]) && can_stop(&world, 3));
+    world.crash(3);
+    assert!(world.serves(&[2, 4]));
+}
+
+#[test]
+fn a_removed_voter_that_is_still_needed_votes_without_its_state_machine() {
+    let mut world = World::formed(2);
+    change_until_left(&mut world, vec![Change::remove(1)], &[2]);
+    world.sync(1);
+    world.crash(1);
+    world.restart_without_machine(1).unwrap();
+    let error = Error::rejected(Code::OpenFailed, "its files were deleted");
+    world.step(1, Event::MachineFailed { error });
+    world.node_mut(1).work.clear();
+    assert!(!can_stop(&world, 1));
+    world.run(&[&[1, 2]], 100);
+    assert!(world.serves(&[1, 2]));
+}
+
+#[test]
+fn a_leader_may_not_stop_while_only_it_knows_that_a_dead_voter_is_replaced() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    world.add(options(4, &[])).unwrap();
+    change_until_left(&mut world, vec![voter(4), Change::remove(3)], &[1, 2, 4]);
+    assert!(!can_stop(&world, 1));
+    world.run(&[&[1, 2, 4]], 30);
+    assert!(can_stop(&world, 1));
+}
+
+#[test]
+fn a_voter_may_not_stop_while_a_change_in_the_log_needs_it() {
+    let mut world = World::formed(3);
+    world.run(&[&[1, 2, 3]], 30);
+    let last_index = world.status(1).last_index;
+    world.change(1, vec![Change::remove(3)]);
+    world.run_until(|world| world.status(1).last_index > last_index);
+    // The disks of the followers are slow, and heartbeats go on.
+    for _ in 0..5 {
+        (1..=3).for_each(|node_id| world.tick(node_id));
+        while let Some(packet) = world.network.pop_front() {
+            world.deliver(packet);
+        }
+    }
+    assert!(!can_stop(&world, 2));
+}
+
+#[test]
+fn a_learner_that_is_removed_before_its_first_snapshot_may_stop() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    world.change(1, vec![learner(4)]);
+    world.run_until(|world| world.status(4).raft_id != 0);
+    world.run(&[&[1, 2, 3], &[4]], 5);
+    let removed = world.change(1, vec![Change::remove(4)]);
+    world.run(&[&[1, 2, 3], &[4]], 30);
+    assert!(world.has_succeeded(removed) && world.status(4).last_index == 0);
+    world.run(&[&[1, 2, 3, 4]], 30);
+    assert_eq!(world.status(4).failure.map(|failure| failure.code), Some(Code::Removed));
+    assert!(can_stop(&world, 4));
 }

@@ -261,3 +261,14 @@ fn a_leader_whose_snapshots_fail_lets_a_member_lead_that_can_send_one() {
     live(&mut world, 5, &[], &[]);
     assert_eq!(world.status(1).role, Role::Follower);
 }
+
+#[test]
+fn a_voter_that_stops_is_not_counted_although_its_machine_has_failed() {
+    let mut world = running(3);
+    machine_fails(&mut world, 3);
+    live(&mut world, 5, &[], &[]);
+    assert!(condition(&world, 2).can_stop);
+    world.step(3, Event::HandOver);
+    live(&mut world, 5, &[], &[]);
+    assert!(!condition(&world, 2).can_stop);
+}
