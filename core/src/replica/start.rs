@@ -151,9 +151,9 @@ fn resume<C>(replica: &mut Replica<C>, group: &RecoveredGroup) -> Result<()> {
     if replica.membership.is_joint() && is_on(Bug::ForgetTheOldHalf) {
         replica.membership = replica.membership.after_joint();
     }
-    // A restore that was interrupted replaces whatever the state machine has.
-    let is_new = replica.meta.expects_empty_machine && unrestored.is_none();
-    replica.last_index_at_start = if is_new { 0 } else { group.last_index };
+    // A state machine that the log has never seen was given no entries. At most it was restored, and that is repeated.
+    let is_new = replica.meta.expects_empty_machine;
+    replica.last_index_at_start = if is_new { restored_to } else { group.last_index };
     replica.apply = ApplyQueue::new(0, commit);
     replica.snapshots.start(group.compacted_index, group.last_index);
     replica.comparisons.start(group.last_index);
@@ -200,13 +200,13 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
     };
     if machine_applied > last_index {
         let group = replica.options.group.group_id;
-        let message = match last_index {
-            0 => format!(
+        let message = match last_index == 0 || replica.meta.expects_empty_machine {
+            true => format!(
                 "the state machine has applied up to index {machine_applied}, but this node had no log of group {group}. If its data \
                  directory is not mounted, mount it. If that was emptied, or the group forgotten, move the files of the state machine \
                  away and start again"
             ),
-            _ => format!(
+            false => format!(
                 "the state machine has applied up to index {machine_applied} and the log of group {group} ends at {last_index}: they do \
                  not belong together, or the log has lost entries. {}",
                 Error::REPLACE_NODE

@@ -1,7 +1,9 @@
 //! Snapshots: when they are taken, what is compacted after them, and how they are installed, with
 //! a power cut at every step.
 
-use super::world::{learner, options, options_with, Machine, Packet, StoredSnapshot, World};
+use super::world::{
+    learner, on_disk, options, options_with, Machine, Packet, StoredSnapshot, World,
+};
 use crate::change::Change;
 use crate::error::{Code, Error, Outcome};
 use crate::event::GroupEvent;
@@ -852,4 +854,28 @@ fn a_state_of_another_history_is_refused_however_long_it_takes_to_open() {
     world.restart(3).unwrap();
     world.run(&[&[1, 2, 3]], 5);
     assert_eq!(world.applied(3), world.applied(1));
+}
+
+#[test]
+fn a_foreign_state_commits_nothing_at_the_second_start_of_a_new_member() {
+    let mut world = World::formed_on_disk(3);
+    world.add(on_disk(4, &[])).unwrap();
+    world.crash(4);
+    world.restart_without_machine(4).unwrap();
+    world.change(1, vec![learner(4)]);
+    // Node 4 gets its snapshot and further entries while its state machine opens.
+    for _ in 0..30 {
+        (1..=4).for_each(|node_id| world.tick(node_id));
+        (1..=3).for_each(|node_id| _ = world.work(node_id) | world.transfer(node_id));
+        world.settle_without_machines();
+    }
+    let (_, snapshot_index) = world.node(4).durable.unrestored.unwrap();
+    world.propose(1, "after");
+    world.settle_without_machines();
+    for _ in 0..2 {
+        world.step(4, Event::MachineOpened { applied_index: snapshot_index + 1 });
+        assert_eq!(world.status(4).failure.map(|failure| failure.code), Some(Code::MachineAhead));
+        world.crash(4);
+        world.restart_without_machine(4).unwrap();
+    }
 }

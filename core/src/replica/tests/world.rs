@@ -221,6 +221,10 @@ pub fn options_with(
 }
 
 /// The event that says that the log admits entries of any size, or none.
+pub fn on_disk(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
+    ReplicaOptions { machine_kind: MachineKind::OnDisk, ..options(node_id, initial) }
+}
+
 pub fn space(admission: Admission) -> Event<u64> {
     Event::Space { admission, of_refused: admission, is_scarce: admission == Admission::Full }
 }
@@ -257,6 +261,15 @@ impl World {
         world.settle();
         world.elect(1);
         world.traces = true;
+        world
+    }
+
+    /// The same with on-disk state machines.
+    pub fn formed_on_disk(count: u64) -> World {
+        let (mut world, initial) = (World::default(), Vec::from_iter(1..=count));
+        initial.iter().for_each(|node_id| world.add(on_disk(*node_id, &initial)).unwrap());
+        world.settle();
+        world.elect(1);
         world
     }
 
