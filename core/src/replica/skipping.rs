@@ -40,11 +40,17 @@ impl<C> Replica<C> {
         Error { message: format!("{what}: {}", error.message), ..error }
     }
 
-    /// The one entry at which `apply` has failed. `None` also if the state from before that entry is replaced or given up.
+    /// The one entry at which `apply` has failed. `None` also if the state from before that entry is replaced, given up, or has the effect of a skipped entry.
     pub(super) fn failed_entry(&self) -> Option<Index> {
         self.failure.as_ref().filter(|failure| failure.code == Code::ApplyFailed)?;
         let (first, last) = self.apply.current()?;
-        let can_rebuild = self.snapshots.installing.is_none() && !self.snapshots.is_state_given_up;
+        let restarts_at = match self.options.machine_kind {
+            MachineKind::OnDisk => self.apply.applied(),
+            _ => self.snapshots.last_index(),
+        };
+        let can_rebuild = self.snapshots.installing.is_none()
+            && !self.snapshots.is_state_given_up
+            && !self.may_hold_skipped(restarts_at);
         (first == last && can_rebuild).then_some(first)
     }
 
@@ -121,14 +127,16 @@ impl<C> Replica<C> {
         }
         // They would all give up their state, and depend on the few that have failed.
         let has_applied = |raft_id| {
-            self.report_of(raft_id).is_some_and(|report| {
+            // A member that is down for a moment counts with its last report.
+            let last = || self.peer_health.get(raft_id).map(|peer| peer.reported);
+            self.report_of(raft_id).or_else(last).is_some_and(|report| {
                 report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)
             })
         };
         if self.is_majority_of_others(0, has_applied) {
             return refuse(format!(
-                "entry {index} cannot be skipped: a majority has applied it, and the group serves. Give the members that have failed \
-                 a program that can apply it, or start them on an empty directory"
+                "entry {index} cannot be skipped: a majority has applied it. Give the members that have failed a program that can \
+                 apply it, or start each on an empty directory once `raftctl health --can-stop` passes there"
             ));
         }
         Ok(())

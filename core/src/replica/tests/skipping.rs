@@ -236,3 +236,46 @@ fn an_entry_that_a_majority_has_applied_is_not_skipped() {
     world.crash(3);
     assert!(world.serves(&[1, 2]));
 }
+
+#[test]
+fn an_entry_that_a_majority_has_applied_is_not_skipped_while_one_of_them_is_down() {
+    let mut world = World::formed(3);
+    let index = with_poison(&mut world, &[1, 2]);
+    world.run(&[&[1, 2, 3]], 5);
+    world.crash(2);
+    world.run(&[&[1, 3]], 30);
+    let skipped = skip(&mut world, 1, index);
+    world.run(&[&[1, 3]], 5);
+    let message = &world.outcome(skipped).as_ref().unwrap_err().message;
+    assert!(message.contains("a majority has applied it"), "{message}");
+}
+
+#[test]
+fn a_skip_does_not_rely_on_a_member_that_has_applied_an_earlier_skipped_entry() {
+    let mut world = World::formed_on_disk(3);
+    let first = with_poison(&mut world, &[1, 2]);
+    // The effect of the first entry makes the second one fail.
+    world.propose(1, "second");
+    world.settle_without_machines();
+    let second = world.status(1).last_index;
+    for node_id in [1, 2] {
+        world.sync_machine(node_id);
+        machine_fails(&mut world, node_id);
+    }
+    world.run(&[&[1, 2, 3]], 30);
+    skip_at_leader(&mut world, first);
+    world.crash(3);
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 60);
+    // Node 3 has the only valid state. Nodes 1 and 2 still name the second entry.
+    let leader = world.status(3).leader.unwrap().node_id;
+    let skipped = skip(&mut world, leader, second);
+    world.run(&[&[1, 2, 3]], 10);
+    assert!(!world.has_succeeded(skipped));
+    for node_id in [1, 2] {
+        world.crash(node_id);
+        world.restart(node_id).unwrap();
+    }
+    world.run(&[&[1, 2, 3]], 100);
+    assert_eq!(world.applied(1), ["before", "second"]);
+}
