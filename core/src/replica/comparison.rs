@@ -164,10 +164,16 @@ impl<C> Replica<C> {
     }
 
     /// Whether to compare again although nothing was written. A member that lagged, or whose message was lost, has not told its hash,
-    /// and may do so another time.
+    /// and may do so another time. One that has restarted no longer knows that its state differs.
     fn repeats_comparison(&mut self, interval: u64) -> bool {
         let (members, last_index) = (self.comparable_members(), self.comparisons.last_index);
-        if last_index == 0 || members.iter().all(|id| self.comparisons.has_told(*id, last_index)) {
+        let has_forgotten = |id: RaftId| {
+            self.comparisons.different_at(id) > 0
+                && self.report_of(id).is_some_and(|report| report.ailment.is_none())
+        };
+        let is_settled =
+            |id: &RaftId| self.comparisons.has_told(*id, last_index) && !has_forgotten(*id);
+        if last_index == 0 || members.iter().all(is_settled) {
             return false;
         }
         if !members.iter().all(|member| self.is_in_step(*member)) {

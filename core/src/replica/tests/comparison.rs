@@ -1,19 +1,24 @@
 //! When the members of a group compare their states.
 
 use super::world::{options_with, World};
+use crate::machine::MachineKind;
 use crate::replica::comparison::COMPARE_STATES;
-use crate::replica::{MachineWork, PeerMessage};
+use crate::replica::{MachineWork, PeerMessage, ReplicaOptions};
 
 const INTERVAL_TICKS: u64 = 10;
 
 fn comparing() -> World {
+    comparing_as(MachineKind::InMemory)
+}
+
+fn comparing_as(machine_kind: MachineKind) -> World {
     let mut world = World::default();
     for node_id in 1..=3 {
         let options = options_with(node_id, &[1, 2, 3], |group| {
             group.state_comparison_interval_ms = INTERVAL_TICKS * 100;
         });
         assert_eq!(options.node.tick_ms, 100);
-        world.add(options).unwrap();
+        world.add(ReplicaOptions { machine_kind, ..options }).unwrap();
     }
     world.settle();
     world.elect(1);
@@ -86,4 +91,21 @@ fn a_leader_whose_state_differs_hands_over_and_gives_that_state_to_no_new_member
     world.change(leader, vec![super::world::learner(4)]);
     world.run(&[&[1, 2, 3, 4]], 10);
     assert_eq!(world.applied(4), ["first", "next"]);
+}
+
+#[test]
+fn a_member_whose_state_differs_is_found_again_after_its_restart() {
+    let mut world = comparing_as(MachineKind::OnDisk);
+    world.node_mut(3).machine.entries[0].1 = "wrong".into();
+    world.propose(1, "second");
+    let differs = |world: &World| {
+        world.status(3).warning.is_some_and(|w| w.message.contains("another state"))
+    };
+    world.run(&[&[1, 2, 3]], 3 * INTERVAL_TICKS);
+    assert!(differs(&world));
+    world.sync_machine(3);
+    world.crash(3);
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 3 * INTERVAL_TICKS);
+    assert!(differs(&world));
 }
