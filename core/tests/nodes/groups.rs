@@ -244,6 +244,12 @@ fn a_restarted_node_is_not_healthy_before_all_groups_in_which_it_votes_are_start
     start(&node, &members, 1).0.wait_ready(TIMEOUT).unwrap();
     let problems = node.health().unwrap().problems.join("; ");
     assert!(problems.contains("group 2: this node is a voter"), "{problems}");
+    // A start that is refused does not count.
+    let refused = start(&node, &members[1..], 2).0;
+    refused.wait_ready(TIMEOUT).unwrap_err();
+    refused.stop().unwrap();
+    let problems = node.health().unwrap().problems.join("; ");
+    assert!(problems.contains("group 2: this node is a voter"), "{problems}");
     start(&node, &members, 2);
     eventually("health", || node.health().unwrap().healthy.then_some(()));
 }

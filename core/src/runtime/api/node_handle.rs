@@ -69,7 +69,7 @@ pub(crate) struct NodeHandle {
     groups: Mutex<BTreeMap<GroupId, Arc<GroupHandle>>>,
     /// The groups that the log held when the node was opened.
     pub(crate) recovered_groups: BTreeSet<GroupId>,
-    /// Those of them in which other members count on this node's vote, until the program starts them.
+    /// Those of them in which other members count on this node's vote, until the program has run and stopped them.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
     next_key: AtomicU64,
     /// Somebody watches the free space, so the next tick has it measured.
@@ -211,7 +211,6 @@ impl NodeHandle {
             ));
         }
         groups.insert(group_id, group.clone());
-        self.awaited_groups.lock().remove(&group_id);
         Ok(())
     }
 
@@ -239,6 +238,11 @@ impl NodeHandle {
         let mut groups = self.groups.lock();
         if groups.get(&group_id).is_some_and(|known| known.key == group.key) {
             groups.remove(&group_id);
+        }
+        drop(groups);
+        // A group that has run was stopped on purpose. One that could not start is still missed.
+        if group.status().applied_index > 0 {
+            self.awaited_groups.lock().remove(&group_id);
         }
     }
 
@@ -280,7 +284,10 @@ impl NodeHandle {
     /// See [`crate::Node::health`].
     pub(crate) fn health(&self) -> Health {
         let now = self.system.now();
-        let awaited_groups = self.awaited_groups.lock().iter().copied().collect();
+        let groups = self.groups();
+        let mut awaited_groups: Vec<GroupId> = self.awaited_groups.lock().iter().copied().collect();
+        awaited_groups
+            .retain(|id| groups.binary_search_by_key(id, |group| group.options.group_id).is_err());
         let facts = NodeFacts {
             status: self.status(),
             options: &self.options,
@@ -291,7 +298,7 @@ impl NodeHandle {
             oldest_storage_call: self.storage_calls.oldest(now),
             awaited_groups,
         };
-        health::of_node(&facts, &self.groups())
+        health::of_node(&facts, &groups)
     }
 
     pub(in crate::runtime) fn note_tick(&self, now: Instant) {
