@@ -8,7 +8,7 @@ use crate::directory::{Access, Claim, Directory, Identity, Mark};
 use crate::disk::FileSystem;
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Term, Uuid};
-use crate::log::{Log, LogOptions, RecoveredGroup};
+use crate::log::{Log, LogOptions, LogStatus, RecoveredGroup};
 use crate::replica::{is_tombstone, recover_alone, tombstone, HeldGroup};
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 
@@ -223,6 +223,13 @@ impl StoppedNode {
         if let Some(barrier) = self.log.begin_barrier() {
             let finished = barrier.run();
             self.log.finish_barrier(finished)?;
+        }
+        let LogStatus { durable_lsn, appended_lsn, .. } = self.log.status();
+        if durable_lsn < appended_lsn {
+            return Err(Error::rejected(
+                Code::NoSpace,
+                "the disk of the log is full: free space, and run the command again",
+            ));
         }
         Ok(())
     }
