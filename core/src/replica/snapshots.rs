@@ -485,8 +485,9 @@ impl<C> Replica<C> {
             false => self.options.group.retained_entries,
         };
         let mut index = snapshot.saturating_sub(retained);
+        // Also without a limit, which drops all marks.
+        let surplus = self.snapshots.tail.surplus(total, self.options.group.snapshot_log_bytes);
         if self.options.group.snapshot_log_bytes > 0 {
-            let surplus = self.snapshots.tail.surplus(total, self.options.group.snapshot_log_bytes);
             index = index.max(surplus.min(snapshot));
         }
         if self.options.machine_kind == MachineKind::OnDisk {
