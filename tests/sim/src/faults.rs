@@ -54,11 +54,7 @@ impl World {
                 self.hub.count("stalled connections");
                 self.hub.core().stall(node, lasts / 2, lasts);
             }
-            Fault::LateCommit => {
-                self.hub.count("nodes that learn of commits late");
-                let until = self.now() + lasts;
-                self.hub.core().net.late_commits.insert(node, until);
-            }
+            Fault::LateCommit => self.delay_commits(node, lasts),
             Fault::Disconnect => self.disconnect(node),
             Fault::PowerCut => self.down(node, true, lasts),
             Fault::Kill => self.down(node, false, lasts),
@@ -89,6 +85,14 @@ impl World {
             Fault::Pause => self.pause(node, lasts),
             _ => {}
         }
+    }
+
+    pub fn delay_commits(&mut self, node: usize, lasts: Time) {
+        self.hub.count("nodes that learn of commits late");
+        let mut core = self.hub.core();
+        let until = core.now + lasts;
+        let end = core.net.late_commits.entry(node).or_default();
+        *end = until.max(*end);
     }
 
     /// The process stands still. What is sent to it meanwhile arrives afterwards, on each connection at its own pace.

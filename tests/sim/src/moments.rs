@@ -53,7 +53,7 @@ moments! {
     Offer => "while an offered state waits",
 }
 
-/// Few worlds get to these, so every world aims at them each time, and tries to hold the node in them.
+/// Few worlds get to these, so every world aims at them each time. They last only while the node does not know what is committed.
 const RARE: [Moment; 2] = [Moment::Search, Moment::Offer];
 /// These faults keep a node in its state while the others go on. Every world that aims has them.
 const HOLDS: [Fault; 4] = [Fault::Stall, Fault::LateCommit, Fault::Partition, Fault::Pause];
@@ -81,7 +81,9 @@ impl Core {
     /// A node has reached a short-lived state.
     pub fn reach(&mut self, moment: Moment, node: usize) {
         self.counters.count(moment.counters()[0]);
-        if self.aims_at(moment) && (RARE.contains(&moment) || self.random.once_in(3)) {
+        if self.aims_at(moment) && RARE.contains(&moment) {
+            self.after(0, Event::Strike { moment, node });
+        } else if self.aims_at(moment) && self.random.once_in(3) {
             self.rest(moment);
             let delay = self.random.below(2) * self.random.skewed(0, 4 * MS);
             self.after(delay, Event::Strike { moment, node });
@@ -147,7 +149,11 @@ impl Core {
 impl World {
     /// A fault or an action hits a node in a short-lived state, or one of its peers.
     pub fn strike(&mut self, moment: Moment, node: usize) {
-        let fault = match self.random.below(if RARE.contains(&moment) { 4 } else { 10 }) {
+        if RARE.contains(&moment) && self.swarm.allows(Fault::LateCommit) {
+            let lasts = (0..4).map(|_| self.swarm.lasts(&mut self.random)).sum();
+            self.delay_commits(node, lasts);
+        }
+        let fault = match self.random.below(if moment == Moment::Offer { 4 } else { 10 }) {
             0..=3 => self.random.pick(&HOLDS).copied().filter(|fault| self.swarm.allows(*fault)),
             4..=7 => self.swarm.pick(Family::Trouble, &mut self.random),
             _ => self.swarm.pick(Family::Action, &mut self.random),

@@ -100,6 +100,7 @@ impl World {
             Fault::LostMajority if is_due => self.empty(node),
             Fault::MissingVolume => self.start_without_volume(node),
             Fault::OldImage => self.set_back(node),
+            Fault::OldList => self.redeploy_with_old_list(),
             Fault::LostState => self.lose_state(node),
             Fault::Forget if is_due || self.can_lose(node) => self.forget(group, node),
             Fault::Recover if is_due => drop(self.recover(group, node)),

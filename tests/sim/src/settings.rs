@@ -44,7 +44,7 @@ faults! {
     Trouble: Partition SlowLink Stall LateCommit Disconnect PowerCut Kill Restart SlowDisk FullDisk WriteError
         SyncError BitFlip ClockSkew ClockJump Pause;
     Action: Membership ForcedChange Transfer Snapshot Query StopGroup Wipe LostMajority MissingVolume
-        OldImage LostState Forget Recover Backup Restore Upgrade Skip;
+        OldImage OldList LostState Forget Recover Backup Restore Upgrade Skip;
     Aim: Aim;
     Storage: FailingStorage SlowStorage LostObject DamagedObject;
 }

@@ -5,10 +5,12 @@
 
 use libraft::error::Code;
 use libraft::ids::{GroupId, Index, RaftId, Uuid};
+use libraft::machine::MachineKind;
 use libraft::{GroupStatus, Member, Role};
 
 use crate::node::Node;
 use crate::observation::Place;
+use crate::operator::is_poison;
 use crate::world::World;
 
 /// What a replica last reported of its group.
@@ -66,7 +68,12 @@ impl World {
         }
         let plan = &mut self.groups[group_id as usize - 1];
         if !plan.formations.contains(&formation) {
-            plan.formations.push(formation);
+            if std::mem::take(&mut plan.forms_by_mistake) {
+                plan.formations.insert(0, formation);
+                plan.without_list.extend(&plan.initial);
+            } else {
+                plan.formations.push(formation);
+            }
             plan.may_form = false;
         }
         let ids = |half: &Vec<(RaftId, Place)>| half.iter().map(|(id, _)| *id).collect::<Vec<_>>();
@@ -154,6 +161,27 @@ impl World {
         };
         lacks_majority(newest)
             || holders().any(|(node, view)| newest.has_voter(node.place()) && lacks_majority(view))
+    }
+
+    /// Whether no majority can store another entry, because the voters that are left need a snapshot of an on-disk machine that has
+    /// failed. Not even `skip` can be committed then.
+    pub fn awaits_failed_machine(&self, group: usize) -> bool {
+        let (plan, kept) = (&self.groups[group], self.kept_formation(group));
+        let group_id = plan.options.group_id;
+        let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
+        let Some((node, view)) = holders.max_by_key(|(_, view)| view.commit) else { return false };
+        let Some(source) = self.status_on(node.index, group_id) else { return false };
+        let is_behind = |place: Place| {
+            let status = self.status_on(place.node_id as usize - 1, group_id);
+            status.is_some_and(|status| {
+                status.first_index > 0 && status.last_index + 1 < source.first_index
+            })
+        };
+        plan.shape.kind == MachineKind::OnDisk
+            && source.failure.as_ref().is_some_and(is_poison)
+            && !view.has_majority(|id, place| {
+                !self.is_gone(view.formation, id, place) && !is_behind(place)
+            })
     }
 
     /// Whether the faults have left no member of a group with its state.

@@ -76,12 +76,14 @@ pub struct Plan {
     /// The operator keeps at least this many voters.
     pub voters_min: usize,
     pub notebook: Notebook,
-    /// All that it has had, oldest first.
+    /// All that it has had. The operator keeps the last one that is left.
     pub formations: Vec<Uuid>,
     /// Those of them that come from `recover`.
     pub recovered: Vec<Uuid>,
     /// It has not formed since it was created or restored.
     pub may_form: bool,
+    /// It may form although it exists, so the operator will not keep the new formation.
+    pub forms_by_mistake: bool,
     /// An initial member has lost its memory since then, so it may never form.
     pub has_lost_founder: bool,
     /// Since when it cannot go on by itself.
@@ -585,6 +587,7 @@ impl Plan {
             formations: Vec::new(),
             recovered: Vec::new(),
             may_form: true,
+            forms_by_mistake: false,
             has_lost_founder: false,
             stuck_since: None,
             returning: BTreeSet::new(),

@@ -18,7 +18,7 @@ use libraft::runtime::Network;
 use libraft::transport::{ConnectedOpening, Inbound, Refuser, RollbackDetector, TransportStatus};
 use libraft::wire::handshake::{check_proof, decode_answer, wrong_incarnation};
 use libraft::wire::{frame, message, Frame, FrameKind, Hello, Intent, PeerInfo, Refuse, WireError};
-use raft::eraftpb::MessageType;
+use raft::eraftpb::{EntryType, Message, MessageType};
 
 use super::{address, node_at, parse, Arrival, ConnectionId, PipeEnd};
 use crate::event::MS;
@@ -278,13 +278,20 @@ impl Endpoint {
         Ok(actual)
     }
 
-    fn is_late_commit(&self, to: NodeId, envelope: &Envelope) -> bool {
-        let PeerMessage::Raft(message) = &envelope.body else { return false };
+    /// A message without its commit index, as if the leader had not got the acknowledgements yet. A configuration entry keeps it:
+    /// a leader proposes one only after it has committed the one before.
+    fn with_late_commit(&self, to: NodeId, envelope: &Envelope) -> Option<Envelope> {
+        let PeerMessage::Raft(message) = &envelope.body else { return None };
         let kinds = [MessageType::MsgHeartbeat, MessageType::MsgAppend];
         let core = self.core();
         let is_late =
-            core.net.late_commits.get(&(to as usize - 1)).is_some_and(|end| core.now < *end);
-        is_late && kinds.contains(&message.get_msg_type()) && message.entries.is_empty()
+            core.net.late_commits.get(&(to as usize - 1)).is_some_and(|end| core.now < *end)
+                && kinds.contains(&message.get_msg_type())
+                && message.entries.iter().all(|entry| entry.entry_type == EntryType::EntryNormal);
+        is_late.then(|| Envelope {
+            body: PeerMessage::Raft(Message { commit: 0, ..message.clone() }),
+            ..envelope.clone()
+        })
     }
 
     fn tell_of_read(&self, envelope: &Envelope) {
@@ -462,6 +469,8 @@ impl Network for Endpoint {
     fn send(&mut self, to: NodeId, envelope: &Envelope) -> bool {
         let Some(peer) = self.peers.get(&to) else { return false };
         let (Some(connection), Some(_)) = (peer.connection, peer.open) else { return false };
+        let late = self.with_late_commit(to, envelope);
+        let envelope = late.as_ref().unwrap_or(envelope);
         let Ok(piece) = message::next_piece(envelope, 0, self.own.frame_bytes_max) else {
             return false;
         };
@@ -474,9 +483,6 @@ impl Network for Endpoint {
         // A forwarded proposal is not a Raft message. It relies on the connection not to deliver anything
         // twice.
         let may_double = !matches!(envelope.body, PeerMessage::Propose { .. });
-        if self.is_late_commit(to, envelope) {
-            return true;
-        }
         self.tell_of_read(envelope);
         self.core().watch_message(self.life.node, to, envelope);
         self.core().send(connection, bytes.flat().into_owned(), may_double)

@@ -95,7 +95,7 @@ pub struct Net {
     positions: BTreeMap<(usize, usize), (LifeId, Lsn)>,
     /// A node with an older image of its directory reaches only these lives of other nodes.
     pub witnesses: BTreeMap<usize, Vec<LifeId>>,
-    /// Until when the messages to a node are lost that only tell it the commit index.
+    /// Until when the messages to a node lack the commit index.
     pub late_commits: BTreeMap<usize, Time>,
     next: u64,
 }

@@ -88,6 +88,23 @@ impl World {
         }
     }
 
+    /// Empties all initial members of a group that has grown beyond them, and starts them with the list. The manual names this as the
+    /// one way to form a second group. That one is a history of its own, and must stop when the first one reaches it.
+    pub(super) fn redeploy_with_old_list(&mut self) {
+        let [plan] = &self.groups[..] else { return };
+        let (group_id, initial) = (plan.options.group_id, plan.initial.clone());
+        let has_grown = self.voters(0).iter().any(|voter| !initial.contains(voter));
+        if !has_grown || plan.may_form || plan.restore_index.is_some() {
+            return;
+        }
+        self.hub.count("redeployments with an old list");
+        self.hub.tell(move |see| see(&Observation::FormsAnew { group_id, backup: None }));
+        let plan = &mut self.groups[0];
+        (plan.may_form, plan.forms_by_mistake) = (true, true);
+        plan.without_list.clear();
+        initial.into_iter().for_each(|node| self.empty(node));
+    }
+
     /// A node starts once without its volume, and later with it.
     pub(super) fn start_without_volume(&mut self, node: usize) {
         let known = &self.nodes[node];

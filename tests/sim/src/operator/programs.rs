@@ -48,6 +48,7 @@ impl World {
             let index = self.random.pick(&backups).map(|(_, index)| *index);
             let backup = backups.into_iter().rfind(|(_, at)| Some(*at) == index);
             (plan.restore_index, plan.may_form, plan.stuck_since) = (index, true, None);
+            plan.forms_by_mistake = false;
             let group_id = plan.options.group_id;
             self.hub.tell(move |see| see(&Observation::FormsAnew { group_id, backup }));
         }

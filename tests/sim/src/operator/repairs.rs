@@ -27,7 +27,8 @@ impl World {
         }
         let (led, now) = (self.led(group), self.now());
         let has_lost_state = self.has_lost_state(group);
-        let is_stuck = has_lost_state || led.is_none() && self.has_lost_majority(group);
+        let lacks_quorum = || self.has_lost_majority(group) || self.awaits_failed_machine(group);
+        let is_stuck = has_lost_state || led.is_none() && lacks_quorum();
         let since = &mut self.groups[group].stuck_since;
         *since = is_stuck.then(|| since.unwrap_or(now));
         if since.take_if(|since| now >= *since + PATIENCE).is_some() {
