@@ -183,13 +183,7 @@ fn a_leader_whose_machine_does_not_apply_hands_over() {
 
 #[test]
 fn the_member_with_the_highest_priority_leads_once_it_is_in_step() {
-    let mut world = World::default();
-    for node_id in 1..=3 {
-        let priority = if node_id == 3 { 5 } else { 0 };
-        world.add(options_with(node_id, &[1, 2, 3], |group| group.priority = priority)).unwrap();
-    }
-    live(&mut world, 30, &[], &[]);
-    assert_eq!(leader(&world), Some(3));
+    let mut world = led_by_preferred_third();
     // Without node 3 the others continue, whatever their priorities are.
     world.crash(3);
     world.nodes.remove(&3);
@@ -312,13 +306,7 @@ fn is_offer(packet: &Packet) -> bool {
 
 /// Three members, of which node 3 has the highest priority, and leads.
 fn preferring_node_3() -> World {
-    let mut world = World::default();
-    for node_id in 1..=3 {
-        let priority = if node_id == 3 { 5 } else { 0 };
-        world.add(options_with(node_id, &[1, 2, 3], |group| group.priority = priority)).unwrap();
-    }
-    live(&mut world, 30, &[], &[]);
-    assert_eq!(leader(&world), Some(3));
+    let mut world = led_by_preferred_third();
     world
 }
 
@@ -498,4 +486,15 @@ fn a_transfer_fails_if_another_node_takes_over() {
     world.elect(3);
     let message = &world.outcome(completion).as_ref().unwrap_err().message;
     assert!(message.contains("another node than 2 took over"), "{message}");
+}
+
+fn led_by_preferred_third() -> World {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let priority = if node_id == 3 { 5 } else { 0 };
+        world.add(options_with(node_id, &[1, 2, 3], |group| group.priority = priority)).unwrap();
+    }
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(leader(&world), Some(3));
+    world
 }
