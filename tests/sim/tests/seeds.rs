@@ -136,6 +136,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("while a node is two members", 11_000),
     ("while a read waits for its quorum", 220_000),
     ("while a snapshot is restored", 8_400),
+    ("while an offered state waits", 70),
     ("wiped", 6_300),
     ("worlds with storages of the program", 250),
     ("write errors ordered", 1_600),
