@@ -35,7 +35,7 @@ help: ## list the targets
 	@echo "libraft $(VERSION)"
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1|/p' $(MAKEFILE_LIST) | awk -F'|' '{printf "%-27s %s\n", $$1, $$2}'
 	@echo "Single parts of the tests:"
-	@tests/run --list test-all | awk -F'|' '{printf "  make test-%-16s %s\n", $$1, $$2}'
+	@tests/run --list test-all long | awk -F'|' '{printf "  make test-%-16s %s\n", $$1, $$2}'
 	@echo "Settings: PREFIX=$(PREFIX) DESTDIR= PROFILE=$(PROFILE) CC=$(CC) ROUNDS=$(ROUNDS)"
 
 demo: kv ## see libraft work: four processes, a killed leader, a new node (needs cargo, gcc, make)
@@ -59,6 +59,9 @@ test: runner ## the tests to run after every change: about ten minutes the first
 
 test-all: runner ## all tests: also other compilers, sanitizers, more simulated worlds, packages
 	$(RUN) test-all
+
+test-long: runner ## the tests that take too long for every commit: deliberate bugs, valgrind, SIM_MINUTES=20 of worlds
+	$(RUN) long
 
 # For example PARTS="rust c". LOAD is the number of busy processes that compete for the processors.
 PARTS ?= test-all
@@ -118,10 +121,6 @@ STEPS   ?= 10000
 WITHOUT ?=
 sim: ## one simulated world: SEED=1 STEPS=10000 WITHOUT=loss,kill
 	@$(SIM) --seed $(SEED) --steps $(STEPS) --without "$(WITHOUT)"
-
-SIM_MINUTES ?= 20
-test-long: build ## simulate for SIM_MINUTES=20, and count how often each short-lived state was reached
-	@$(SIM) --long --minutes $(SIM_MINUTES) --steps $(STEPS)
 
 sim-long: ## simulate one world after the other, until stopped
 	@$(SIM) --long --steps $(STEPS)
