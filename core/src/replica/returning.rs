@@ -36,8 +36,16 @@ impl<C> Replica<C> {
         let step = match &members[..] {
             [] => return,
             [_] => Change::add_learner(node_id, address).of(incarnation),
-            // It was emptied again before it had taken the old one's place.
-            [.., newest] => Change::remove(node_id).of(newest.incarnation()),
+            // It was emptied again while it had two members. The vote is kept for its next one.
+            [old, new, ..] => {
+                let spare =
+                    if old.role() != ConfiguredRole::Voter && new.role() == ConfiguredRole::Voter {
+                        old
+                    } else {
+                        new
+                    };
+                Change::remove(node_id).of(spare.incarnation())
+            }
         };
         if step.kind == ChangeKind::AddLearner {
             let group = self.options.group.group_id;

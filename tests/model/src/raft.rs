@@ -196,7 +196,10 @@ fn own_changes(rules: Rules, state: &State, own: &Replica, membership: &Membersh
         match (present, &members[..]) {
             (None, []) => {}
             (None, [_]) => changes.push(Change::AddLearner(place)),
-            (None, [.., newest]) => changes.push(remove(*newest)),
+            (None, [old, new, ..]) => {
+                let keeps_new = !membership.votes(*old) && membership.votes(*new);
+                changes.push(remove(if keeps_new { *old } else { *new }));
+            }
             (Some(id), _) if state.held(node).is_none() && has_forgotten(state, node, own, id) => {
                 changes.push(Change::MarkLost(id));
             }

@@ -1,6 +1,7 @@
 //! Tests of nodes that come back with an empty data directory, and of learners that stand by.
 
 use super::world::{learner, options, options_with, World};
+use crate::change::{Change, ChangeKind};
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
 use crate::replica::{Event, ReplicaOptions};
@@ -65,6 +66,22 @@ fn a_node_that_is_emptied_again_on_its_way_back_still_comes_back() {
     let members = roles(&world, 1);
     assert_eq!(members.len(), 3, "{members:?}");
     assert_eq!(members[2], (5, 3, MemberRole::Voter));
+}
+
+#[test]
+fn a_node_that_is_emptied_while_its_older_member_is_a_learner_votes_again() {
+    let mut world = World::formed(3);
+    let old = world.node(3).replica.as_ref().unwrap().members()[2].incarnation;
+    let peer = empty(&mut world, 33);
+    let add = Change { kind: ChangeKind::AddVoter, ..learner(3).of(peer.incarnation) };
+    let changed = world.change(1, vec![add, Change::demote(3).of(old)]);
+    world.run_until(|world| world.has_succeeded(changed));
+    let peer = empty(&mut world, 34);
+    for _ in 0..60 {
+        returned(&mut world, peer);
+        world.settle();
+    }
+    assert_eq!(roles(&world, 1)[2..], [(5, 3, MemberRole::Voter)]);
 }
 
 #[test]
