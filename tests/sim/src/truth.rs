@@ -163,35 +163,46 @@ impl World {
             || holders().any(|(node, view)| newest.has_voter(node.place()) && lacks_majority(view))
     }
 
+    /// The replica of the kept formation that has committed most.
+    fn newest(&self, group: usize) -> Option<(GroupStatus, &View)> {
+        let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
+        let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
+        let (node, view) = holders.max_by_key(|(_, view)| view.commit)?;
+        Some((self.status_on(node.index, group_id)?, view))
+    }
+
+    /// Whether the log of a node ends before that of `source` begins.
+    fn needs_snapshot_of(&self, node: usize, source: &GroupStatus) -> bool {
+        let status = self.status_on(node, source.group_id).filter(|status| status.first_index > 0);
+        status.is_some_and(|status| status.last_index + 1 < source.first_index)
+    }
+
     /// Whether no majority can store another entry, because the voters that are left need a snapshot of an on-disk machine that has
     /// failed. Not even `skip` can be committed then.
     pub fn awaits_failed_machine(&self, group: usize) -> bool {
-        let (plan, kept) = (&self.groups[group], self.kept_formation(group));
-        let group_id = plan.options.group_id;
-        let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
-        let Some((node, view)) = holders.max_by_key(|(_, view)| view.commit) else { return false };
-        let Some(source) = self.status_on(node.index, group_id) else { return false };
-        let is_behind = |place: Place| {
-            let status = self.status_on(place.node_id as usize - 1, group_id);
-            status.is_some_and(|status| {
-                status.first_index > 0 && status.last_index + 1 < source.first_index
-            })
+        let Some((source, view)) = self.newest(group) else { return false };
+        let stores = |raft_id, place: Place| {
+            !self.is_gone(view.formation, raft_id, place)
+                && !self.needs_snapshot_of(place.node_id as usize - 1, &source)
         };
-        plan.shape.kind == MachineKind::OnDisk
+        self.groups[group].shape.kind == MachineKind::OnDisk
             && source.failure.as_ref().is_some_and(is_poison)
-            && !view.has_majority(|id, place| {
-                !self.is_gone(view.formation, id, place) && !is_behind(place)
-            })
+            && !view.has_majority(stores)
     }
 
-    /// Whether the faults have left no member of a group with its state.
+    /// Whether the faults have left no member of a group with a state that the newest log continues.
     pub fn has_lost_state(&self, group: usize) -> bool {
         let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
-        let members = self.members(group_id);
+        let (members, newest) = (self.members(group_id), self.newest(group));
         let mut holders = self.holders(group_id).filter(|(node, view)| {
             let is_member = members.as_ref().is_none_or(|members| members.contains(&node.place()));
             Some(view.formation) == kept && view.has_voters() && is_member
         });
-        self.destroys_states && kept.is_some() && holders.all(|(_, view)| view.lacks_state)
+        let is_too_old = |node: &Node| {
+            newest.as_ref().is_some_and(|(source, _)| self.needs_snapshot_of(node.index, source))
+        };
+        self.destroys_states
+            && kept.is_some()
+            && holders.all(|(node, view)| view.lacks_state || is_too_old(node))
     }
 }

@@ -94,6 +94,13 @@ impl World {
             let named = failure.message.strip_prefix("entry ");
             let index = named.and_then(|rest| rest.split(' ').next()?.parse().ok());
             let is_skipped = self.groups[group].notebook.skips(status.formation);
+            // Restarts help only once the others have compacted the entry, and the log is long. The manual has a quicker way.
+            let is_passed =
+                self.led(group).is_some_and(|led| led.status.applied_index > status.applied_index);
+            if is_passed && !is_skipped && self.random.once_in(100) && self.can_lose(node) {
+                self.forget(group, node);
+                continue;
+            }
             match index.filter(|_| !is_skipped && !self.random.once_in(8)) {
                 Some(index) => self.skip(group, index),
                 None if self.random.once_in(2) => {}
