@@ -167,6 +167,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
     if let Some(mark) = node.mark()? {
         say(&format!("The directory is marked: {mark}. That member has seen more than this directory holds: prefer its directory."));
+        say("If this node joined a group after the copy was made, it has forgotten its votes there: do not start that group here");
+        say("before the node was removed from it.");
     }
     if !yes && !confirm(&position)? {
         node.close()?;

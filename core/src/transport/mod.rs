@@ -102,6 +102,11 @@ pub enum Inbound {
     Marked {
         mark: Mark,
     },
+    /// A node says that this node's data directory is rolled back, but has not proved to be a member. It must not be able to stop
+    /// this node. Yet it may be a member that an old copy does not know, or one from before a recovery.
+    Doubted {
+        by: NodeId,
+    },
     /// Envelopes to this peer can no longer be sent.
     Disconnected {
         node_id: NodeId,

@@ -8,6 +8,7 @@ use super::Transport;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
 use crate::wire::handshake::wrong_incarnation;
+use crate::wire::PeerInfo;
 
 /// A node to which a connection is kept, either because it is listed or because it is connected to us.
 pub struct Peer {
@@ -21,6 +22,8 @@ pub struct Peer {
     pub advertised: Option<Advertised>,
     /// The incarnation that it last had, and the address at which it was dialed. With TLS, it has proved to be this node.
     pub met: Option<Advertised>,
+    /// Its last welcome, until the rollback detector has it. A node may be dialed before it is listed.
+    pub welcome: Option<PeerInfo>,
     /// The socket addresses found for `resolved_from` that were not tried yet.
     pub resolved: Vec<SocketAddr>,
     pub resolved_from: String,
@@ -52,6 +55,7 @@ impl Peer {
             incarnations: Vec::new(),
             advertised: None,
             met: None,
+            welcome: None,
             resolved: Vec::new(),
             resolved_from: String::new(),
             resolving: false,
@@ -136,6 +140,7 @@ impl Peer {
     /// address if none is left.
     pub fn dial_failed(&mut self, why: &str) {
         self.trouble = Some(why.to_string());
+        self.welcome = None;
         self.failures = self.failures.saturating_add(1);
         if self.resolved.is_empty() {
             self.candidate = self.candidate.wrapping_add(1);
@@ -189,6 +194,23 @@ impl Transport {
                     peer.candidate = 0;
                 }
             });
+            self.track_opening(node_id);
+        }
+    }
+
+    /// Gives the rollback detector the opening that a peer has named in its welcome, once that can be believed.
+    ///
+    /// With plain connections any node can claim an identity and advertise an address of its own, and a false opening would make
+    /// us refuse the real peer. With TLS this is a member that has moved: if its directory was copied to the new host, the one that
+    /// stayed behind is rolled back from now on.
+    pub(super) fn track_opening(&mut self, node_id: NodeId) {
+        let Some(peer) = self.peers.get_mut(&node_id) else { return };
+        let is_listed =
+            peer.welcome.as_ref().is_some_and(|info| peer.lists(info.identity.incarnation));
+        let is_believed =
+            peer.was_dialed_at_listed_address() || self.options.security.is_some() && is_listed;
+        if let Some(info) = peer.welcome.take_if(|_| is_believed && peer.connection.is_some()) {
+            self.rollback.met(&info);
         }
     }
 
@@ -238,7 +260,7 @@ impl Transport {
         });
         if moved || end.is_some() {
             // Detach the connection from the peer first, so that closing it does not count as a failed dial.
-            peer.connection = None;
+            (peer.connection, peer.welcome) = (None, None);
             peer.dial_at_once();
         }
         if !peer.is_listed() && peer.advertised.is_none() {

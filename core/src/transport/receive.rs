@@ -14,6 +14,7 @@ use super::peer::Advertised;
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::{Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
+use crate::directory::Mark;
 use crate::error::Code;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
@@ -192,6 +193,19 @@ impl Transport {
                 FrameKind::Ping if frame.body.len() <= QUESTION_BYTES => {
                     connection.opening.heard(&frame.body);
                     Ok(Next::GoOn)
+                }
+                FrameKind::Refuse => {
+                    let is_listed = self
+                        .peers
+                        .get(&peer.node_id)
+                        .is_some_and(|known| known.lists(peer.incarnation));
+                    let is_proven = self.options.security.is_some();
+                    let told_by = peer.node_id;
+                    inbound.push(match is_listed && is_proven {
+                        true => Inbound::Marked { mark: Mark::RolledBack { told_by } },
+                        false => Inbound::Doubted { by: told_by },
+                    });
+                    Ok(Next::Close("it says that the directory of this node is rolled back".into()))
                 }
                 FrameKind::Part => {
                     match connection.parts.add(&frame.body, self.options.frame_bytes_max)? {
@@ -385,9 +399,16 @@ impl Transport {
                     let known = peer.incarnations.first().copied().unwrap_or_default();
                     Err(handshake::wrong_incarnation(actual, known))
                 }
-                _ => self.rollback.check(&welcome.peer_info),
+                _ => Ok(()),
             },
         );
+        let checked = checked.and_then(|()| {
+            // It may never dial this node where it is: an old copy lacks new members and addresses.
+            self.rollback.check(&welcome.peer_info).inspect_err(|refuse| {
+                connection.outgoing.push_frame(refuse.encode());
+                self.status.bytes_out += connection.write().unwrap_or(0) as u64;
+            })
+        });
         self.remember_met(connection, node_id, actual.incarnation);
         if let Err(refuse) = checked {
             self.refused(remote, &refuse.sentence);
@@ -409,14 +430,9 @@ impl Transport {
         if let Some(peer) = self.peers.get_mut(&node_id) {
             peer.failures = 0;
             peer.trouble = None;
-            // With plain connections any node can claim this identity and advertise an address of its own, and a false
-            // opening would make us refuse the real peer. With TLS this is a member that has moved: if its directory was
-            // copied to the new host, the one that stayed behind is rolled back from now on.
-            let has_moved = self.options.security.is_some() && peer.lists(actual.incarnation);
-            if peer.was_dialed_at_listed_address() || has_moved {
-                self.rollback.met(&welcome.peer_info);
-            }
+            peer.welcome = Some(welcome.peer_info);
         }
+        self.track_opening(node_id);
         self.next_timers_ms = 0;
         if !is_renewed {
             self.status.connected_peers += 1;

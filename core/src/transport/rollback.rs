@@ -6,7 +6,7 @@
 //! In every handshake a node lists the openings of its data directory: for each a random number, and the
 //! position in the journal where it began. In every frame it says up to which position its journal is
 //! durable. Its peers remember the newest of both in their own journals. A peer is refused if its list lacks
-//! the remembered opening, or if the opening after that one began before the remembered position: it cannot
+//! the remembered opening, or if an opening after that one began before the remembered position: it cannot
 //! be the same directory.
 //!
 //! The refused node marks its directory and stops: see `verdict.rs`. A loss that no reachable peer has heard of cannot be
@@ -74,15 +74,16 @@ impl RollbackDetector {
         let PeerIdentity { node_id, incarnation } = peer.identity;
         let Some(known) = self.known.get(&(node_id, incarnation)) else { return Ok(()) };
         let at = peer.openings.iter().position(|opening| opening.number == known.number);
-        let next = match at {
-            Some(at) => peer.openings.get(at + 1),
+        let later = match at {
+            Some(at) => &peer.openings[at + 1..],
             // The remembered opening may be older than the oldest in the list, which is limited in length.
-            None if peer.openings.len() == OPENINGS_MAX => peer.openings.first(),
+            None if peer.openings.len() == OPENINGS_MAX => &peer.openings[..],
             None => return Err(set_back(node_id)),
         };
-        match next {
-            Some(next) if next.position < known.position => Err(set_back(node_id)),
-            _ => Ok(()),
+        // A log on a disk of its own may have been put back after any of them.
+        match later.iter().any(|opening| opening.position < known.position) {
+            true => Err(set_back(node_id)),
+            false => Ok(()),
         }
     }
 
@@ -189,5 +190,15 @@ mod tests {
             detector.met(&PeerInfo { identity, ..peer_info(&[(1, 0)]) });
         }
         assert_eq!(detector.known.len(), PEERS_MAX);
+    }
+
+    #[test]
+    fn a_log_that_was_put_back_after_a_further_start_is_noticed() {
+        let mut detector = RollbackDetector::default();
+        let met = peer_info(&[(5, 0)]);
+        detector.met(&met);
+        detector.heard(met.identity, 5, 100);
+        assert!(detector.check(&peer_info(&[(5, 0), (6, 100), (7, 120)])).is_ok());
+        assert!(detector.check(&peer_info(&[(5, 0), (6, 100), (7, 50)])).is_err());
     }
 }

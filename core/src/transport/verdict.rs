@@ -1,7 +1,8 @@
 //! Decides whether a refusal of this node's hello marks its data directory, which stops the node.
 //!
 //! Any node can have itself dialed by connecting to this one, and an address can pass to another node. Neither may be able to stop
-//! this one. So only a member counts, at an address that its groups list, and only if it has proved which node it is.
+//! this one. So only a member counts, at an address that its groups list, and only if it has proved which node it is. With TLS, a member
+//! that has dialed this node counts too: see `FrameKind::Refuse` in `receive.rs`.
 
 use crate::deliberate::{is_on, Bug};
 use crate::directory::Mark;

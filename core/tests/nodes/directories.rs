@@ -184,3 +184,20 @@ fn log_snapshots_and_data_may_each_be_on_a_disk_of_its_own() {
     }
     assert!(!folder.node(1).join("log").exists() && !folder.node(1).join("snapshots").exists());
 }
+
+#[test]
+fn a_recovered_older_copy_is_not_healthy_while_the_former_members_run() {
+    let folder = Folder::with_key();
+    roll_back_node_3(&folder);
+    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    stopped.recover(1).unwrap();
+    stopped.close().unwrap();
+    let recovered = reopen(&folder, 3, group_options(&[]), Behaviour::default());
+    eventually("its health", || recovered.node.health().unwrap().healthy.then_some(()));
+    // The two formations never exchange a message, since node 1 refuses the directory.
+    let _first = reopen(&folder, 1, group_options(&[]), Behaviour::default());
+    let says =
+        |problem: &String| problem.starts_with("node 1 has seen more of this data directory");
+    eventually("the problem", || recovered.node.health().unwrap().problems.into_iter().find(says));
+    propose(&recovered.group, "it is not stopped by a node that is no member").unwrap();
+}

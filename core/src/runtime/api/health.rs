@@ -4,12 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::group_handle::GroupHandle;
-use crate::ids::GroupId;
+use crate::ids::{GroupId, NodeId};
 use crate::options::NodeOptions;
 use crate::status::{Health, NodeStatus};
 
 /// A call of the snapshot storage hangs if it takes this long. An object has a few megabytes at most.
 const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
+
+/// A node that refuses this one as rolled back says so at every dial. That counts for so long.
+pub(super) const DOUBT_LASTS: Duration = Duration::from_secs(10);
+
+pub(super) fn describe_doubt(by: NodeId) -> String {
+    format!(
+        "node {by} has seen more of this data directory than it holds, so the directory is an older copy. Node {by} may run its groups \
+         without this node: stop the clients and this node, and see \"When a directory is marked\" in docs/operations.md"
+    )
+}
 
 /// The state of the parts of a node at one moment.
 pub(super) struct NodeFacts<'a> {
@@ -20,6 +30,8 @@ pub(super) struct NodeFacts<'a> {
     pub now_seconds: u64,
     /// How long ago the replicas got their last tick. What is known of them is as old.
     pub since_tick: Duration,
+    /// The last node that has called the data directory rolled back without marking it, and how long ago.
+    pub doubted: Option<(NodeId, Duration)>,
     /// Why the snapshot store is not open.
     pub storage_problem: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
@@ -74,6 +86,8 @@ impl NodeFacts<'_> {
             let seconds = self.since_tick.as_secs_f64();
             problems.push(format!("the event loop of the node has not run for {seconds:.1} s"));
         }
+        let doubt = self.doubted.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
+        problems.extend(doubt.map(|(by, _)| describe_doubt(by)));
         if status.full {
             problems.push(format!(
                 "the disk is full: new entries are refused until {} MiB are free",
@@ -116,6 +130,7 @@ mod tests {
             is_closing: false,
             now_seconds: 1_000,
             since_tick: Duration::ZERO,
+            doubted: None,
             storage_problem: None,
             awaited_groups: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),

@@ -77,6 +77,8 @@ pub(crate) struct NodeHandle {
     status: Mutex<NodeStatus>,
     /// When the event loop last gave the replicas a tick.
     ticked_at: Mutex<Instant>,
+    /// The last node that has called the data directory rolled back without marking it, and when.
+    doubted: Mutex<Option<(NodeId, Instant)>>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Control,
     pub(crate) request_slots: RequestSlots,
@@ -144,6 +146,7 @@ impl NodeHandle {
             advertised_address,
             inbox,
             ticked_at: Mutex::new(system.now()),
+            doubted: Mutex::default(),
             system,
             security,
             sync_times: Histogram::default(),
@@ -294,11 +297,20 @@ impl NodeHandle {
             is_closing: self.end.lock().begun,
             now_seconds: self.system.unix_seconds(),
             since_tick: now.saturating_duration_since(*self.ticked_at.lock()),
+            doubted: self.doubted.lock().map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
             oldest_storage_call: self.storage_calls.oldest(now),
             awaited_groups,
         };
         health::of_node(&facts, &groups)
+    }
+
+    pub(in crate::runtime) fn note_doubt(&self, by: NodeId) {
+        let now = self.system.now();
+        let before = self.doubted.lock().replace((by, now));
+        if before.is_none_or(|(_, at)| now.saturating_duration_since(at) > health::DOUBT_LASTS) {
+            tracing::error!("{}", health::describe_doubt(by));
+        }
     }
 
     pub(in crate::runtime) fn note_tick(&self, now: Instant) {

@@ -137,6 +137,7 @@ impl EventLoop {
                 }
             }
             Inbound::Marked { mark } => self.mark_directory(mark),
+            Inbound::Doubted { by } => self.node.note_doubt(by),
             Inbound::Snapshot { peer, stream } => self.receive_snapshot(peer, stream),
             Inbound::Control { peer, stream } => {
                 control::serve(&self.node, stream, Origin::Peer(peer))

@@ -353,3 +353,44 @@ fn the_directory_that_a_member_left_behind_when_it_moved_is_rolled_back() {
     });
     assert_eq!(mark_of(&left), Some(crate::directory::Mark::RolledBack { told_by: 2 }));
 }
+
+#[test]
+fn a_rollback_is_noticed_by_a_node_that_was_connected_before_it_listed_the_peer() {
+    let key = generate_cluster_key().unwrap();
+    let (mut one, mut two) = (node(&key, 1), node(&key, 2));
+    one.transport.options.openings = opened(&[5, 6]);
+    one.knows(&[&two]);
+    drive(&mut [&mut one, &mut two], "dial it back", |nodes| nodes[1].connected_peers() == 1);
+    two.knows(&[&one]);
+    drop(one);
+    let mut old = node(&key, 1);
+    old.transport.options.openings = opened(&[5, 7]);
+    old.knows(&[&two]);
+    drive(&mut [&mut old, &mut two], "an answer", |nodes| {
+        mark_of(nodes[0]).is_some() || nodes[0].connected_peers() == 1
+    });
+    assert_eq!(mark_of(&old), Some(crate::directory::Mark::RolledBack { told_by: 2 }));
+}
+
+#[test]
+fn a_member_that_has_moved_marks_an_old_copy_and_a_stranger_does_not() {
+    let key = generate_cluster_key().unwrap();
+    for is_member in [true, false] {
+        let (mut old, mut moved) = (node(&key, 1), node(&key, 2));
+        moved
+            .transport
+            .rollback
+            .met(&PeerInfo { openings: opened(&[5]), ..old.transport.peer_info() });
+        moved.knows(&[&old]);
+        if is_member {
+            old.transport.set_peers(&[(identity(2), "127.0.0.1:1".to_string())]);
+        }
+        let is_doubted = |node: &Node| {
+            node.inbound.iter().any(|told| matches!(told, Inbound::Doubted { by: 2 }))
+        };
+        drive(&mut [&mut old, &mut moved], "tell it", |nodes| {
+            mark_of(nodes[0]).is_some() || is_doubted(nodes[0])
+        });
+        assert_eq!(mark_of(&old).is_some(), is_member);
+    }
+}

@@ -57,6 +57,8 @@ struct Peer {
     connection: Option<ConnectionId>,
     /// The node that answered there.
     open: Option<PeerIdentity>,
+    /// What it said on that connection, until the rollback detector has it.
+    welcome: Option<(ConnectionId, PeerInfo)>,
     /// The address that was last dialed.
     dialed: String,
     /// The incarnation that the node last had, and the address where it was.
@@ -269,13 +271,24 @@ impl Endpoint {
             return Err(wrong_incarnation(actual, incarnation));
         }
         self.rollback.check(&welcome.peer_info)?;
-        if peer.unlisted().is_none() {
-            self.rollback.met(&welcome.peer_info);
-            if let Some(connection) = peer.connection {
-                self.core().net.met(connection);
-            }
-        }
+        let peer_connection = peer.connection;
+        self.peers.entry(node_id).or_default().welcome =
+            peer_connection.map(|on| (on, welcome.peer_info));
+        self.track_opening(node_id);
         Ok(actual)
+    }
+
+    /// Gives the rollback detector the opening that a peer has named in its welcome, once the peer is listed.
+    fn track_opening(&mut self, node_id: NodeId) {
+        let Some(peer) = self.peers.get_mut(&node_id) else { return };
+        let is_due = |(on, info): &(ConnectionId, PeerInfo)| {
+            peer.connection == Some(*on) && peer.lists(info.identity.incarnation)
+        };
+        let is_due = peer.welcome.as_ref().is_some_and(is_due);
+        if let Some((connection, info)) = peer.welcome.take_if(|_| is_due) {
+            self.rollback.met(&info);
+            self.core().net.met(connection);
+        }
     }
 
     /// A message without its commit index, as if the leader had not got the acknowledgements yet. A configuration entry keeps it:
@@ -499,7 +512,10 @@ impl Network for Endpoint {
             }
         }
         let all: Vec<NodeId> = self.peers.keys().copied().collect();
-        all.into_iter().for_each(|node_id| self.drop_unwanted(node_id));
+        for node_id in all {
+            self.drop_unwanted(node_id);
+            self.track_opening(node_id);
+        }
     }
 
     fn advertised_address(&self, peer: PeerIdentity) -> Option<&str> {
