@@ -267,6 +267,17 @@ impl<C> Replica<C> {
         self.membership.members.iter().map(|member| member.raft_id).collect()
     }
 
+    /// Fails if the majority has another state than this replica.
+    pub(crate) fn check_state_is_right(&self) -> Result<()> {
+        self.state_warning().filter(|_| self.is_outvoted()).map_or(Ok(()), Err)
+    }
+
+    /// Whether no member is known to have had a wrong state at `index`: one that differs, or that has a skipped entry.
+    pub(crate) fn are_states_sound_at(&self, index: Index) -> bool {
+        let is_skipped = !self.membership.skipped.is_empty() && index < self.meta.repaired_index;
+        !is_skipped && self.comparisons.verdicts.values().all(|verdict| !verdict.differs)
+    }
+
     /// The warning of a replica whose own state differs.
     pub(super) fn state_warning(&self) -> Option<Error> {
         let index = self.comparisons.different_at(self.meta.raft_id);

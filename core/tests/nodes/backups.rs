@@ -6,9 +6,9 @@ use std::sync::{mpsc, Arc, Mutex};
 
 use crate::support::file_machine::{records, FileMachine};
 use crate::support::{
-    change, cluster_with, eventually, group_options, keeping_nothing, large, leader, members_of,
-    node_options, propose, propose_many, read, recorder, reopen, same_texts, status, Behaviour,
-    Folder, Hook, TIMEOUT,
+    change, cluster, cluster_with, completer, eventually, group_options, keeping_nothing, large,
+    leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
+    status, Behaviour, Folder, Hook, Member, TIMEOUT,
 };
 use libraft::disk::FileSystem;
 use libraft::machine::MachineKind;
@@ -497,4 +497,94 @@ fn a_restore_keeps_the_version_of_the_state_machine_and_refuses_an_older_program
         assert_eq!(status(&member.group).machine_version, 5);
         assert_eq!(member.probe.texts(), ["in the format of version 5"]);
     }
+}
+
+fn again(folder: &Folder, node_id: u64) -> Member {
+    reopen(folder, node_id, group_options(&[]), Behaviour::default())
+}
+
+/// What a new group has that is restored from the newest backup.
+fn newest_texts(archive: &Arc<dyn Storage>) -> Vec<String> {
+    let restore = |options| GroupOptions { restore_from: Some(archive.clone()), ..options };
+    let folder = Folder::new();
+    let restored = cluster_with(&folder, 1, |_| Behaviour::default(), restore);
+    restored[0].probe.texts()
+}
+
+#[test]
+fn a_state_that_is_known_to_be_wrong_does_not_become_the_backup() {
+    let folder = Folder::new();
+    let options = |options| GroupOptions { state_comparison_interval_ms: 100, ..options };
+    let members = cluster_with(&folder, 3, |_| Behaviour::default(), options);
+    let leads = leader(&members);
+    let wrong = &members[(leads + 1) % 3];
+    propose(&wrong.group, "a").unwrap();
+    wrong.probe.lose_last();
+    propose(&wrong.group, "b").unwrap();
+    eventually("the warning", || status(&wrong.group).warning);
+    eventually("the verdict", || {
+        members[leads].group.members().unwrap().iter().find(|m| m.different_at_index > 0).map(drop)
+    });
+    let archive = open_archive(&folder.node(9));
+    assert_eq!(back_up(&wrong.group, &archive).unwrap_err().code, Code::Corrupted);
+    back_up(&members[leads].group, &archive).unwrap();
+    // An earlier backup of this index may be that of the wrong member.
+    back_up(&members[leads].group, &archive).unwrap();
+    assert_eq!(backup::list(&*archive).unwrap().len(), 2);
+    assert_eq!(newest_texts(&archive), ["a", "b"]);
+}
+
+#[test]
+fn the_backup_of_a_deposed_leader_does_not_displace_a_newer_one() {
+    let folder = Folder::new();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    assert_eq!(leader(&members), 0);
+    propose(&members[0].group, "old").unwrap();
+    members[1..].iter().for_each(|member| same_texts(&member.probe, &members[0].probe));
+    // Node 1 is cut off, with ten entries that are never committed.
+    members[1..].iter().for_each(|member| member.node.close().unwrap());
+    let last_index = status(&members[0].group).last_index;
+    (0..10).for_each(|_| members[0].group.propose(&b"never"[..], completer().0).unwrap());
+    eventually("the entries", || {
+        (status(&members[0].group).last_index >= last_index + 10).then_some(())
+    });
+    members[0].node.close().unwrap();
+
+    folder.expect_elections();
+    let others = [again(&folder, 2), again(&folder, 3)];
+    others[0].group.wait_ready(TIMEOUT).unwrap();
+    propose(&others[0].group, "acknowledged and backed up").unwrap();
+    let archive = open_archive(&folder.node(9));
+    back_up(&others[0].group, &archive).unwrap();
+    others.iter().for_each(|member| member.node.close().unwrap());
+
+    // The hourly backup on node 1, which still reaches no other.
+    let first = again(&folder, 1);
+    eventually("its state", || (!first.probe.texts().is_empty()).then_some(()));
+    assert_eq!(back_up(&first.group, &archive).unwrap_err().code, Code::Busy);
+    first.node.close().unwrap();
+    assert_eq!(newest_texts(&archive), ["old", "acknowledged and backed up"]);
+}
+
+#[test]
+fn the_backup_of_a_former_formation_does_not_displace_those_of_the_recovered_group() {
+    let folder = Folder::new();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    propose(&members[2].group, "old").unwrap();
+    same_texts(&members[1].probe, &members[2].probe);
+    members.iter().rev().for_each(|member| member.node.close().unwrap());
+    let mut stopped = libraft::stopped::StoppedNode::open(&folder.node(3), None, None).unwrap();
+    stopped.recover(1).unwrap();
+    stopped.close().unwrap();
+    let recovered = again(&folder, 3);
+    recovered.group.wait_ready(TIMEOUT).unwrap();
+    propose(&recovered.group, "acknowledged and backed up").unwrap();
+    let archive = open_archive(&folder.node(9));
+    back_up(&recovered.group, &archive).unwrap();
+    recovered.node.close().unwrap();
+    let lost = again(&folder, 2);
+    eventually("its state", || (!lost.probe.texts().is_empty()).then_some(()));
+    assert_eq!(back_up(&lost.group, &archive).unwrap_err().code, Code::Busy);
+    lost.node.close().unwrap();
+    assert_eq!(newest_texts(&archive), ["old", "acknowledged and backed up"]);
 }

@@ -68,12 +68,24 @@ impl EventLoop {
             Stage::WaitingForDisk => return call.finish(no_state()),
             Stage::Failed => return,
         };
+        if let Err(error) =
+            replica.check_state_is_right().and_then(|()| call.check_formation(&replica.status()))
+        {
+            return call.finish(Err(error));
+        }
         let Some((snapshot, index, term, membership)) = replica.next_snapshot() else {
             return call.finish(no_state());
         };
         let (group_id, kind) = (hosted.queue.group_id, hosted.queue.kind);
         let point = SnapshotPoint { group_id, snapshot, index, term, membership };
-        if let Some(result) = call.unchanged(&point, |index| replica.term_of(index)).transpose() {
+        if let Some(result) = call
+            .unchanged(
+                &point,
+                |index| replica.term_of(index),
+                |index| replica.are_states_sound_at(index),
+            )
+            .transpose()
+        {
             return call.finish(result);
         }
         call.set_id(snapshot);

@@ -19,7 +19,7 @@ use crate::error::{Code, Error, Result};
 use crate::ids::{Index, Term, Uuid};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
-use crate::replica::Membership;
+use crate::replica::{Membership, ReplicaStatus};
 use crate::snapshot::writer::BlockWriter;
 use crate::snapshot::{BlockReader, SnapshotPoint};
 use crate::storage::Storage;
@@ -39,6 +39,8 @@ pub(crate) struct BackupCall {
     id: Uuid,
     /// The newest backup of the group in the archive, and the last entry that its machine had seen, if it was on disk.
     previous: Option<(Backup, Option<Index>)>,
+    /// The formation that was backed up last, which a restore takes for the newest.
+    last_formation: Option<Uuid>,
     /// The number of this backup in the archive.
     number: u64,
 }
@@ -53,7 +55,16 @@ impl BackupCall {
     ) {
         let archive: Arc<dyn Storage> = node.program_storages.add(archive, String::new());
         let (archive, done, id) = (Some(archive), Some(done), Uuid::default());
-        let mut call = BackupCall { node, group, archive, done, id, previous: None, number: 0 };
+        let mut call = BackupCall {
+            node,
+            group,
+            archive,
+            done,
+            id,
+            previous: None,
+            last_formation: None,
+            number: 0,
+        };
         let jobs = call.node.background.backups.clone();
         jobs.run(move || match catch_panic("reading the archive", || call.look_at_archive()) {
             Ok(()) => {
@@ -70,6 +81,7 @@ impl BackupCall {
         let (archive, status) = (Archive::new(&*storage), self.group.status());
         let places = archive.places(status.group_id)?;
         self.number = places.last().map_or(1, |place| place.number.saturating_add(1));
+        self.last_formation = places.last().map(|place| place.formation);
         let own = places.iter().filter(|place| place.formation == status.formation);
         let Some(newest) = own.max_by_key(|place| place.number) else {
             return Ok(());
@@ -96,24 +108,37 @@ impl BackupCall {
         self.id = id;
     }
 
+    /// Refuses to put the history of a formation without a leader in front of another one, which may have succeeded it.
+    pub(in crate::runtime) fn check_formation(&self, status: &ReplicaStatus) -> Result<()> {
+        if status.leader.is_some()
+            || self.last_formation.is_none_or(|last| last == status.formation)
+        {
+            return Ok(());
+        }
+        let message = "this replica has no leader, and the newest backup in the archive is of another formation of the group: \
+                       wait for a leader, or use another archive";
+        Err(Error::rejected(Code::Busy, message))
+    }
+
     /// Returns the newest backup if nothing was applied since. The machine's state is that of `point`. `term_of` returns the term
-    /// that an entry of the log has.
+    /// that an entry of the log has. `is_sound` says whether any member's state at an index can be taken to be right.
     ///
     /// **Errors**: `Busy` if the log ends before the backup does.
     pub(in crate::runtime) fn unchanged(
         &self,
         point: &SnapshotPoint,
         term_of: impl Fn(Index) -> Option<Term>,
+        is_sound: impl Fn(Index) -> bool,
     ) -> Result<Option<Backup>> {
         let Some((backup, last_user_index)) = self.previous.as_ref() else { return Ok(None) };
+        let is_reached = backup.index <= point.index;
         match term_of(backup.index) {
-            // Somebody has set all disks back to older copies. The log has other entries than the backup since then.
-            Some(term) if term != backup.term => return Ok(None),
-            Some(_) => {}
-            None if backup.index <= point.index => return Ok(None),
-            None => {
+            Some(term) if term == backup.term && (is_sound(backup.index) || !is_reached) => {}
+            // Another term means that all disks were set back to older copies, unless the entry is not committed.
+            _ if is_reached => return Ok(None),
+            _ => {
                 let message = format!(
-                    "the archive has a backup at index {}, and the log of this replica ends before: try again when it has \
+                    "the archive has a backup at index {}, which this replica has not reached: try again when it has \
                      caught up, or use another archive if the disks of all members were set back to older copies",
                     backup.index
                 );
