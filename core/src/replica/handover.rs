@@ -225,7 +225,7 @@ impl<C> Replica<C> {
         self.abort_hopeless_transfer();
         let reason = if self.is_transferring() {
             return;
-        } else if self.trouble.is_stopping {
+        } else if self.trouble.is_stopping || self.is_removed() {
             Reason::Leaving
         } else if let Some(since) = self.disk_hangs_since() {
             Reason::Disk(since)

@@ -53,7 +53,8 @@ impl<C> Replica<C> {
             // Anybody could say that this replica was removed. It sends only to nodes that it knows, so only those answer.
             let is_known = self.membership.members.is_empty()
                 || self.membership.of_node(peer.node_id).next().is_some()
-                || self.contacts.iter().any(|(_, known)| *known == peer);
+                || self.contacts.iter().any(|(_, known)| *known == peer)
+                    && !self.follows_a_member();
             if to != self.meta.raft_id || stranger || !is_known {
                 return self.drop_message("a refusal by someone who is not a member");
             }

@@ -127,11 +127,15 @@ impl<C> Replica<C> {
         }
         // They would all give up their state, and depend on the few that have failed.
         let has_applied = |raft_id| {
-            // A member that is down for a moment counts with its last report.
-            let last = || self.peer_health.get(raft_id).map(|peer| peer.reported);
-            self.report_of(raft_id).or_else(last).is_some_and(|report| {
-                report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)
-            })
+            // A member that is down counts with its last report. Without one, it may have done as this replica has.
+            let last = || {
+                self.peer_health
+                    .get(raft_id)
+                    .filter(|peer| peer.report > 0)
+                    .map(|peer| peer.reported)
+            };
+            let report = self.report_of(raft_id).or_else(last).unwrap_or_else(|| self.own_report());
+            report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)
         };
         if self.is_majority_of_others(0, has_applied) {
             return refuse(format!(

@@ -78,32 +78,63 @@ fn pass(world: &mut World, from: NodeId, to: NodeId) {
     world.sync(to);
 }
 
-#[test]
-fn a_removed_voter_with_the_longest_log_does_not_block_the_election() {
+fn with_learner() -> World {
     let mut world = World::formed(3);
     world.add(options(4, &[])).unwrap();
     world.change(1, vec![learner(4)]);
     world.run(&[&[1, 2, 3, 4]], 30);
+    world
+}
+
+/// Node 4 replaces node 3, which has the longest log, and is told of its removal by node 1. Then node 1 dies.
+fn leave_longest_log_on_the_removed(world: &mut World) {
     world.change(1, vec![Change::promote(4), Change::remove(3)]);
     world.run_until(|world| world.node(1).replica.as_ref().unwrap().membership.is_joint());
     world.sync(1);
-    [2, 3, 4].into_iter().for_each(|node_id| pass(&mut world, 1, node_id));
+    let running: Vec<NodeId> = (2..=4).filter(|id| world.node(*id).replica.is_some()).collect();
+    running.iter().for_each(|node_id| pass(world, 1, *node_id));
     // A write follows the last entry of the change, and reaches only node 3. Only node 1 learns of the commit.
     world.propose(1, "write");
     world.sync(1);
-    for (from, to) in [(1, 3), (2, 1), (4, 1)] {
-        pass(&mut world, from, to);
-    }
+    pass(world, 1, 3);
+    world.network.retain(|packet| packet.to == 1);
+    running.iter().rev().for_each(|node_id| pass(world, *node_id, 1));
+    world.sync(1);
     world.network.clear();
     while world.network.is_empty() {
         world.tick(3);
         world.sync(3);
     }
-    pass(&mut world, 3, 1);
-    pass(&mut world, 1, 3);
+    pass(world, 3, 1);
+    pass(world, 1, 3);
     assert_eq!(world.status(3).failure.map(|failure| failure.code), Some(Code::Removed));
     world.network.clear();
     world.crash(1);
+}
+
+#[test]
+fn a_removed_voter_that_leads_hands_over_since_it_takes_no_snapshots() {
+    let mut world = with_learner();
+    world.crash(2);
+    world.propose(1, "missed");
+    world.run(&[&[1, 3, 4]], 5);
+    for node_id in [3, 4] {
+        let completion = world.call(node_id);
+        world.step(node_id, Event::TakeSnapshot { completion });
+    }
+    world.run(&[&[1, 3, 4]], 5);
+    leave_longest_log_on_the_removed(&mut world);
+    let snapshot = *world.node(3).store.keys().next().unwrap();
+    world.step(3, Event::SnapshotDamaged { snapshot });
+    world.restart(2).unwrap();
+    world.run(&[&[2, 3, 4]], 200);
+    assert!(world.serves(&[3, 2, 4]));
+}
+
+#[test]
+fn a_removed_voter_with_the_longest_log_does_not_block_the_election() {
+    let mut world = with_learner();
+    leave_longest_log_on_the_removed(&mut world);
     world.run(&[&[2, 3, 4]], 100);
     assert!(world.serves(&[3, 2, 4]) && can_stop(&world, 3));
     world.crash(3);

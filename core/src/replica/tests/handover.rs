@@ -306,7 +306,7 @@ fn is_offer(packet: &Packet) -> bool {
 
 /// Three members, of which node 3 has the highest priority, and leads.
 fn preferring_node_3() -> World {
-    let mut world = led_by_preferred_third();
+    let world = led_by_preferred_third();
     world
 }
 

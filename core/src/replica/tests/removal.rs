@@ -1,11 +1,11 @@
 //! What the others still need a removed replica for, and how it returns.
 
-use super::world::{learner, options, World};
+use super::world::{learner, options, Packet, World, GROUP};
 use crate::change::Change;
 use crate::error::{Code, Outcome};
 use crate::event::GroupEvent;
-use crate::ids::NodeId;
-use crate::replica::Event;
+use crate::ids::{NodeId, Uuid};
+use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage};
 use crate::status::Role;
 
 /// Two voters; node 1 leads.
@@ -316,4 +316,27 @@ fn a_leader_may_not_stop_while_its_followers_cannot_reach_each_other() {
     world.step(2, Event::DialFailures { failures: Vec::new().into() });
     world.run(&[&[1, 2, 3]], 2);
     assert!(can_stop(&world, 1));
+}
+
+#[test]
+fn a_stranger_does_not_remove_a_leader_that_is_alive() {
+    let mut world = World::formed(3);
+    let formation = world.status(1).formation;
+    let say = |world: &mut World, to: NodeId, body: PeerMessage| {
+        let (peer, to_incarnation) =
+            (PeerIdentity { node_id: 9, incarnation: Uuid([9; 16]) }, Uuid([to as u8; 16]));
+        let envelope = Envelope { group_id: GROUP, formation, from: 99, to, to_incarnation, body };
+        world.deliver(Packet { from: 9, to, peer, envelope });
+    };
+    // One message without any effect, in the moment after a restart. The group has a leader all the time.
+    world.crash(2);
+    world.restart(2).unwrap();
+    say(&mut world, 2, PeerMessage::NoState);
+    world.run(&[&[1, 2, 3]], 50);
+    world.elect_by_transfer(2);
+    world.run(&[&[1, 2, 3]], 50);
+    for code in [Code::Removed, Code::UnknownMember] {
+        say(&mut world, 2, PeerMessage::Refused { code, message: String::new() });
+    }
+    assert_eq!(world.status(2).role, Role::Leader);
 }

@@ -279,3 +279,17 @@ fn a_skip_does_not_rely_on_a_member_that_has_applied_an_earlier_skipped_entry() 
     world.run(&[&[1, 2, 3]], 100);
     assert_eq!(world.applied(1), ["before", "second"]);
 }
+
+#[test]
+fn an_entry_that_a_majority_has_applied_is_not_skipped_after_the_leader_has_died() {
+    let mut world = World::formed(3);
+    let index = with_poison(&mut world, &[1, 2]);
+    world.run(&[&[1, 2, 3]], 5);
+    world.crash(1);
+    assert!(world.serves(&[3, 2]));
+    world.run(&[&[2, 3]], 30);
+    let skipped = skip(&mut world, 2, index);
+    world.run(&[&[2, 3]], 5);
+    let message = &world.outcome(skipped).as_ref().unwrap_err().message;
+    assert!(message.contains("a majority has applied it"), "{message}");
+}
