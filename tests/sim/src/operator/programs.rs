@@ -97,7 +97,11 @@ impl World {
             // Restarts help only once the others have compacted the entry, and the log is long. The manual has a quicker way.
             let is_passed =
                 self.led(group).is_some_and(|led| led.status.applied_index > status.applied_index);
-            if is_passed && !is_skipped && self.random.once_in(100) && self.can_lose(node) {
+            if is_passed
+                && !is_skipped
+                && self.random.once_in(100)
+                && (self.can_lose(node) || !self.voters(group).contains(&node))
+            {
                 self.forget(group, node);
                 continue;
             }
