@@ -21,6 +21,9 @@ use crate::message::Completion;
 
 /// The most entries that a group skips. Each is a defect of the program, and every change of the membership names them all.
 const SKIPPED_MAX: usize = 64;
+/// After so many election timeouts a silent member no longer prevents a skip. It may be lost, and cannot be replaced while most
+/// state machines have failed.
+const AWAY_ELECTIONS: u64 = 30;
 
 impl<C> Replica<C> {
     /// Says at which entries `apply` has failed. If there were several, the next start finds out which one it is.
@@ -127,15 +130,19 @@ impl<C> Replica<C> {
         }
         // They would all give up their state, and depend on the few that have failed.
         let has_applied = |raft_id| {
-            // A member that is down counts with its last report. Without one, it may have done as this replica has.
+            // A member that is down for a while counts with its last report. Without one, it may have done as this replica has.
+            let peer = self.peer_health.get(raft_id);
+            let heard_at =
+                peer.map_or(0, |peer| peer.heard_at).max(self.leads_since.unwrap_or(self.now));
+            let is_gone = self.now - heard_at > AWAY_ELECTIONS * self.options.node.election_ticks;
             let last = || {
-                self.peer_health
-                    .get(raft_id)
-                    .filter(|peer| peer.report > 0)
-                    .map(|peer| peer.reported)
+                peer.filter(|peer| peer.report > 0)
+                    .map_or_else(|| self.own_report(), |peer| peer.reported)
             };
-            let report = self.report_of(raft_id).or_else(last).unwrap_or_else(|| self.own_report());
-            report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)
+            let report = self.report_of(raft_id).unwrap_or_else(last);
+            (raft_id == self.meta.raft_id || !is_gone)
+                && report.applied_index >= index
+                && !report.ailment.is_some_and(Ailment::lacks_state)
         };
         if self.is_majority_of_others(0, has_applied) {
             return refuse(format!(

@@ -248,6 +248,11 @@ fn an_entry_that_a_majority_has_applied_is_not_skipped_while_one_of_them_is_down
     world.run(&[&[1, 3]], 5);
     let message = &world.outcome(skipped).as_ref().unwrap_err().message;
     assert!(message.contains("a majority has applied it"), "{message}");
+    // It could not be replaced either, so it must not prevent the skip for ever.
+    world.run(&[&[1, 3]], 300);
+    let skipped = skip(&mut world, 1, index);
+    world.run(&[&[1, 3]], 5);
+    assert!(world.has_succeeded(skipped));
 }
 
 #[test]
