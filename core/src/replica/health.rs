@@ -46,6 +46,8 @@ pub struct PeerHealths {
     reports: u64,
     /// The last report of a leader, with its term and the tick of its arrival.
     of_leader: Option<(Term, u64, LeaderReport)>,
+    /// The tick of the last such report that named no missing link.
+    linked_at: Option<u64>,
     dial_failures: Option<DialFailures>,
     /// How often the connection to a member has ended, and at which tick it last did.
     losses: (u64, Option<u64>),
@@ -64,6 +66,15 @@ impl PeerHealths {
     /// Whether some member has a higher priority than this.
     pub fn has_above(&self, priority: i64) -> bool {
         self.peers.values().any(|peer| peer.reported.priority > priority)
+    }
+
+    /// Whether some member has reported another one that it cannot dial.
+    pub fn has_dial_reports(&self) -> bool {
+        self.peers.values().any(|peer| !peer.reported.unreachable.is_empty())
+    }
+
+    pub fn linked_at(&self) -> Option<u64> {
+        self.linked_at
     }
 
     /// Takes note of a message that has passed the checks.
@@ -172,6 +183,9 @@ impl<C> Replica<C> {
             MessageType::MsgHeartbeat => {
                 let report = LeaderReport::read(message);
                 self.peer_health.of_leader = Some((message.term, self.now, report));
+                if report.unlinked.is_empty() {
+                    self.peer_health.linked_at = Some(self.now);
+                }
                 self.drop_released_log(report.released_index);
                 report.commit_index
             }
@@ -228,13 +242,14 @@ impl<C> Replica<C> {
             is_left_behind: self.has_left_behind(member),
             successor: self.successor_of_leaving_leader().unwrap_or(0),
             released_index: self.released_index(member),
+            unlinked: self.unlinked_from(member),
         }
     }
 
     /// How many more voters may fail before the group stops committing. 0 if there is no leader.
     pub fn failures_tolerated(&self) -> u64 {
         match self.leads() {
-            true => self.voters_beyond_majority(0).unwrap_or(0),
+            true => self.failures_with_election(self.voters_beyond_majority(0).unwrap_or(0)),
             false => self.leader_report().map_or(0, |report| report.failures_tolerated),
         }
     }
@@ -297,12 +312,7 @@ impl<C> Replica<C> {
 
     /// Whether a voter stores entries, and it and a candidate can connect to each other. They need not while a third one leads.
     fn can_elect(&self, voter: RaftId, candidate: RaftId) -> bool {
-        let fails = |from: RaftId, to| {
-            let peer = self.peer_health.get(from).filter(|_| to != self.meta.raft_id);
-            peer.is_some_and(|peer| peer.reported.unreachable.contains(to))
-        };
-        self.stores_entries(voter)
-            && (voter == candidate || !fails(voter, candidate) && !fails(candidate, voter))
+        self.stores_entries(voter) && self.are_linked(voter, candidate)
     }
 
     /// Whether a member helps to commit. One that answers may still have a disk that is full or hangs, or wait for a snapshot.

@@ -87,6 +87,7 @@ mod handover;
 mod health;
 mod initial_members;
 mod install;
+mod links;
 mod logging;
 mod membership;
 mod meta;

@@ -95,7 +95,8 @@ impl<C> Replica<C> {
             let told_index = heard.map_or(0, |peer| peer.reported.applied_index);
             let level = self.feature_level_of(member.raft_id);
             member.feature_level = raft.map_or(0, |_| level.into());
-            member.problem = raft.and_then(|_| self.problem_of(member.raft_id)).unwrap_or_default();
+            let problem = |id| self.problem_of(id).or_else(|| self.link_problem_of(id));
+            member.problem = raft.and_then(|_| problem(member.raft_id)).unwrap_or_default();
             (member.match_index, member.applied_index, member.last_contact_ms) = match raft {
                 None => (0, 0, 0),
                 Some(raft) if member.raft_id == raft.id => {

@@ -32,6 +32,7 @@ enum Problem {
     NoLeader,
     Stalled,
     Unheard,
+    Unlinked,
     Restoring,
     Opening,
     Lags,
@@ -56,7 +57,7 @@ const WARNINGS: [Problem; 12] = [
 ];
 
 /// What a healthy replica goes through, and what other members cause.
-const NOT_READY: [Problem; 12] = [
+const NOT_READY: [Problem; 13] = [
     Problem::Stopping,
     Problem::NotAdded,
     Problem::Fetching,
@@ -64,6 +65,7 @@ const NOT_READY: [Problem; 12] = [
     Problem::NoLeader,
     Problem::Stalled,
     Problem::Unheard,
+    Problem::Unlinked,
     Problem::Restoring,
     Problem::Opening,
     Problem::Lags,
@@ -149,6 +151,7 @@ impl<C> Replica<C> {
                 problem,
                 Problem::StateDiffers
                     | Problem::SnapshotsFail
+                    | Problem::Unlinked
                     | Problem::Returning
                     | Problem::ProposalsWait
             )
@@ -217,6 +220,7 @@ impl<C> Replica<C> {
             Problem::Stalled if self.leads() => self.is_stalled(),
             Problem::Stalled => self.leader_report().is_some_and(|report| report.is_stalled),
             Problem::Unheard => self.leader_report().is_some_and(|report| report.is_unheard),
+            Problem::Unlinked => self.lacks_links(),
             Problem::Restoring => self.is_restoring() && self.machine_stuck_since().is_none(),
             Problem::Opening => !self.apply.is_open && self.machine_stuck_since().is_none(),
             Problem::Lags => has_state() && self.lags() && self.machine_stuck_since().is_none(),
@@ -263,6 +267,7 @@ impl<C> Replica<C> {
                 let message = "the messages of this node do not reach the leader";
                 said(Code::Unreachable, &format!("{message}{}", cause.unwrap_or_default()))
             }
+            Problem::Unlinked => said(Code::Unreachable, &self.describe_missing_links()),
             Problem::Restoring => {
                 said(Code::Busy, "the state machine of this node is being restored from a snapshot")
             }

@@ -97,6 +97,10 @@ impl MemberSet {
         MemberSet(raft_ids.fold(0, |bits, raft_id| bits | 1 << (raft_id % 53)))
     }
 
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
     pub fn contains(self, raft_id: RaftId) -> bool {
         self.0 & MemberSet::of([raft_id].into_iter()).0 != 0
     }
@@ -177,6 +181,8 @@ pub struct LeaderReport {
     pub successor: RaftId,
     /// A member whose state machine has failed may compact its log up to here: see `released_log.rs`.
     pub released_index: Index,
+    /// The working voters that cannot connect to the member, or it to them: see `links.rs`.
+    pub unlinked: MemberSet,
 }
 
 const CAN_STOP: u64 = 1;
@@ -184,6 +190,7 @@ const IS_UNHEARD: u64 = 2;
 const IS_STALLED: u64 = 4;
 const IS_LEFT_BEHIND: u64 = 8;
 const IS_CONFIRMED: u64 = 16;
+const FLAG_BITS: u32 = 8;
 
 impl LeaderReport {
     pub fn write(self, heartbeat: &mut Message) {
@@ -195,7 +202,8 @@ impl LeaderReport {
             | flag(self.is_unheard, IS_UNHEARD)
             | flag(self.is_stalled, IS_STALLED)
             | flag(self.is_left_behind, IS_LEFT_BEHIND)
-            | flag(self.is_confirmed, IS_CONFIRMED);
+            | flag(self.is_confirmed, IS_CONFIRMED)
+            | self.unlinked.0 << FLAG_BITS;
         heartbeat.priority = i64::try_from(self.successor).unwrap_or(0);
         heartbeat.request_snapshot = self.released_index;
     }
@@ -213,6 +221,7 @@ impl LeaderReport {
             is_confirmed: has(IS_CONFIRMED),
             successor: u64::try_from(heartbeat.priority).unwrap_or(0),
             released_index: heartbeat.request_snapshot,
+            unlinked: MemberSet(heartbeat.commit_term >> FLAG_BITS),
         }
     }
 }

@@ -272,3 +272,44 @@ fn a_voter_that_stops_is_not_counted_although_its_machine_has_failed() {
     live(&mut world, 5, &[], &[]);
     assert!(!condition(&world, 2).can_stop);
 }
+
+fn cannot_dial(world: &mut World, from: NodeId, to: &[NodeId]) {
+    let failures = to.iter().map(|to| (*to, "connection refused".to_string())).collect();
+    world.step(from, Event::DialFailures { failures });
+}
+
+#[test]
+fn voters_that_cannot_connect_to_each_other_are_named_and_tolerate_no_loss_of_the_leader() {
+    let mut world = running(3);
+    cannot_dial(&mut world, 2, &[3]);
+    live(&mut world, 4, &[], &[]);
+    assert_eq!([1, 2, 3].map(|node_id| condition(&world, node_id).failures_tolerated), [0; 3]);
+    assert_eq!(problems(&world, 2), "", "node 3 may just have restarted");
+    live(&mut world, 12, &[], &[]);
+    assert_says(&world, 2, "this node cannot connect to node 3 at host3:1 (connection refused)");
+    assert_says(&world, 3, "node 2 cannot connect to this node at host3:1");
+    assert_says(&world, 3, "`raftctl set-address`");
+    let leader = world.node(1).replica.as_ref().unwrap();
+    let mut members = leader.members();
+    leader.tell_progress(&mut members);
+    assert!(members[1].problem.starts_with("cannot connect to node 3 at host3:1"), "{members:?}");
+    cannot_dial(&mut world, 2, &[]);
+    live(&mut world, 4, &[], &[]);
+    assert_eq!(problems(&world, 2) + &problems(&world, 3), "");
+    assert_eq!(condition(&world, 1).failures_tolerated, 1);
+}
+
+#[test]
+fn a_broken_link_counts_only_as_far_as_an_election_may_need_it() {
+    let mut world = running(5);
+    cannot_dial(&mut world, 2, &[3]);
+    live(&mut world, 4, &[], &[]);
+    assert_eq!(condition(&world, 1).failures_tolerated, 2);
+    cannot_dial(&mut world, 2, &[3, 4, 5]);
+    live(&mut world, 4, &[], &[]);
+    assert_eq!(condition(&world, 1).failures_tolerated, 1);
+    world.crash(2);
+    cannot_dial(&mut world, 3, &[2]);
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(problems(&world, 3), "", "a voter that is down is no problem of the others");
+}
