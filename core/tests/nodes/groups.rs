@@ -253,3 +253,32 @@ fn a_restarted_node_is_not_healthy_before_all_groups_in_which_it_votes_are_start
     start(&node, &members, 2);
     eventually("health", || node.health().unwrap().healthy.then_some(()));
 }
+
+#[test]
+fn a_node_is_not_healthy_while_a_leader_addresses_it_for_a_group_that_does_not_run_there() {
+    let folder = Folder::with_key();
+    folder.expect_elections();
+    let open = |node_id| Node::open(node_options(&folder, node_id)).unwrap();
+    let mut nodes = [1, 2, 3].map(open);
+    let members = members_of(&nodes);
+    let start_both = |node| [1, 2].map(|group_id| start(node, &members, group_id).0);
+    let groups = nodes.each_ref().map(start_both);
+    groups.iter().flatten().for_each(|group| group.wait_ready(TIMEOUT).unwrap());
+    let misses_only_group_2 = |node: &Node| {
+        eventually("the problem", || {
+            let problems = node.health().unwrap().problems;
+            matches!(&problems[..], [only] if only.starts_with("group 2: its leader")).then_some(())
+        })
+    };
+    groups[2][1].stop().unwrap();
+    misses_only_group_2(&nodes[2]);
+
+    nodes[2].close().unwrap();
+    std::fs::remove_dir_all(folder.node(3)).unwrap();
+    nodes[2] = open(3);
+    start(&nodes[2], &members, 1).0.wait_ready(TIMEOUT).unwrap();
+    misses_only_group_2(&nodes[2]);
+
+    groups[..2].iter().for_each(|groups| groups[1].stop().unwrap());
+    eventually("health", || nodes[2].health().unwrap().healthy.then_some(()));
+}

@@ -38,6 +38,8 @@ pub(super) struct NodeFacts<'a> {
     pub oldest_storage_call: Option<(&'static str, Duration)>,
     /// The groups in which this node is a voter, and which the program has not started since it opened the node.
     pub awaited_groups: Vec<GroupId>,
+    /// Further groups that do not run, each with the leader that takes this node for a member.
+    pub missed_groups: Vec<(GroupId, NodeId)>,
 }
 
 pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
@@ -53,6 +55,12 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
         format!(
             "group {group_id}: this node is a voter, but the program has not started the group (if the node was removed from it, \
              `raftctl forget-group --force` deletes it)"
+        )
+    }));
+    problems.extend(facts.missed_groups.iter().map(|(group_id, leader)| {
+        format!(
+            "group {group_id}: its leader, node {leader}, has this node as a member, but the program does not run the group: \
+             start it, or remove the node from it"
         )
     }));
     if groups.is_empty() && !facts.is_closing {
@@ -133,6 +141,7 @@ mod tests {
             doubted: None,
             storage_problem: None,
             awaited_groups: Vec::new(),
+            missed_groups: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),
         };
         change(&mut facts);

@@ -71,6 +71,8 @@ pub(crate) struct NodeHandle {
     pub(crate) recovered_groups: BTreeSet<GroupId>,
     /// Those of them in which other members count on this node's vote, until the program has run and stopped them.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
+    /// Groups that do not run here, each with the leader that takes this node for a member.
+    pub(in crate::runtime) missed_groups: Mutex<Vec<(GroupId, NodeId)>>,
     next_key: AtomicU64,
     /// Somebody watches the free space, so the next tick has it measured.
     pub(in crate::runtime) wants_free_space: AtomicBool,
@@ -166,6 +168,7 @@ impl NodeHandle {
             groups: Mutex::default(),
             recovered_groups,
             awaited_groups: Mutex::new(awaited_groups),
+            missed_groups: Mutex::default(),
             next_key: AtomicU64::new(1),
             status: Mutex::new(status),
             finished_maintenance: Mutex::default(),
@@ -289,8 +292,11 @@ impl NodeHandle {
         let now = self.system.now();
         let groups = self.groups();
         let mut awaited_groups: Vec<GroupId> = self.awaited_groups.lock().iter().copied().collect();
-        awaited_groups
-            .retain(|id| groups.binary_search_by_key(id, |group| group.options.group_id).is_err());
+        let runs =
+            |id: &GroupId| groups.binary_search_by_key(id, |group| group.options.group_id).is_ok();
+        awaited_groups.retain(|id| !runs(id));
+        let mut missed_groups = self.missed_groups.lock().clone();
+        missed_groups.retain(|(id, _)| !runs(id) && awaited_groups.binary_search(id).is_err());
         let facts = NodeFacts {
             status: self.status(),
             options: &self.options,
@@ -301,6 +307,7 @@ impl NodeHandle {
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
             oldest_storage_call: self.storage_calls.oldest(now),
             awaited_groups,
+            missed_groups,
         };
         health::of_node(&facts, &groups)
     }

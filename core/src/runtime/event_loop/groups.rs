@@ -96,6 +96,7 @@ impl EventLoop {
     pub(super) fn start_group(&mut self, group: Arc<GroupHandle>, queue: Arc<MachineQueue>) {
         let key = group.key;
         self.keys.insert(group.options.group_id, key);
+        self.missed_groups.started(group.options.group_id);
         let hosted = HostedGroup {
             group,
             queue,

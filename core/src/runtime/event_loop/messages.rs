@@ -100,11 +100,10 @@ impl EventLoop {
     fn arrived(&mut self, arrived: Inbound) {
         match arrived {
             Inbound::Message { peer, envelope } => match self.admission_of(&envelope) {
-                Admission::Admitted => {
-                    if let Some(key) = self.keys.get(&envelope.group_id).copied() {
-                        self.step(key, Event::Message { peer, envelope });
-                    }
-                }
+                Admission::Admitted => match self.keys.get(&envelope.group_id).copied() {
+                    Some(key) => self.step(key, Event::Message { peer, envelope }),
+                    None => self.missed_groups.heard(peer, &envelope, self.ticks.count()),
+                },
                 admission => self.refuse_for_space(peer, envelope, admission),
             },
             Inbound::Connected { peer } => {
@@ -270,6 +269,7 @@ impl EventLoop {
         let known = peers.iter().filter(|(peer, _)| !peer.incarnation.is_nil());
         let known: HashSet<NodeId> = known.map(|(peer, _)| peer.node_id).collect();
         peers.retain(|(peer, _)| !peer.incarnation.is_nil() || !known.contains(&peer.node_id));
+        self.missed_groups.set_members(peers.iter().map(|(peer, _)| *peer));
         peers.extend(self.peers.emptied.iter().map(|node| (node.identity(), node.address.clone())));
         for peer in peers.iter().map(|(peer, _)| peer.node_id) {
             if self.peers.strangers.remove(&peer) {

@@ -12,6 +12,7 @@ mod groups;
 mod identify;
 pub(super) mod lock;
 mod messages;
+mod missed_groups;
 mod shutdown;
 mod snapshots;
 pub(super) mod stepped;
@@ -39,6 +40,7 @@ use call_spin::CallSpin;
 use disk::{Disk, Space};
 use groups::{HostedGroup, StoppedGroup};
 use messages::Peers;
+use missed_groups::MissedGroups;
 use shutdown::Shutdown;
 use ticks::Ticks;
 
@@ -70,6 +72,7 @@ pub(super) struct EventLoop {
     keys: BTreeMap<GroupId, GroupKey>,
     /// What the log holds of groups that do not run.
     stopped_groups: BTreeMap<GroupId, StoppedGroup>,
+    missed_groups: MissedGroups,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
     disk: Disk,
@@ -117,6 +120,7 @@ impl EventLoop {
             groups: BTreeMap::new(),
             keys: BTreeMap::new(),
             stopped_groups: recovered.into_iter().map(StoppedGroup::of_log).collect(),
+            missed_groups: MissedGroups::default(),
             dirty: Vec::new(),
             disk: Disk::new(data, now),
             space: Space::default(),

@@ -71,6 +71,8 @@ impl EventLoop {
             }
         }
         self.tell_dial_failures();
+        *self.node.missed_groups.lock() =
+            self.missed_groups.current(self.ticks.count, self.node.options.election_ticks);
         self.tick_groups(now);
         self.node.note_tick(now);
         self.publish_node();
