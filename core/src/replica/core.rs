@@ -319,6 +319,7 @@ impl<C> Replica<C> {
                 self.snapshot_received(from, peer, term, snapshot);
             }
             Event::SnapshotDamaged { snapshot } => self.snapshot_damaged(snapshot),
+            Event::StreamFailed { error } => self.stream_failed(&error),
             Event::SnapshotSent { to, succeeded } => self.snapshot_sent(to, succeeded),
             Event::Unreachable { node_id } => self.unreachable(node_id),
             Event::ConnectionLost { node_id } => {

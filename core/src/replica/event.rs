@@ -144,6 +144,10 @@ pub enum Event<C> {
     SnapshotDamaged {
         snapshot: Uuid,
     },
+    /// `MachineWork::Stream` has failed in the machine, and not in the connection or the receiver. `SnapshotSent` follows.
+    StreamFailed {
+        error: Error,
+    },
     /// The transfer that `Effects::send_snapshots` asked for has ended.
     SnapshotSent {
         to: RaftId,

@@ -134,6 +134,7 @@ impl<C> Replica<C> {
             self.trouble.led_at = self.now;
         }
         self.check_commits();
+        self.expire_stream_failures();
         self.check_log_of_failed_machine();
         self.tell_leadership(self.trouble.led_at);
         self.tell_warning();
@@ -255,7 +256,7 @@ impl<C> Replica<C> {
 
     /// A disk that has just become full makes snapshots fail too. It gets an election timeout to recover.
     fn cannot_send_state(&self) -> bool {
-        self.snapshots.failure.is_some() && !self.trouble.refuses_entries() || self.is_outvoted()
+        self.snapshots.warning().is_some() && !self.trouble.refuses_entries() || self.is_outvoted()
     }
 
     fn has_no_state(&self) -> bool {

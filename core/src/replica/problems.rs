@@ -214,7 +214,7 @@ impl<C> Replica<C> {
             }
             Problem::StateDiffers => self.comparisons.different_at(self.meta.raft_id) > 0,
             Problem::SnapshotDoesNotFit => self.refused_snapshot().is_some(),
-            Problem::SnapshotsFail => self.snapshots.failure.is_some(),
+            Problem::SnapshotsFail => self.snapshots.warning().is_some(),
             Problem::Stopping => self.trouble.is_stopping,
             Problem::NoLeader => !self.hears_leader(),
             Problem::Stalled if self.leads() => self.is_stalled(),
@@ -251,7 +251,7 @@ impl<C> Replica<C> {
             Problem::MachineStuck => said(Code::Busy, &self.describe_stuck_machine()),
             Problem::StateDiffers => self.state_warning(),
             Problem::SnapshotDoesNotFit => self.refused_snapshot().cloned(),
-            Problem::SnapshotsFail => self.snapshots.failure.clone(),
+            Problem::SnapshotsFail => self.snapshots.warning().cloned(),
             Problem::Stopping => said(Code::Stopped, "the group is stopping on this node"),
             Problem::BackupUnavailable => self.fetch_failure().cloned(),
             Problem::NotAdded => said(Code::Forming, &self.describe_waiting()),

@@ -27,6 +27,8 @@ use crate::message::PeerIdentity;
 /// After a failed snapshot, no automatic one is taken for this many election timeouts. A member to which transfers fail is sent
 /// one as often.
 const RETRY_ELECTIONS: u64 = 5;
+/// An on-disk machine counts as unable to send its state after this many failures in a row.
+const STREAM_FAILURES_MIN: u32 = 3;
 /// The most bytes of log that a transfer keeps from being compacted on a disk without room, if snapshots are not taken by size.
 const PINNED_BYTES_MAX: u64 = 1 << 30;
 /// The distance between two marks of the [`Tail`], in bytes of log.
@@ -83,6 +85,7 @@ pub struct Snapshots<C> {
     pub is_state_given_up: bool,
     /// Why the last snapshot that was due has failed. It is repeated until it succeeds.
     pub failure: Option<Error>,
+    stream_failures: Option<StreamFailures>,
     /// The snapshot that is being taken was due, and not only asked for.
     is_taking_due: bool,
     /// Why the snapshot that the machine is being restored from cannot be read now.
@@ -92,6 +95,14 @@ pub struct Snapshots<C> {
     pub has_superfluous_state: bool,
     /// A snapshot that the machine was being restored from when the node stopped.
     pub unrestored: Option<(Uuid, Index)>,
+}
+
+/// The saves of an on-disk machine that have failed since it last sent its state.
+struct StreamFailures {
+    count: u32,
+    /// The tick of the last one, and the warning about it.
+    last_at: u64,
+    warning: Error,
 }
 
 /// No snapshot is sent to a member for so long.
@@ -178,6 +189,7 @@ impl<C> Snapshots<C> {
             needs_state: false,
             is_state_given_up: false,
             failure: None,
+            stream_failures: None,
             is_taking_due: false,
             restore_delay: None,
             has_superfluous_state: false,
@@ -222,6 +234,12 @@ impl<C> Snapshots<C> {
     pub fn take_failed_transfer(&mut self, to: RaftId) -> bool {
         let failed = self.rests.get_mut(&to).filter(|rest| rest.ticks > 0);
         failed.is_some_and(|rest| !std::mem::replace(&mut rest.is_told, true))
+    }
+
+    /// Why this replica cannot be relied on to send a snapshot.
+    pub fn warning(&self) -> Option<&Error> {
+        let lasting = self.stream_failures.as_ref().filter(|f| f.count >= STREAM_FAILURES_MIN);
+        self.failure.as_ref().or(lasting.map(|failures| &failures.warning))
     }
 
     /// Whether a snapshot is on its way to the disk.
@@ -610,11 +628,30 @@ impl<C> Replica<C> {
         }
     }
 
+    pub(super) fn stream_failed(&mut self, error: &Error) {
+        let before = self.snapshots.stream_failures.as_ref().map_or(0, |failures| failures.count);
+        let message = format!(
+            "the state machine cannot save its state for a member that needs it: {}",
+            error.message
+        );
+        let (count, warning) =
+            (before.saturating_add(1), Error::rejected(Code::SaveFailed, message));
+        self.snapshots.stream_failures = Some(StreamFailures { count, last_at: self.now, warning });
+    }
+
+    /// An on-disk machine saves only for a member that needs it. Once none does, no success could end the warning. Called at every tick.
+    pub(super) fn expire_stream_failures(&mut self) {
+        let (now, ticks) = (self.now, 2 * RETRY_ELECTIONS * self.options.node.election_ticks);
+        let Snapshots { stream_failures, sending, .. } = &mut self.snapshots;
+        stream_failures.take_if(|failures| sending.is_empty() && now - failures.last_at > ticks);
+    }
+
     pub(super) fn snapshot_sent(&mut self, to: RaftId, succeeded: bool) {
         self.snapshots.sending.remove(&to);
         self.snapshots.rests.retain(|peer, _| self.membership.get(*peer).is_some());
         if succeeded {
             self.snapshots.rests.remove(&to);
+            self.snapshots.stream_failures = None;
             if self.options.machine_kind == MachineKind::OnDisk {
                 // The member refuses entries until its replica hears of the snapshot. That must not stream the state again.
                 let until = self.now + self.options.node.election_ticks;

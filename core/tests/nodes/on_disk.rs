@@ -335,3 +335,23 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
         (back.node.status().unwrap().snapshot_bytes == 0).then_some(())
     });
 }
+
+#[test]
+fn a_leader_that_cannot_save_its_state_for_a_member_says_so_and_lets_another_one_lead() {
+    let folder = Folder::new();
+    let mut members = cluster(&folder, 3);
+    members.pop().unwrap().node.close().unwrap();
+    propose_many(&members[0].group, "missed", 5);
+    for member in &members {
+        read(&member.group).unwrap();
+        let snapshot = take_snapshot(&member.group).unwrap();
+        eventually("compaction", || (status(&member.group).first_index > snapshot).then_some(()));
+    }
+    let leader = members.iter().find(|member| status(&member.group).role == Role::Leader).unwrap();
+    leader.seen.lock().unwrap().fails_to_save = true;
+    let behind = OnDisk::reopen(&folder, 3);
+    let warning = eventually("a warning", || status(&leader.group).warning);
+    assert!(warning.message.contains("a page is unreadable"), "{warning}");
+    eventually("bad health", || (!leader.node.health().unwrap().healthy).then_some(()));
+    eventually("the state", || (behind.texts().len() == 5).then_some(()));
+}

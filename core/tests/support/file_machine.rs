@@ -34,6 +34,8 @@ pub struct Seen {
     pub synced_bytes: u64,
     /// How many times the whole state was prepared for sending to a peer.
     pub streams: usize,
+    /// Set by a test: every save fails.
+    pub fails_to_save: bool,
 }
 
 impl FileMachine {
@@ -115,6 +117,9 @@ impl StateMachine for FileMachine {
 
     fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
         self.seen().streams += 1;
+        if self.seen().fails_to_save {
+            return reply.send(Ok(Box::new(Unreadable)));
+        }
         let view = File::open(&self.path).and_then(|file| Ok((file.metadata()?.len(), file)));
         let view = view.map(|(bytes, file)| Box::new(View(file.take(bytes))) as Box<_>);
         reply.send(view.map_err(Into::into));
@@ -136,6 +141,14 @@ impl PreparedSnapshot for View {
     fn save(mut self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         std::io::copy(&mut self.0, writer)?;
         Ok(())
+    }
+}
+
+struct Unreadable;
+
+impl PreparedSnapshot for Unreadable {
+    fn save(self: Box<Self>, _writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Err(std::io::Error::other("a page is unreadable").into())
     }
 }
 

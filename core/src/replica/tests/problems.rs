@@ -313,3 +313,17 @@ fn a_broken_link_counts_only_as_far_as_an_election_may_need_it() {
     live(&mut world, 30, &[], &[]);
     assert_eq!(problems(&world, 3), "", "a voter that is down is no problem of the others");
 }
+
+#[test]
+fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
+    let mut world = running(3);
+    let error = Error::rejected(Code::SaveFailed, "no memory");
+    for _ in 0..3 {
+        assert_eq!(problems(&world, 1), "");
+        world.step(1, Event::StreamFailed { error: error.clone() });
+    }
+    live(&mut world, 60, &[], &[]);
+    assert_says(&world, 1, "cannot save its state for a member that needs it: no memory");
+    live(&mut world, 60, &[], &[]);
+    assert_eq!(problems(&world, 1), "");
+}

@@ -114,6 +114,8 @@ pub(crate) enum MachineAnswer {
     SnapshotDamaged {
         snapshot: Uuid,
     },
+    /// An on-disk machine could not save its state for a peer.
+    StreamFailed(Error),
     SnapshotSent {
         to: RaftId,
         succeeded: bool,
@@ -135,6 +137,7 @@ impl MachineAnswer {
             | MachineAnswer::StateLost { .. }
             | MachineAnswer::RestoreDelayed(_)
             | MachineAnswer::SnapshotDamaged { .. }
+            | MachineAnswer::StreamFailed(_)
             | MachineAnswer::SnapshotSent { .. } => false,
         }
     }

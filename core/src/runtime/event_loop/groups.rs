@@ -143,6 +143,7 @@ impl EventLoop {
             MachineAnswer::StateHashed(result) => Event::StateHashed { result },
             MachineAnswer::RestoreDelayed(error) => Event::RestoreDelayed { error },
             MachineAnswer::SnapshotDamaged { snapshot } => Event::SnapshotDamaged { snapshot },
+            MachineAnswer::StreamFailed(error) => Event::StreamFailed { error },
             MachineAnswer::SnapshotSent { to, succeeded } => Event::SnapshotSent { to, succeeded },
         };
         self.step(key, event);

@@ -84,6 +84,14 @@ impl SnapshotTransfer {
     fn send_live(self, point: SnapshotPoint, source: Result<Source>) {
         let begin = self.begin(point, 0);
         let result = source.and_then(|source| self.send(&begin, source));
+        // If the connection or the receiver makes a write of the callback fail, the error is theirs.
+        let is_of_machine =
+            |error: &&Error| matches!(error.code, Code::SaveFailed | Code::Panicked);
+        if let Some(error) = result.as_ref().err().filter(is_of_machine) {
+            let answer = MachineAnswer::StreamFailed(error.clone());
+            // After the close nobody needs it.
+            let _ = self.node.command(Command::Machine { key: self.key, answer });
+        }
         self.report(result);
     }
 
