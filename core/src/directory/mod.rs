@@ -27,10 +27,12 @@ mod identity;
 mod layout;
 mod lock;
 mod mark;
+mod presence;
 
 pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX};
 pub use layout::{claim, Claim};
 pub use mark::Mark;
+pub(crate) use presence::Presence;
 
 use lock::DirectoryLock;
 

@@ -21,7 +21,7 @@ use super::system::{Network, OperatingSystem, System, Wake};
 use super::threads::background::catch_panic;
 use super::threads::spawn::{refuse_in_forked_child, spawn, with_signals_blocked};
 use crate::deliberate::{is_on, Bug};
-use crate::directory::{Directory, Identity, Mark, Opening};
+use crate::directory::{Directory, Identity, Mark, Opening, Presence};
 use crate::disk::{Disk, FileSystem};
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, NodeId};
@@ -115,6 +115,7 @@ pub(super) struct Disks {
 /// What a node has on its disks, and in the storage of its snapshots.
 pub(super) struct Storage {
     data: Arc<dyn Disk>,
+    presence: Presence,
     log: Log,
     /// The records of the node itself.
     own: RecoveredGroup,
@@ -144,6 +145,7 @@ impl Storage {
             salt_seed,
             checkpoint_directory: disks.sled,
         };
+        let presence = Presence::of([&data, &disks.log]);
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
         log.keep_oldest(&mut recovered);
         let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);
@@ -172,6 +174,7 @@ impl Storage {
         };
         Ok(Storage {
             data,
+            presence,
             log,
             own,
             recovered,
@@ -219,7 +222,8 @@ pub(super) fn make_event_loop(
     connected: Connected,
     random: Random,
 ) -> EventLoop {
-    let Storage { data, log, own, recovered, snapshots, program_storages, storage_calls } = storage;
+    let Storage { data, log, own, recovered, snapshots, program_storages, storage_calls, presence } =
+        storage;
     let Connected { address, mut network, waker, system, security } = connected;
     let node = Arc::new(NodeHandle::new(Parts {
         system,
@@ -240,7 +244,16 @@ pub(super) fn make_event_loop(
     }));
     network.recall(&own.meta);
     let own_records = own.log_id;
-    EventLoop::new(event_loop::Parts { node, network, data, log, own_records, recovered, random })
+    EventLoop::new(event_loop::Parts {
+        node,
+        network,
+        data,
+        presence,
+        log,
+        own_records,
+        recovered,
+        random,
+    })
 }
 
 fn security(options: &NodeOptions) -> Result<Option<Arc<Security>>> {

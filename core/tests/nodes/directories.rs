@@ -201,3 +201,18 @@ fn a_recovered_older_copy_is_not_healthy_while_the_former_members_run() {
     eventually("the problem", || recovered.node.health().unwrap().problems.into_iter().find(says));
     propose(&recovered.group, "it is not stopped by a node that is no member").unwrap();
 }
+
+#[test]
+fn a_node_whose_data_or_log_directory_is_emptied_while_it_runs_stops_acknowledging() {
+    for part in ["", "log"] {
+        let folder = Folder::new();
+        let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
+        propose(&member.group, "before").unwrap();
+        // Without the other files, a new segment could fail first, by chance.
+        fs::remove_file(folder.node(1).join(part).join("identity")).unwrap();
+        let failure = failure_of(&member.node);
+        assert!(failure.message.contains("while the node was running"), "{failure}");
+        assert!(!member.node.health().unwrap().healthy);
+        propose(&member.group, "after").unwrap_err();
+    }
+}

@@ -11,7 +11,7 @@ use super::super::api::node_handle::Done;
 use super::super::threads::background::catch_panic;
 use super::groups::Stage;
 use super::EventLoop;
-use crate::directory::Mark;
+use crate::directory::{Mark, Presence};
 use crate::error::{Code, Error};
 use crate::log::{Admission, Barrier, FinishedBarrier, Lsn, Record};
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
@@ -20,9 +20,15 @@ use crate::replica::{Event, Payload};
 /// The journal is sealed once the node has written nothing for this long.
 const IDLE: Duration = Duration::from_secs(1);
 
+/// The directories are checked at least this often, to see that they were not emptied.
+const PRESENCE_INTERVAL: Duration = Duration::from_secs(1);
+
 pub(super) struct Disk {
     /// The root of the data directory.
     data: Arc<dyn crate::disk::Disk>,
+    presence: Presence,
+    /// When the last job of maintenance began. Each checks `presence` first.
+    presence_checked: Instant,
     /// The tick at which the positions of the peers were last appended to the log.
     remembered_at: Option<u64>,
     /// When the running barrier began.
@@ -44,9 +50,11 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    pub(super) fn new(data: Arc<dyn crate::disk::Disk>, now: Instant) -> Disk {
+    pub(super) fn new(data: Arc<dyn crate::disk::Disk>, presence: Presence, now: Instant) -> Disk {
         Disk {
             data,
+            presence,
+            presence_checked: now,
             remembered_at: None,
             barrier_since: None,
             hang_is_reported: false,
@@ -373,12 +381,19 @@ impl EventLoop {
             return;
         }
         self.disk.maintenance_may_be_due = false;
-        let idle = self.now().saturating_duration_since(self.disk.last_busy) >= IDLE;
+        let now = self.now();
+        if now.saturating_duration_since(self.disk.presence_checked) >= PRESENCE_INTERVAL {
+            // The cheapest job that there is.
+            self.log.measure_free_space();
+        }
+        let idle = now.saturating_duration_since(self.disk.last_busy) >= IDLE;
         let Some(job) = self.log.begin_maintenance(idle) else { return };
         self.disk.maintenance_runs = true;
-        let node = self.node.clone();
+        self.disk.presence_checked = now;
+        let (node, presence) = (self.node.clone(), self.disk.presence.clone());
         self.node.background.log_maintenance.run(move || {
-            node.maintenance_finished(catch_panic("maintenance of the log", || Ok(job.run())));
+            let run = || presence.check().map(|()| job.run());
+            node.maintenance_finished(catch_panic("maintenance of the log", run));
         });
     }
 }

@@ -31,6 +31,7 @@ use super::api::inbox::{Command, GroupKey, Taken};
 use super::api::node_handle::NodeHandle;
 use super::system::random::Random;
 use super::system::Network;
+use crate::directory::Presence;
 use crate::error::Error;
 use crate::ids::GroupId;
 use crate::log::{Barrier, Log, LogId, Lsn, Record, RecoveredGroup};
@@ -102,6 +103,7 @@ pub(super) struct Parts {
     pub(super) node: Arc<NodeHandle>,
     pub(super) network: Box<dyn Network>,
     pub(super) data: Arc<dyn crate::disk::Disk>,
+    pub(super) presence: Presence,
     pub(super) log: Log,
     pub(super) own_records: LogId,
     pub(super) recovered: Vec<RecoveredGroup>,
@@ -110,7 +112,7 @@ pub(super) struct Parts {
 
 impl EventLoop {
     pub(super) fn new(parts: Parts) -> EventLoop {
-        let Parts { node, network, data, log, own_records, recovered, random } = parts;
+        let Parts { node, network, data, presence, log, own_records, recovered, random } = parts;
         let now = node.system.now();
         let mut event_loop = EventLoop {
             node,
@@ -122,7 +124,7 @@ impl EventLoop {
             stopped_groups: recovered.into_iter().map(StoppedGroup::of_log).collect(),
             missed_groups: MissedGroups::default(),
             dirty: Vec::new(),
-            disk: Disk::new(data, now),
+            disk: Disk::new(data, presence, now),
             space: Space::default(),
             peers: Peers::default(),
             with_commit_updates: Vec::new(),
