@@ -187,6 +187,7 @@ pub fn plan(current: &Membership, steps: &[Change]) -> Result<Plan> {
     if next.members.len() > MEMBERS_MAX {
         return Err(refuse(&format!("a group has at most {MEMBERS_MAX} members")));
     }
+    check_replacement(current, &next)?;
     let is_newcomer =
         |step: &&Change| step.kind == ChangeKind::AddVoter && !is_member(current, step);
     let learners: Vec<Change> = steps
@@ -198,6 +199,23 @@ pub fn plan(current: &Membership, steps: &[Change]) -> Result<Plan> {
         return Ok(Plan::All(ConfChange::enter(current, &next), next));
     }
     Ok(Plan::AddLearners(ConfChange::enter(current, &after(current, &learners)?)))
+}
+
+/// Refuses to give the vote of one node to another one that has a vote already, under an earlier member. The leader removes that
+/// member afterwards, so the group would shrink although the change seems to keep its size.
+fn check_replacement(current: &Membership, next: &Membership) -> Result<()> {
+    let votes_of = |node_id| next.voters().filter(|voter| voter.node_id == node_id).count();
+    let is_new = |new: &&Member| current.voters().all(|voter| voter.raft_id != new.raft_id);
+    let doubled = next.voters().filter(is_new).find(|new| votes_of(new.node_id) > 1);
+    let replaced = current.voters().find(|voter| votes_of(voter.node_id) == 0);
+    let Some((Member { node_id, address, .. }, replaced)) = doubled.zip(replaced) else {
+        return Ok(());
+    };
+    Err(refuse(&format!(
+        "node {node_id} cannot take the place of node {}: it is still a voter with its earlier data directory, so the group would \
+         lose a voter. Let it take its own place: `raftctl replace {node_id} {node_id} {address}`",
+        replaced.node_id
+    )))
 }
 
 /// Adds the incarnation of the member to each step that names only a node. A node whose directory was emptied

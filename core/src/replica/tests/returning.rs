@@ -367,3 +367,18 @@ fn an_emptied_node_is_told_when_its_group_has_no_leader_to_take_it_back() {
     let warning = world.status(3).warning.expect("it is refused");
     assert!(warning.message.contains("It has no leader, and takes no node back"), "{warning}");
 }
+
+#[test]
+fn an_emptied_node_does_not_take_the_place_of_another_one_while_its_earlier_member_votes() {
+    let mut world = World::formed(3);
+    let old = world.node(3).replica.as_ref().unwrap().members()[2].incarnation;
+    let peer = empty(&mut world, 33);
+    let add = Change { kind: ChangeKind::AddVoter, ..learner(3).of(peer.incarnation) };
+    let slip = world.change(1, vec![add.clone(), Change::remove(2)]);
+    world.run_until(|world| world.is_done(slip));
+    let message = &world.outcome(slip).as_ref().unwrap_err().message;
+    assert!(message.contains("`raftctl replace 3 3 host3:1`"), "{message}");
+    assert_eq!(roles(&world, 1).len(), 3);
+    let meant = world.change(1, vec![add, Change::remove(3).of(old)]);
+    world.run_until(|world| world.has_succeeded(meant));
+}
