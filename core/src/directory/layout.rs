@@ -33,10 +33,10 @@ pub fn claim(
     let root = Path::new("");
     let parts = [
         match log {
-            Some(log) => Part { name: "log", disk: log, folder: root },
-            None => Part { name: "log", disk: data, folder: Path::new("log") },
+            Some(log) => Part { name: "log", if_lost: LOG_LOST, disk: log, folder: root },
+            None => Part { name: "log", if_lost: LOG_LOST, disk: data, folder: Path::new("log") },
         },
-        Part { name: "snapshot", disk: snapshots, folder: root },
+        Part { name: "snapshot", if_lost: SNAPSHOTS_LOST, disk: snapshots, folder: root },
     ];
     let stored = Identity::load(data, root)?;
     match &stored {
@@ -65,9 +65,20 @@ pub fn claim(
     Ok(identity)
 }
 
+const LOG_LOST: [&str; 2] =
+    ["the node must not vote, for it has lost its memory", Error::REPLACE_NODE];
+/// The node does not do this by itself. If the disk is only not mounted, it would write snapshots that the mount hides later, and
+/// compact the log that the older ones need.
+const SNAPSHOTS_LOST: [&str; 2] = [
+    "the log still has the node's votes and entries: copy the file 'identity' from the data directory into the snapshot directory",
+    "A group that needs a lost snapshot then gets the state from another member; if none has it, restore a backup",
+];
+
 /// A folder that may be on another disk than the data directory, and carries a copy of its identity.
 struct Part<'a> {
     name: &'a str,
+    /// What the loss of its content means, and what to do then.
+    if_lost: [&'a str; 2],
     disk: &'a dyn Disk,
     folder: &'a Path,
 }
@@ -96,8 +107,8 @@ impl Part<'_> {
             format!(
                 "the {} directory {} belongs to node {} of cluster '{}' (incarnation {}), and the \
                  data directory {} to node {} of cluster '{}' (incarnation {}): give each data \
-                 directory its own; if the data directory was wiped on purpose, empty the {} \
-                 directory too",
+                 directory its own. If the data directory was wiped on purpose, and its groups have a leader without \
+                 this node, empty the {} directory too; else delete nothing",
                 self.name,
                 self.disk.display(self.folder),
                 owner.node_id,
@@ -118,11 +129,12 @@ impl Part<'_> {
             format!(
                 "the {} directory {} does not hold what this node wrote there: check that its disk \
                  is mounted; if the directory was changed, move its content along; give `raftctl` \
-                 the `--{}-directory` that the node has. If the content is lost, the node must not vote, for it has lost its memory. {}",
+                 the `--{}-directory` that the node has. If the content is lost, {}. {}",
                 self.name,
                 self.disk.display(self.folder),
                 self.name,
-                Error::REPLACE_NODE
+                self.if_lost[0],
+                self.if_lost[1]
             ),
         )
     }

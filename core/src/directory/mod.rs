@@ -12,7 +12,7 @@
 //!
 //! Both hold copies of the identity. If a copy is missing, a disk is not
 //! mounted or a folder was lost. The node must not start then: with an empty log it would have forgotten its
-//! votes.
+//! votes. Snapshots that are lost for good cost no vote, but only a person can tell that from a missing mount.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 

@@ -216,3 +216,25 @@ fn a_node_whose_data_or_log_directory_is_emptied_while_it_runs_stops_acknowledgi
         propose(&member.group, "after").unwrap_err();
     }
 }
+
+#[test]
+fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of_the_error() {
+    let folder = Folder::new();
+    let behaviour = |_| Behaviour::default();
+    let mut members = crate::support::cluster_with(&folder, 3, behaviour, keeping_nothing);
+    propose_many(&members[2].group, "kept", 5);
+    take_snapshot(&members[2].group).unwrap();
+    let raft_id = status(&members[2].group).raft_id;
+    members.pop().unwrap().node.close().unwrap();
+    let snapshots = folder.node(3).join("snapshots");
+    fs::remove_dir_all(&snapshots).unwrap();
+    let refused = Node::open(node_options(&folder, 3)).err().expect("the node starts");
+    assert!(refused.message.contains("copy the file 'identity'"), "{refused}");
+    assert!(!refused.message.contains("lost its memory"), "{refused}");
+
+    fs::copy(folder.node(3).join("identity"), snapshots.join("identity")).unwrap();
+    let back = reopen(&folder, 3, group_options(&[]), Behaviour::default());
+    propose(&members[0].group, "later").unwrap();
+    eventually("the state", || (back.probe.texts().len() == 6).then_some(()));
+    assert_eq!(status(&back.group).raft_id, raft_id);
+}
