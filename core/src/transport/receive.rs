@@ -304,7 +304,7 @@ impl Transport {
         let peer = self.peers.get(&node_id);
         let connected = peer.and_then(|peer| peer.outranking(identity.incarnation));
         if let Some(connected) = connected {
-            return Err(handshake::wrong_incarnation(identity, connected));
+            return Err(handshake::second_process(identity, connected));
         }
         let other = peer.filter(|peer| !peer.lists(identity.incarnation));
         if let Some(known) = other.and_then(|peer| peer.incarnations.first()) {

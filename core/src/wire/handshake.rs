@@ -276,6 +276,18 @@ pub fn wrong_incarnation(actual: PeerIdentity, known: Uuid) -> Refuse {
     Refuse { incarnation: actual.incarnation, ..Refuse::new(Code::HandshakeRefused, sentence) }
 }
 
+/// Refuses a node while another incarnation of it is connected.
+pub fn second_process(actual: PeerIdentity, connected: Uuid) -> Refuse {
+    let PeerIdentity { node_id, incarnation } = actual;
+    let sentence = format!(
+        "two processes use node id {node_id}: this one has incarnation {incarnation}, and one with incarnation {connected} is \
+         connected. Stop the one that was started by mistake, and delete nothing. If the other one has just ended, and this node \
+         was emptied: {}",
+        Error::TAKEN_BACK,
+    );
+    Refuse { sentence, ..wrong_incarnation(actual, connected) }
+}
+
 fn decode_body<M: prost::Message + Default>(
     frame: &Frame,
     kind: FrameKind,
