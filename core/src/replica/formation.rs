@@ -27,8 +27,8 @@ use crate::options::InitialMember;
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl forget-group`): this node never forms \
     it again. Add the node to the running group, or form a group with another id";
-const WIPED: &str = "this member's data directory was wiped while the group formed; \
-     form a group with another id on all initial members";
+const WIPED: &str = "was wiped while the group formed: stop all initial members, and if `raftctl inspect` shows no voters on any, \
+    run `raftctl forget-group` on each";
 const OTHER_LIST: &str = "the nodes were given different lists of initial members";
 const OTHER_STATE: &str = "not all initial members begin with the same backup: \
      start the group on each of them with the same `restore_from` and `restore_index`";
@@ -43,7 +43,7 @@ pub struct Forming {
     /// The other members that have stored the incarnations of all.
     complete: BTreeSet<RaftId>,
     next_round: u64,
-    /// Why another initial member has refused this one.
+    /// Why another initial member has refused this one, or this one another.
     pub refusal: Option<Error>,
 }
 
@@ -369,7 +369,13 @@ impl<C> Replica<C> {
                     return self.refuse_peer(peer, from, Code::InitialMembersConflict, reason);
                 }
                 if self.meta.stored.get(&from).is_some_and(|known| known != incarnation) {
-                    return self.refuse_peer(peer, from, Code::InitialMembersConflict, WIPED);
+                    let reason = format!("the data directory of node {} {WIPED}", peer.node_id);
+                    self.refuse_peer(peer, from, Code::InitialMembersConflict, &reason);
+                    if let Phase::Forming(forming) = &mut self.phase {
+                        forming.refusal =
+                            Some(Error::rejected(Code::InitialMembersConflict, reason));
+                    }
+                    return;
                 }
                 self.meet(from, (*incarnation, *machine_version), stored, *answer_wanted);
             }

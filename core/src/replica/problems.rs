@@ -362,7 +362,9 @@ impl<C> Replica<C> {
         let mut missing: Vec<String> = unmet.collect();
         if missing.is_empty() {
             let waiting = forming.missing(self.meta.raft_id).into_iter();
-            missing.extend(waiting.map(|node| format!("node {node} has not met all the others")));
+            missing.extend(waiting.map(|node| {
+                format!("node {node} has not met all the others (its health says why)")
+            }));
         }
         missing.extend(self.misplaced());
         match missing.is_empty() {

@@ -109,6 +109,11 @@ fn a_member_that_was_wiped_while_the_group_formed_is_refused_with_a_reason() {
     assert_eq!(failure.code, Code::InitialMembersConflict);
     assert!(failure.message.contains("wiped"), "{failure}");
     assert_eq!(world.status(1).role, Role::Forming, "no majority of amnesiacs");
+    let cause = world.status(1).warning.expect("the member that refuses says why").message;
+    assert!(cause.contains("node 2 was wiped") && cause.contains("forget-group"), "{cause}");
+    (1..=3).for_each(|node_id| world.forget(node_id));
+    (1..=3).for_each(|node_id| world.restart(node_id).unwrap());
+    world.await_leader();
 }
 
 #[test]
