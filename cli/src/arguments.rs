@@ -231,6 +231,9 @@ pub enum Command {
         yes: bool,
     },
     /// Delete what a stopped node holds of a group
+    ///
+    /// If the group has formed, this data directory never forms or restores it again: it can only be added by a member that still
+    /// has the group. So this is no way to restore one group from a backup.
     ForgetGroup {
         #[command(flatten)]
         target: StoppedTarget,

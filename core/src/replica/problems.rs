@@ -313,7 +313,8 @@ impl<C> Replica<C> {
     fn describe_waiting(&self) -> String {
         let why = match () {
             () if self.meta.is_tombstone() => {
-                ": the group was forgotten here (`raftctl forget-group`)"
+                ": the group was forgotten here (`raftctl forget-group`), so `initial_members` and `restore_from` are ignored. If no \
+                 member has the group any more, only new data directories can restore it: back up the other groups first"
             }
             () if self.options.group.initial_members.is_empty() => "",
             () => ": `initial_members` does not name it",

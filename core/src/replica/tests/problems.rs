@@ -327,3 +327,11 @@ fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
     live(&mut world, 60, &[], &[]);
     assert_eq!(problems(&world, 1), "");
 }
+
+#[test]
+fn a_node_that_has_forgotten_its_group_says_that_no_backup_brings_it_back() {
+    let mut world = running(3);
+    (1..=3).for_each(|node_id| world.forget(node_id));
+    world.restart(1).unwrap();
+    assert_says(&world, 1, "`initial_members` and `restore_from` are ignored");
+}
