@@ -139,6 +139,7 @@ impl<C> Replica<C> {
 fn runs_twice(one: u64, other: u64) -> String {
     format!(
         "the group runs twice: node {one} and node {other} belong to different formations of it, and each has a leader. Both may have \
-         acknowledged writes: stop the clients, back up both sides, and decide which one to keep"
+         acknowledged writes: stop the clients, back up both sides, and decide which one to keep. If one of the two nodes was only just \
+         added by mistake, `raftctl remove` it instead"
     )
 }
