@@ -133,3 +133,27 @@ fn a_handshake_may_take_as_long_as_the_election_timeout() {
     // A busy machine only makes it longer. With the default election timeout it is 2 s.
     assert!(begun.elapsed() > Duration::from_secs(3), "it was ended after {:?}", begun.elapsed());
 }
+
+#[test]
+fn two_members_that_moved_one_after_the_other_are_not_healthy_until_an_address_is_set() {
+    let folder = Folder::new();
+    let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
+    eventually("a leader that stays", || transfer(&members[leader(&members)].group, 1).ok());
+    for node_id in [2, 3] {
+        let at = node_id as usize - 1;
+        members[at].node.close().unwrap();
+        members[at] = reopen_elsewhere(&folder, node_id, waiting());
+        members[at].group.wait_ready(TIMEOUT).unwrap();
+    }
+    let problems = || members[2].node.health().unwrap().problems.join("; ");
+    eventually("the cause", || problems().contains("cannot connect to node 2").then_some(()));
+    assert!(problems().contains("`raftctl set-address`"), "{}", problems());
+    let tolerates = |count| {
+        let is_so = || members[0].group.status().unwrap().failures_tolerated == count;
+        eventually("the failures that are tolerated", || is_so().then_some(()));
+    };
+    tolerates(0);
+    change_at_leader(&members, &[Change::set_address(2, folder.address(102))]);
+    eventually("health", || problems().is_empty().then_some(()));
+    tolerates(1);
+}

@@ -214,6 +214,7 @@ fn a_node_whose_data_or_log_directory_is_emptied_while_it_runs_stops_acknowledgi
         assert!(failure.message.contains("while the node was running"), "{failure}");
         assert!(!member.node.health().unwrap().healthy);
         propose(&member.group, "after").unwrap_err();
+        member.node.close().unwrap_err();
     }
 }
 
