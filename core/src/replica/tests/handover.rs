@@ -306,8 +306,7 @@ fn is_offer(packet: &Packet) -> bool {
 
 /// Three members, of which node 3 has the highest priority, and leads.
 fn preferring_node_3() -> World {
-    let world = led_by_preferred_third();
-    world
+    led_by_preferred_third()
 }
 
 #[test]
