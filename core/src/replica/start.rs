@@ -259,7 +259,12 @@ pub fn machine_opened<C>(replica: &mut Replica<C>, machine_applied: Index) -> Re
             true => "the state machine's state ends before the log begins",
             false => "the state machine has applied an entry that the group skips",
         };
-        let message = format!("{why}; the replica waits for a snapshot of another member");
+        let is_alone = matches!(&replica.membership.members[..], [only] if only.raft_id == replica.meta.raft_id);
+        let outlook = match is_alone && has_skipped {
+            true => "this node has lost its state, and no other member has the state: put its files back, recover another node, or restore a backup",
+            false => "the replica waits for a snapshot of another member",
+        };
+        let message = format!("{why}; {outlook}");
         replica.snapshots.search.cause = Some(Error::rejected(Code::RestoreFailed, message));
     }
     if has_skipped {

@@ -879,3 +879,13 @@ fn a_foreign_state_commits_nothing_at_the_second_start_of_a_new_member() {
         world.restart_without_machine(4).unwrap();
     }
 }
+
+#[test]
+fn the_only_member_says_that_no_other_one_can_send_the_state_that_it_has_lost() {
+    let mut world = without_state();
+    world.crash(3);
+    world.recover(3);
+    lose_state(&mut world, 3);
+    let warning = world.status(3).warning.unwrap().message;
+    assert!(warning.contains("no other member has the state"), "{warning}");
+}
