@@ -102,10 +102,11 @@ pub enum Inbound {
     Marked {
         mark: Mark,
     },
-    /// A node says that this node's data directory is rolled back, but has not proved to be a member. It must not be able to stop
-    /// this node. Yet it may be a member that an old copy does not know, or one from before a recovery.
+    /// A node that has dialed this one says that the data directory is rolled back. Only a member that has proved its id may stop
+    /// this node. Another one may be a member that an old copy does not know, or one from before a recovery.
     Doubted {
-        by: NodeId,
+        by: PeerIdentity,
+        is_proven: bool,
     },
     /// Envelopes to this peer can no longer be sent.
     Disconnected {
@@ -469,7 +470,7 @@ impl Transport {
         let Some(node_id) = connection.phase.dialed() else { return };
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
         if peer.connection == Some(slot) {
-            peer.connection = None;
+            (peer.connection, peer.welcome) = (None, None);
             let wait_ms = self.backoff.wait_ms(peer.failures);
             peer.dial_after(wait_ms);
             if connection.phase.is_handshake() {

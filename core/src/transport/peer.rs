@@ -140,7 +140,6 @@ impl Peer {
     /// address if none is left.
     pub fn dial_failed(&mut self, why: &str) {
         self.trouble = Some(why.to_string());
-        self.welcome = None;
         self.failures = self.failures.saturating_add(1);
         if self.resolved.is_empty() {
             self.candidate = self.candidate.wrapping_add(1);
@@ -248,7 +247,10 @@ impl Transport {
         let before = (address.to_string(), incarnation);
         change(peer);
         let (address, incarnation) = peer.target();
-        let moved = !was_unlisted && address != before.0;
+        // Without TLS, only a node that answers at a listed address is believed: see `track_opening`.
+        let must_prove =
+            self.options.security.is_none() && peer.is_listed() && peer.unlisted().is_none();
+        let moved = (!was_unlisted || must_prove) && address != before.0;
         let same_target = !moved && incarnation == before.1;
         let end = peer.connection.filter(|slot| {
             match self.slots[*slot].as_ref().map(|connection| connection.phase) {

@@ -14,7 +14,6 @@ use super::peer::Advertised;
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::{Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
-use crate::directory::Mark;
 use crate::error::Code;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
@@ -194,19 +193,18 @@ impl Transport {
                     connection.opening.heard(&frame.body);
                     Ok(Next::GoOn)
                 }
-                FrameKind::Refuse => {
-                    let is_listed = self
-                        .peers
-                        .get(&peer.node_id)
-                        .is_some_and(|known| known.lists(peer.incarnation));
-                    let is_proven = self.options.security.is_some();
-                    let told_by = peer.node_id;
-                    inbound.push(match is_listed && is_proven {
-                        true => Inbound::Marked { mark: Mark::RolledBack { told_by } },
-                        false => Inbound::Doubted { by: told_by },
-                    });
-                    Ok(Next::Close("it says that the directory of this node is rolled back".into()))
-                }
+                FrameKind::Refuse => match handshake::decode_answer(frame)? {
+                    Err(refuse) if refuse.code == Code::WrongIdentity => {
+                        inbound.push(Inbound::Doubted {
+                            by: peer,
+                            is_proven: self.options.security.is_some(),
+                        });
+                        Ok(Next::Close(
+                            "it says that the directory of this node is rolled back".into(),
+                        ))
+                    }
+                    _ => Err(WireError::new("a refusal after the handshake")),
+                },
                 FrameKind::Part => {
                     match connection.parts.add(&frame.body, self.options.frame_bytes_max)? {
                         Some(whole) => self.frame(slot, connection, &whole, inbound),

@@ -34,6 +34,17 @@ fn failure_of(node: &Node) -> Error {
 /// Nodes 1 and 3 acknowledge an entry while node 2 is down. Then the directory of node 3 is replaced by a copy from before, and
 /// node 1 tells it so. Returns when all are closed.
 fn roll_back_node_3(folder: &Folder) {
+    let first = put_node_3_back(folder);
+    let old = reopen(folder, 3, group_options(&[]), Behaviour::default());
+    let failure = failure_of(&old.node);
+    assert_eq!(failure.code, Code::WrongIdentity, "{failure}");
+    eventually("the end of its replica", || status(&old.group).failure);
+    old.node.close().unwrap_err();
+    first.node.close().unwrap();
+}
+
+/// The first half of that. Returns node 1, which still runs.
+fn put_node_3_back(folder: &Folder) -> crate::support::Member {
     let mut members = cluster(folder, 3, |_| Behaviour::default());
     propose(&members[0].group, "old").unwrap();
     same_texts(&members[2].probe, &members[0].probe);
@@ -51,12 +62,25 @@ fn roll_back_node_3(folder: &Folder) {
 
     fs::remove_dir_all(folder.node(3)).unwrap();
     fs::rename(&backup, folder.node(3)).unwrap();
-    let old = reopen(folder, 3, group_options(&[]), Behaviour::default());
-    let failure = failure_of(&old.node);
-    assert_eq!(failure.code, Code::WrongIdentity, "{failure}");
-    eventually("the end of its replica", || status(&old.group).failure);
-    old.node.close().unwrap_err();
-    members[0].node.close().unwrap();
+    members.remove(0)
+}
+
+#[test]
+fn a_member_marks_an_older_copy_before_that_has_started_its_group() {
+    let folder = Folder::with_key();
+    let _first = put_node_3_back(&folder);
+    let old = Node::open(node_options(&folder, 3)).unwrap();
+    assert!(failure_of(&old).message.contains("node 1 said that it was rolled back"));
+}
+
+#[test]
+fn a_node_notices_that_a_second_start_has_claimed_its_emptied_directory() {
+    let folder = Folder::new();
+    let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
+    Node::open(node_options(&folder, 2)).unwrap().close().unwrap();
+    // In one step, so that the node never finds the file missing.
+    fs::rename(folder.node(2).join("identity"), folder.node(1).join("identity")).unwrap();
+    assert!(failure_of(&member.node).message.contains("while the node was running"));
 }
 
 #[test]

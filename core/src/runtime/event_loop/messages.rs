@@ -13,10 +13,11 @@ use super::super::api::inbox::GroupKey;
 use super::super::control::{self, Origin};
 use super::groups::Stage;
 use super::EventLoop;
+use crate::directory::Mark;
 use crate::ids::{NodeId, Uuid};
 use crate::log::Admission;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
-use crate::replica::{DialFailures, Event};
+use crate::replica::{DialFailures, Event, HeldGroup};
 use crate::transport::Inbound;
 use crate::wire::handshake::wrong_incarnation;
 
@@ -136,7 +137,10 @@ impl EventLoop {
                 }
             }
             Inbound::Marked { mark } => self.mark_directory(mark),
-            Inbound::Doubted { by } => self.node.note_doubt(by),
+            Inbound::Doubted { by, is_proven } => match is_proven && self.knows_as_member(by) {
+                true => self.mark_directory(Mark::RolledBack { told_by: by.node_id }),
+                false => self.node.note_doubt(by.node_id),
+            },
             Inbound::Snapshot { peer, stream } => self.receive_snapshot(peer, stream),
             Inbound::Control { peer, stream } => {
                 control::serve(&self.node, stream, Origin::Peer(peer))
@@ -148,7 +152,9 @@ impl EventLoop {
     pub(super) fn tell_dial_failures(&mut self) {
         let mut failures = self.network.status().troubles;
         let why = |node: &EmptiedNode| wrong_incarnation(node.identity(), node.listed).sentence;
-        failures.extend(self.peers.emptied.iter().map(|node| (node.node_id, why(node))));
+        // A node that has returned to one group can be dialed, although another group still misses it.
+        let emptied = self.peers.emptied.iter().filter(|node| !self.runs_with(node.identity()));
+        failures.extend(emptied.map(|node| (node.node_id, why(node))));
         if failures[..] == self.peers.dial_failures[..] {
             return;
         }
@@ -156,6 +162,20 @@ impl EventLoop {
         for key in self.keys_of_running_groups() {
             self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
         }
+    }
+
+    /// Whether this incarnation of a node is a member of some group that runs here.
+    fn runs_with(&self, peer: PeerIdentity) -> bool {
+        self.groups.values().flat_map(|hosted| &hosted.peers).any(|(known, _)| *known == peer)
+    }
+
+    /// The same for all groups of the log. The program may not have started them yet.
+    fn knows_as_member(&self, peer: PeerIdentity) -> bool {
+        let stopped =
+            self.stopped_groups.values().filter_map(|group| HeldGroup::of(&group.held).ok());
+        let mut members = stopped.flat_map(|held| held.members);
+        self.runs_with(peer)
+            || members.any(|m| m.node_id == peer.node_id && m.incarnation == peer.incarnation)
     }
 
     /// Whether a node is a member of some group that runs here.

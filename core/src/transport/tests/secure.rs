@@ -373,24 +373,58 @@ fn a_rollback_is_noticed_by_a_node_that_was_connected_before_it_listed_the_peer(
 }
 
 #[test]
-fn a_member_that_has_moved_marks_an_old_copy_and_a_stranger_does_not() {
+fn a_node_that_finds_a_peer_rolled_back_tells_it_on_its_own_connection() {
     let key = generate_cluster_key().unwrap();
-    for is_member in [true, false] {
-        let (mut old, mut moved) = (node(&key, 1), node(&key, 2));
-        moved
-            .transport
-            .rollback
-            .met(&PeerInfo { openings: opened(&[5]), ..old.transport.peer_info() });
-        moved.knows(&[&old]);
-        if is_member {
-            old.transport.set_peers(&[(identity(2), "127.0.0.1:1".to_string())]);
-        }
-        let is_doubted = |node: &Node| {
-            node.inbound.iter().any(|told| matches!(told, Inbound::Doubted { by: 2 }))
-        };
-        drive(&mut [&mut old, &mut moved], "tell it", |nodes| {
-            mark_of(nodes[0]).is_some() || is_doubted(nodes[0])
-        });
-        assert_eq!(mark_of(&old).is_some(), is_member);
+    let (mut old, mut two) = (node(&key, 1), node(&key, 2));
+    two.transport.rollback.met(&PeerInfo { openings: opened(&[5]), ..old.transport.peer_info() });
+    two.knows(&[&old]);
+    let is_told = |told: &Inbound| matches!(told, Inbound::Doubted { by, is_proven: true } if *by == identity(2));
+    drive(&mut [&mut old, &mut two], "tell it", |nodes| nodes[0].inbound.iter().any(is_told));
+    assert_eq!(mark_of(&old), None, "the transport does not know who is a member");
+}
+
+#[test]
+fn without_tls_the_rollback_of_a_member_that_is_listed_by_name_is_noticed() {
+    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    one.transport.options.openings = opened(&[5, 6]);
+    let listed = one.address().replace("127.0.0.1", "localhost");
+    one.knows(&[&two]);
+    drive(&mut [&mut one, &mut two], "dial it", |nodes| {
+        nodes.iter().all(|node| node.connected_peers() == 1)
+    });
+    two.transport.set_peers(&[(identity(1), listed)]);
+    for index in 0..20 {
+        drive(&mut [&mut one, &mut two], "send", |nodes| nodes[1].transport.send(1, &small(index)));
+        drive(&mut [&mut one, &mut two], "arrive", |nodes| !nodes[0].messages().is_empty());
     }
+    drop(one);
+    let mut old = Node::new(1);
+    old.transport.options.openings = opened(&[5, 7]);
+    old.knows(&[&two]);
+    drive(&mut [&mut old, &mut two], "an answer", |nodes| {
+        mark_of(nodes[0]).is_some() || nodes[0].connected_peers() == 1
+    });
+    assert_eq!(mark_of(&old), Some(crate::directory::Mark::RolledBack { told_by: 2 }));
+}
+
+#[test]
+fn without_tls_the_welcome_of_a_closed_connection_does_not_mark_the_real_member() {
+    let (mut real, mut impostor, mut two) = (Node::new(1), Node::new(1), Node::new(2));
+    real.transport.options.openings = opened(&[5, 6]);
+    impostor.transport.options.openings = opened(&[5, 7]);
+    impostor.knows(&[&two]);
+    drive(&mut [&mut impostor, &mut two], "dial it back", |nodes| nodes[1].connected_peers() == 1);
+    two.knows(&[&real]);
+    drop(impostor);
+    drive(&mut [&mut two], "dial the listed address", |nodes| {
+        let peer = &nodes[0].transport.peers[&1];
+        peer.connection.is_some() && peer.was_dialed_at_listed_address()
+    });
+    // Another group starts, or any membership changes.
+    two.knows(&[&real]);
+    real.knows(&[&two]);
+    drive(&mut [&mut real, &mut two], "an answer", |nodes| {
+        mark_of(nodes[0]).is_some() || nodes[0].connected_peers() == 1
+    });
+    assert_eq!(mark_of(&real), None);
 }
