@@ -588,3 +588,29 @@ fn the_backup_of_a_former_formation_does_not_displace_those_of_the_recovered_gro
     lost.node.close().unwrap();
     assert_eq!(newest_texts(&archive), ["old", "acknowledged and backed up"]);
 }
+
+#[test]
+fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
+    let folder = Folder::new();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    propose(&members[2].group, "old").unwrap();
+    same_texts(&members[1].probe, &members[2].probe);
+    members.iter().rev().for_each(|member| member.node.close().unwrap());
+    let mut stopped = libraft::stopped::StoppedNode::open(&folder.node(3), None, None).unwrap();
+    stopped.recover(1).unwrap();
+    stopped.close().unwrap();
+    folder.expect_elections();
+    let others = [again(&folder, 1), again(&folder, 2)];
+    others[0].group.wait_ready(TIMEOUT).unwrap();
+    eventually("a write", || propose(&others[0].group, "given up").ok());
+    let kept = again(&folder, 3);
+    kept.group.wait_ready(TIMEOUT).unwrap();
+    propose(&kept.group, "kept").unwrap();
+    let archive = open_archive(&folder.node(9));
+    back_up(&kept.group, &archive).unwrap();
+    eventually("a backup", || back_up(&others[0].group, &archive).ok());
+    others.iter().for_each(|member| drop(member.node.close()));
+    back_up(&kept.group, &archive).unwrap();
+    kept.node.close().unwrap();
+    assert_eq!(newest_texts(&archive), ["old", "kept"]);
+}

@@ -39,6 +39,8 @@ pub(crate) struct BackupCall {
     id: Uuid,
     /// The newest backup of the group in the archive, and the last entry that its machine had seen, if it was on disk.
     previous: Option<(Backup, Option<Index>)>,
+    /// The formation whose backups were looked at. It is nil if the replica had not started yet.
+    formation: Uuid,
     /// The formation that was backed up last, which a restore takes for the newest.
     last_formation: Option<Uuid>,
     /// The number of this backup in the archive.
@@ -62,6 +64,7 @@ impl BackupCall {
             done,
             id,
             previous: None,
+            formation: Uuid::NIL,
             last_formation: None,
             number: 0,
         };
@@ -81,6 +84,7 @@ impl BackupCall {
         let (archive, status) = (Archive::new(&*storage), self.group.status());
         let places = archive.places(status.group_id)?;
         self.number = places.last().map_or(1, |place| place.number.saturating_add(1));
+        self.formation = status.formation;
         self.last_formation = places.last().map(|place| place.formation);
         let own = places.iter().filter(|place| place.formation == status.formation);
         let Some(newest) = own.max_by_key(|place| place.number) else {
@@ -110,6 +114,12 @@ impl BackupCall {
 
     /// Refuses to put the history of a formation without a leader in front of another one, which may have succeeded it.
     pub(in crate::runtime) fn check_formation(&self, status: &ReplicaStatus) -> Result<()> {
+        if status.formation != self.formation {
+            return Err(Error::rejected(
+                Code::Forming,
+                "this replica was still starting: wait until the group is ready",
+            ));
+        }
         if status.leader.is_some()
             || self.last_formation.is_none_or(|last| last == status.formation)
         {
@@ -132,8 +142,10 @@ impl BackupCall {
     ) -> Result<Option<Backup>> {
         let Some((backup, last_user_index)) = self.previous.as_ref() else { return Ok(None) };
         let is_reached = backup.index <= point.index;
+        let is_newest = self.last_formation == Some(self.formation);
         match term_of(backup.index) {
-            Some(term) if term == backup.term && (is_sound(backup.index) || !is_reached) => {}
+            Some(term)
+                if term == backup.term && is_newest && (is_sound(backup.index) || !is_reached) => {}
             // Another term means that all disks were set back to older copies, unless the entry is not committed.
             _ if is_reached => return Ok(None),
             _ => {
