@@ -136,8 +136,10 @@ impl<C> Replica<C> {
                 peer.map_or(0, |peer| peer.heard_at).max(self.leads_since.unwrap_or(self.now));
             let is_gone = self.now - heard_at > AWAY_ELECTIONS * self.options.node.election_ticks;
             let last = || {
-                peer.filter(|peer| peer.report > 0)
-                    .map_or_else(|| self.own_report(), |peer| peer.reported)
+                peer.filter(|peer| {
+                    peer.answered_at.is_some() && peer.answered_at >= self.leads_since
+                })
+                .map_or_else(|| self.own_report(), |peer| peer.reported)
             };
             let report = self.report_of(raft_id).unwrap_or_else(last);
             (raft_id == self.meta.raft_id || !is_gone)

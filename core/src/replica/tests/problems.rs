@@ -335,3 +335,24 @@ fn a_node_that_has_forgotten_its_group_says_that_no_backup_brings_it_back() {
     world.restart(1).unwrap();
     assert_says(&world, 1, "`initial_members` and `restore_from` are ignored");
 }
+
+#[test]
+fn a_learner_that_is_down_breaks_no_link_between_voters() {
+    let mut world = running(3);
+    for node_id in 4..=55 {
+        world.add(options(node_id, &[])).unwrap();
+        let added = world.change(1, vec![learner(node_id)]);
+        world.run(&[&[1, 2, 3, node_id]], 12);
+        assert!(world.has_succeeded(added));
+        if node_id < 55 {
+            let removed = world.change(1, vec![Change::remove(node_id)]);
+            world.run(&[&[1, 2, 3, node_id]], 12);
+            assert!(world.has_succeeded(removed));
+        }
+    }
+    assert_eq!(world.status(55).raft_id, 55);
+    (1..=3).for_each(|node_id| cannot_dial(&mut world, node_id, &[55]));
+    world.run(&[&[1, 2, 3]], 200);
+    let said = problems(&world, 2) + &problems(&world, 3);
+    assert_eq!((said.as_str(), condition(&world, 1).failures_tolerated), ("", 1));
+}

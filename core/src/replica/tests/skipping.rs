@@ -298,3 +298,20 @@ fn an_entry_that_a_majority_has_applied_is_not_skipped_after_the_leader_has_died
     let message = &world.outcome(skipped).as_ref().unwrap_err().message;
     assert!(message.contains("a majority has applied it"), "{message}");
 }
+
+#[test]
+fn a_report_from_an_earlier_leadership_does_not_allow_a_skip() {
+    let mut world = World::formed(3);
+    world.elect_by_transfer(2);
+    world.run(&[&[1, 2, 3]], 5);
+    world.elect_by_transfer(1);
+    world.run(&[&[1, 2, 3]], 500);
+    let index = with_poison(&mut world, &[1, 2]);
+    world.run(&[&[1, 2, 3]], 5);
+    world.crash(1);
+    assert!(world.serves(&[3, 2]));
+    world.run(&[&[2, 3]], 30);
+    let skipped = skip(&mut world, 2, index);
+    world.run(&[&[2, 3]], 5);
+    assert!(!world.has_succeeded(skipped), "skipped; node 2 says {:?}", world.status(2).warning);
+}
