@@ -108,6 +108,8 @@ pub enum Observation<'a> {
     Status { place: Place, group_id: GroupId, status: &'a GroupStatus, voters: [Vec<RaftId>; 2] },
     /// A leader asks a member to confirm its reads, with a heartbeat that has this context.
     ConfirmsRead { place: Place, group_id: GroupId, term: Term, to: RaftId, context: Bytes },
+    /// A replica sends its vote to a candidate.
+    GrantsVote { place: Place, group_id: GroupId, term: Term, to: RaftId },
     /// A group was stopped on a node, and its data deleted there if `removed`.
     Stopped { place: Place, group_id: GroupId, removed: bool },
 

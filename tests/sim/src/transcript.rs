@@ -97,6 +97,9 @@ impl fmt::Display for Observation<'_> {
             Observation::ConfirmsRead { place, group_id, to, .. } => {
                 write!(f, "{place} asks member {to} of group {group_id} to confirm reads")
             }
+            Observation::GrantsVote { place, group_id, term, to } => {
+                write!(f, "{place} votes for member {to} of group {group_id} in term {term}")
+            }
             Observation::Stopped { place, group_id, removed } => {
                 let how = if *removed { "removes" } else { "stops" };
                 write!(f, "{place} {how} group {group_id}")

@@ -309,6 +309,15 @@ impl Judge for Checks {
             Observation::ConfirmsRead { place, group_id, term, to, context } => {
                 self.reads.asked(self.histories.of(*place, *group_id), *term, *to, context)
             }
+            Observation::GrantsVote { place, group_id, term, to } => {
+                let history = self.histories.of(*place, *group_id);
+                // A vote that was overtaken by a later term has no record of its own. That term rules out a second vote just as well.
+                if self.logs.durable_hard_state(*place, history).term > *term {
+                    let vote = libraft::log::HardState { term: *term, vote: *to, commit: 0 };
+                    self.elections.promised(*place, history, vote);
+                }
+                Ok(())
+            }
             Observation::Stopped { place, group_id, .. } => {
                 self.ended(*place, *group_id);
                 Ok(())

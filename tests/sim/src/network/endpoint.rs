@@ -307,12 +307,15 @@ impl Endpoint {
         })
     }
 
-    fn tell_of_read(&self, envelope: &Envelope) {
+    fn tell_of_message(&self, envelope: &Envelope) {
         let PeerMessage::Raft(message) = &envelope.body else { return };
+        let (place, group_id, to) = (self.life.place, envelope.group_id, envelope.to);
         if message.get_msg_type() == MessageType::MsgHeartbeat && !message.context.is_empty() {
-            let (place, group_id, to) = (self.life.place, envelope.group_id, envelope.to);
             let (term, context) = (message.term, message.context.clone());
             let told = Observation::ConfirmsRead { place, group_id, term, to, context };
+            self.life.tell(move |see| see(&told));
+        } else if message.get_msg_type() == MessageType::MsgRequestVoteResponse && !message.reject {
+            let told = Observation::GrantsVote { place, group_id, term: message.term, to };
             self.life.tell(move |see| see(&told));
         }
     }
@@ -496,7 +499,7 @@ impl Network for Endpoint {
         // A forwarded proposal is not a Raft message. It relies on the connection not to deliver anything
         // twice.
         let may_double = !matches!(envelope.body, PeerMessage::Propose { .. });
-        self.tell_of_read(envelope);
+        self.tell_of_message(envelope);
         self.core().watch_message(self.life.node, to, envelope);
         self.core().send(connection, bytes.flat().into_owned(), may_double)
     }
