@@ -424,11 +424,8 @@ impl World {
             let what = format!("group {group_id} failed on node {}: {failure}", node + 1);
             self.hub.break_rule(Violation { rule: "defect", what });
         }
-        if has_met_another {
-            // After a restart, such a replica reports no formation.
-            let views = &mut self.nodes[node].views;
-            views.entry(group_id).or_insert(crate::truth::View::new(Uuid::NIL, 0)).has_stopped =
-                true;
+        if let Some(view) = self.nodes[node].views.get_mut(&group_id).filter(|_| has_met_another) {
+            view.has_stopped = true;
         }
         // While a group forms, a member that a wiped one refuses reports this and goes on, because the others
         // may have formed the group already. If the world stopped it each time, it would never hear from

@@ -42,11 +42,17 @@ impl World {
 
     /// A group that was started with a list of one node grows once that node runs without the list.
     pub(super) fn give_up_list(&mut self, group: usize) {
+        let (founder, group_id) =
+            (self.groups[group].initial[0], self.groups[group].options.group_id);
+        let failure = self.status_on(founder, group_id).and_then(|status| status.failure);
+        let refuses_to_join =
+            failure.is_some_and(|failure| failure.message.contains("names only this node"));
         let plan = &mut self.groups[group];
-        let (founder, group_id) = (plan.initial[0], plan.options.group_id);
         let has_formed =
             self.nodes[founder].views.get(&group_id).is_some_and(|view| view.commit > 1);
-        if std::mem::take(&mut plan.notebook.open().founder_refuses) && has_formed {
+        if std::mem::take(&mut plan.notebook.open().founder_refuses) && has_formed
+            || refuses_to_join
+        {
             plan.without_list.insert(founder);
             self.hub.count("founders started without their list");
             self.stop_group(founder, group_id, 10 * MS);
