@@ -119,7 +119,7 @@ impl fmt::Display for Observation<'_> {
                 write!(f, "{place} restores {applied} of group {group_id}: state {hash:016x}")
             }
             Observation::BlockArrived { place, arrived, .. } => {
-                let Arrived { group_id, snapshot, block } = arrived;
+                let Arrived { group_id, snapshot, block, .. } = arrived;
                 write!(f, "{place} receives block {block} of group {group_id}, snapshot {snapshot}")
             }
             Observation::BlocksMayBeLost { place } => {

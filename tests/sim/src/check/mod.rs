@@ -220,7 +220,7 @@ impl Checks {
                 }
             }
             Observation::Saved { place, group_id, applied, hash, ref content } => {
-                self.transfers.forget(place, group_id);
+                self.transfers.saved(place, group_id, applied);
                 let history = self.histories.of(place, group_id);
                 self.machines.saved(place, history, (applied, hash), content)
             }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use libraft::ids::{GroupId, Uuid};
+use libraft::ids::{GroupId, Index, Uuid};
 use libraft::snapshot::block::BlockHash;
 
 use super::{broken, Verdict};
@@ -13,6 +13,8 @@ use crate::observation::Place;
 #[derive(Default)]
 pub struct Transfers {
     arriving: BTreeMap<(Place, GroupId), Arriving>,
+    /// The last state that a replica has saved. It need not keep the blocks of one that is no newer.
+    saved: BTreeMap<(Place, GroupId), Index>,
 }
 
 /// What has arrived of the last snapshot that was sent to a replica.
@@ -30,7 +32,10 @@ struct Arriving {
 impl Transfers {
     /// A block has arrived as a whole.
     pub fn arrived(&mut self, place: Place, transfer: u64, arrived: Arrived) -> Verdict {
-        let Arrived { group_id, snapshot, block } = arrived;
+        let Arrived { group_id, snapshot, index, block } = arrived;
+        if self.saved.get(&(place, group_id)).is_some_and(|saved| index <= *saved) {
+            return Ok(());
+        }
         let new = || Arriving {
             snapshot,
             transfer,
@@ -59,12 +64,19 @@ impl Transfers {
     }
 
     /// The replica has a newer state, so it need not keep what has arrived.
+    pub fn saved(&mut self, place: Place, group_id: GroupId, index: Index) {
+        self.arriving.remove(&(place, group_id));
+        self.saved.insert((place, group_id), index);
+    }
+
     pub fn forget(&mut self, place: Place, group_id: GroupId) {
         self.arriving.remove(&(place, group_id));
+        self.saved.remove(&(place, group_id));
     }
 
     /// A fault may have taken blocks that had arrived.
     pub fn may_be_lost(&mut self, place: Place) {
         self.arriving.retain(|(of, _), _| *of != place);
+        self.saved.retain(|(of, _), _| *of != place);
     }
 }

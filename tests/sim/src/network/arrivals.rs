@@ -1,6 +1,6 @@
 //! Which blocks of snapshots have arrived at a node, read from the bytes of a transfer.
 
-use libraft::ids::{GroupId, Uuid};
+use libraft::ids::{GroupId, Index, Uuid};
 use libraft::snapshot::block::BlockHash;
 use libraft::snapshot::exchange::{watch, Watched};
 use libraft::wire::frame::{read_header, HEADER_BYTES};
@@ -10,6 +10,7 @@ use libraft::wire::frame::{read_header, HEADER_BYTES};
 pub struct Arrived {
     pub group_id: GroupId,
     pub snapshot: Uuid,
+    pub index: Index,
     pub block: BlockHash,
 }
 
@@ -18,7 +19,7 @@ pub struct Arrived {
 pub struct Arrivals {
     /// The beginning of a frame.
     bytes: Vec<u8>,
-    snapshot: Option<(GroupId, Uuid)>,
+    snapshot: Option<(GroupId, Uuid, Index)>,
     offered: Vec<BlockHash>,
 }
 
@@ -35,7 +36,8 @@ impl Arrivals {
             self.bytes.drain(..end);
             match watched {
                 Ok(Watched::Begin(begin)) => {
-                    self.snapshot = Some((begin.point.group_id, begin.point.snapshot));
+                    self.snapshot =
+                        Some((begin.point.group_id, begin.point.snapshot, begin.point.index));
                 }
                 Ok(Watched::Offer(blocks)) => {
                     self.offered.extend(blocks.iter().map(|block| block.hash));
@@ -43,10 +45,8 @@ impl Arrivals {
                 Ok(Watched::Data { number }) => {
                     let block = self.offered.get(number as usize).copied();
                     let of_snapshot = self.snapshot.zip(block);
-                    arrived.extend(of_snapshot.map(|((group_id, snapshot), block)| Arrived {
-                        group_id,
-                        snapshot,
-                        block,
+                    arrived.extend(of_snapshot.map(|((group_id, snapshot, index), block)| {
+                        Arrived { index, group_id, snapshot, block }
                     }));
                 }
                 _ => {}
