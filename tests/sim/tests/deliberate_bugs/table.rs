@@ -118,19 +118,19 @@ pub const TABLE: &[Row] = &[
     row(Bug::SkipTheSync, &[LOG, POWER_CUT, worlds(40)]),
     row(
         Bug::PassOverAFailedSync,
-        &[core("log::tests::space", "a_failed_sync_is_final"), worlds(200)],
+        &[core("log::tests::space", "a_failed_sync_is_final"), worlds(570)],
     ),
     row(Bug::SameSaltAfterRecycling, &[LOG, POWER_CUT, worlds(40)]),
     row(Bug::ReleaseBeforeTheCheckpointIsSynced, &[LOG, POWER_CUT, worlds(40)]),
     row(Bug::ReuseReadContexts, &[core("replica::tests::calls", "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began"), worlds(40)]),
-    row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log")]),
-    row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader"), worlds(570)]),
+    row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log"), worlds(40)]),
+    row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader"), worlds(1000)]),
     row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state"), worlds(40)]),
-    row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens"), worlds(570)]),
-    row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader"), worlds(570)]),
-    row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id"), worlds(40)]),
-    row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node"), worlds(200)]),
-    row(Bug::ServeASecondFormation, &[core("replica::tests::rivals", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it")]),
+    row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens"), worlds(200)]),
+    row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader"), worlds(200)]),
+    row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id"), worlds(200)]),
+    row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node"), worlds(570)]),
+    row(Bug::ServeASecondFormation, &[core("replica::tests::rivals", "an_emptied_founder_stops_for_good_when_the_leader_of_its_first_group_reaches_it"), worlds(200)]),
     row(Bug::StartFromASnapshotWithASkippedEntry, &[core("replica::tests::skipping", "a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored")]),
     row(Bug::SucceedBeforeTheVotersKnow, &[core("replica::tests::removal", "the_old_voters_may_be_deleted_as_soon_as_a_change_has_succeeded")]),
     row(Bug::AdoptAForeignState, &[core("replica::tests::snapshots", "a_state_of_another_history_is_refused_however_long_it_takes_to_open")]),
@@ -161,7 +161,6 @@ pub const TABLE: &[Row] = &[
                 "transport::tests::refusals",
                 "of_two_copies_of_a_directory_the_second_must_stop_and_the_first_goes_on",
             ),
-            worlds(200),
         ],
     ),
     row(
@@ -174,7 +173,7 @@ pub const TABLE: &[Row] = &[
             suite: Suite::Nodes,
             module: "directories",
             name: "a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force",
-        }, worlds(40)],
+        }, worlds(570)],
     ),
     row(
         Bug::ObeyAnyNode,
@@ -228,7 +227,7 @@ pub const TABLE: &[Row] = &[
         &[core(
             "snapshot::exchange::tests",
             "a_transfer_goes_on_where_it_was_interrupted_even_after_a_restart",
-        ), worlds(570)],
+        ), worlds(200)],
     ),
     row(
         Bug::TrustBlocksFoundAtTheStart,
@@ -252,7 +251,7 @@ pub const TABLE: &[Row] = &[
                 "snapshot::store::tests",
                 "any_damaged_byte_of_a_block_is_found_before_a_byte_of_it_is_read",
             ),
-            worlds(570),
+            worlds(40),
         ],
     ),
     row(
@@ -308,7 +307,7 @@ pub const TABLE: &[Row] = &[
             worlds(200),
         ],
     ),
-    row(Bug::LoseTheMembershipOfASnapshot, &[core("replica::tests::snapshots", "a_snapshot_brings_the_members_that_were_added_meanwhile"), worlds(200)]),
+    row(Bug::LoseTheMembershipOfASnapshot, &[core("replica::tests::snapshots", "a_snapshot_brings_the_members_that_were_added_meanwhile"), worlds(40)]),
     row(Bug::CountTheVotesOfLearners, &[REPLICA, worlds(40)]),
     row(
         Bug::ForgetTheOldHalf,
@@ -338,7 +337,7 @@ pub const TABLE: &[Row] = &[
         &[core(
             "replica::tests::initial_members",
             "a_group_that_was_started_with_a_list_of_one_grows_only_once_it_is_started_without",
-        ), worlds(40)],
+        ), worlds(200)],
     ),
     row(
         Bug::FormBeforeAllHaveStoredAll,
@@ -349,7 +348,7 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::ApplyTwiceAfterARestart, &[REPLICA, worlds(40)]),
     row(Bug::SkipAnEntryAfterARestart, &[REPLICA, worlds(40)]),
-    row(Bug::DateASnapshotAhead, &[REPLICA, worlds(200)]),
+    row(Bug::DateASnapshotAhead, &[REPLICA, worlds(40)]),
     row(Bug::CompactBeyondTheApplied, &[REPLICA, worlds(40)]),
     row(
         Bug::RefuseStateFromBeforeItJoined,
@@ -455,10 +454,10 @@ pub const TABLE: &[Row] = &[
         )],
     ),
     row(Bug::TrustAMachineThatOpens, &[core("replica::tests::skipping", "a_machine_that_opens_after_the_decision_does_not_keep_a_skipped_entry")]),
-    row(Bug::SendASnapshotFromBeforeARepair, &[core("replica::tests::recovery", "a_new_member_joins_although_the_newest_snapshot_names_the_lost_members"), worlds(570)]),
+    row(Bug::SendASnapshotFromBeforeARepair, &[core("replica::tests::recovery", "a_new_member_joins_although_the_newest_snapshot_names_the_lost_members"), worlds(200)]),
     row(Bug::RecoverWithAnOldMembership, &[core("replica::tests::recovery", "entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit")]),
     row(Bug::IgnoreTheVersionOfASnapshot, &[core("replica::tests::returning", "an_old_program_is_refused_when_it_joins_by_a_snapshot")]),
-    row(Bug::OfferLeadershipBlindly, &[core("replica::tests::handover", "a_sick_leader_passes_over_a_member_whose_machine_has_failed"), worlds(570)]),
+    row(Bug::OfferLeadershipBlindly, &[core("replica::tests::handover", "a_sick_leader_passes_over_a_member_whose_machine_has_failed"), worlds(200)]),
     row(Bug::KeepTheLogOfAFailedMachine, &[core("replica::tests::released_log", "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start"), worlds(200)]),
     row(
         Bug::KeepASickLeader,
