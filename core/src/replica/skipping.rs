@@ -14,7 +14,7 @@ use super::meta::Meta;
 use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error, Result};
-use crate::ids::{Index, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::ids::{Index, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 use crate::log::{Record, RecoveredGroup};
 use crate::machine::MachineKind;
 use crate::message::Completion;
@@ -129,30 +129,30 @@ impl<C> Replica<C> {
             ));
         }
         // They would all give up their state, and depend on the few that have failed.
-        let has_applied = |raft_id| {
-            // A member that is down for a while counts with its last report. Without one, it may have done as this replica has.
-            let peer = self.peer_health.get(raft_id);
-            let heard_at =
-                peer.map_or(0, |peer| peer.heard_at).max(self.leads_since.unwrap_or(self.now));
-            let is_gone = self.now - heard_at > AWAY_ELECTIONS * self.options.node.election_ticks;
-            let last = || {
-                peer.filter(|peer| {
-                    peer.answered_at.is_some() && peer.answered_at >= self.leads_since
-                })
-                .map_or_else(|| self.own_report(), |peer| peer.reported)
-            };
-            let report = self.report_of(raft_id).unwrap_or_else(last);
-            (raft_id == self.meta.raft_id || !is_gone)
-                && report.applied_index >= index
-                && !report.ailment.is_some_and(Ailment::lacks_state)
-        };
-        if self.is_majority_of_others(0, has_applied) {
+        if self.is_majority_of_others(0, |raft_id| self.counts_as_applied(raft_id, index)) {
             return refuse(format!(
                 "entry {index} cannot be skipped: a majority has applied it. Give the members that have failed a program that can \
                  apply it, or start each on an empty directory once `raftctl health --can-stop` passes there"
             ));
         }
         Ok(())
+    }
+
+    /// Whether this leader must assume that a member has applied an entry. A silent one counts with its last report to this leader,
+    /// or else like the leader, until [`AWAY_ELECTIONS`] have passed.
+    fn counts_as_applied(&self, raft_id: RaftId, index: Index) -> bool {
+        let peer = self.peer_health.get(raft_id);
+        let heard_at =
+            peer.map_or(0, |peer| peer.heard_at).max(self.leads_since.unwrap_or(self.now));
+        let away_ticks_max = AWAY_ELECTIONS * self.options.node.election_ticks;
+        if raft_id != self.meta.raft_id && self.now - heard_at > away_ticks_max {
+            return false;
+        }
+        let answered =
+            peer.filter(|peer| peer.answered_at.is_some() && peer.answered_at >= self.leads_since);
+        let last = answered.map(|peer| peer.reported);
+        let report = self.report_of(raft_id).or(last).unwrap_or_else(|| self.own_report());
+        report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)
     }
 
     /// A membership is in force since `since`. If it skips an entry that this machine has applied, the machine needs the state of

@@ -503,6 +503,17 @@ fn again(folder: &Folder, node_id: u64) -> Member {
     reopen(folder, node_id, group_options(&[]), Behaviour::default())
 }
 
+/// Three members apply "old" and close. Then the group is recovered on node 3.
+fn recover_node_3(folder: &Folder) {
+    let members = cluster(folder, 3, |_| Behaviour::default());
+    propose(&members[2].group, "old").unwrap();
+    same_texts(&members[1].probe, &members[2].probe);
+    members.iter().rev().for_each(|member| member.node.close().unwrap());
+    let mut stopped = libraft::stopped::StoppedNode::open(&folder.node(3), None, None).unwrap();
+    stopped.recover(1).unwrap();
+    stopped.close().unwrap();
+}
+
 /// What a new group has that is restored from the newest backup.
 fn newest_texts(archive: &Arc<dyn Storage>) -> Vec<String> {
     let restore = |options| GroupOptions { restore_from: Some(archive.clone()), ..options };
@@ -569,13 +580,7 @@ fn the_backup_of_a_deposed_leader_does_not_displace_a_newer_one() {
 #[test]
 fn the_backup_of_a_former_formation_does_not_displace_those_of_the_recovered_group() {
     let folder = Folder::new();
-    let members = cluster(&folder, 3, |_| Behaviour::default());
-    propose(&members[2].group, "old").unwrap();
-    same_texts(&members[1].probe, &members[2].probe);
-    members.iter().rev().for_each(|member| member.node.close().unwrap());
-    let mut stopped = libraft::stopped::StoppedNode::open(&folder.node(3), None, None).unwrap();
-    stopped.recover(1).unwrap();
-    stopped.close().unwrap();
+    recover_node_3(&folder);
     let recovered = again(&folder, 3);
     recovered.group.wait_ready(TIMEOUT).unwrap();
     propose(&recovered.group, "acknowledged and backed up").unwrap();
@@ -592,13 +597,7 @@ fn the_backup_of_a_former_formation_does_not_displace_those_of_the_recovered_gro
 #[test]
 fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
     let folder = Folder::new();
-    let members = cluster(&folder, 3, |_| Behaviour::default());
-    propose(&members[2].group, "old").unwrap();
-    same_texts(&members[1].probe, &members[2].probe);
-    members.iter().rev().for_each(|member| member.node.close().unwrap());
-    let mut stopped = libraft::stopped::StoppedNode::open(&folder.node(3), None, None).unwrap();
-    stopped.recover(1).unwrap();
-    stopped.close().unwrap();
+    recover_node_3(&folder);
     folder.expect_elections();
     let others = [again(&folder, 1), again(&folder, 2)];
     others[0].group.wait_ready(TIMEOUT).unwrap();

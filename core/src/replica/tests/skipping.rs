@@ -285,9 +285,8 @@ fn a_skip_does_not_rely_on_a_member_that_has_applied_an_earlier_skipped_entry() 
     assert_eq!(world.applied(1), ["before", "second"]);
 }
 
-#[test]
-fn an_entry_that_a_majority_has_applied_is_not_skipped_after_the_leader_has_died() {
-    let mut world = World::formed(3);
+/// Nodes 1 and 2 apply an entry at which node 3 fails. Then node 1 dies, and node 2 leads.
+fn assert_new_leader_refuses_to_skip(mut world: World) {
     let index = with_poison(&mut world, &[1, 2]);
     world.run(&[&[1, 2, 3]], 5);
     world.crash(1);
@@ -300,18 +299,16 @@ fn an_entry_that_a_majority_has_applied_is_not_skipped_after_the_leader_has_died
 }
 
 #[test]
+fn an_entry_that_a_majority_has_applied_is_not_skipped_after_the_leader_has_died() {
+    assert_new_leader_refuses_to_skip(World::formed(3));
+}
+
+#[test]
 fn a_report_from_an_earlier_leadership_does_not_allow_a_skip() {
     let mut world = World::formed(3);
     world.elect_by_transfer(2);
     world.run(&[&[1, 2, 3]], 5);
     world.elect_by_transfer(1);
     world.run(&[&[1, 2, 3]], 500);
-    let index = with_poison(&mut world, &[1, 2]);
-    world.run(&[&[1, 2, 3]], 5);
-    world.crash(1);
-    assert!(world.serves(&[3, 2]));
-    world.run(&[&[2, 3]], 30);
-    let skipped = skip(&mut world, 2, index);
-    world.run(&[&[2, 3]], 5);
-    assert!(!world.has_succeeded(skipped), "skipped; node 2 says {:?}", world.status(2).warning);
+    assert_new_leader_refuses_to_skip(world);
 }
