@@ -8,7 +8,7 @@ use crate::support::file_machine::{records, FileMachine};
 use crate::support::{
     change, cluster, cluster_with, completer, eventually, group_options, keeping_nothing, large,
     leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
-    status, Behaviour, Folder, Hook, Member, TIMEOUT,
+    start, status, Behaviour, Folder, Hook, Member, TIMEOUT,
 };
 use libraft::disk::FileSystem;
 use libraft::machine::MachineKind;
@@ -336,16 +336,23 @@ fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {
     }
 }
 
-/// An archive that does something before it stores a block.
+/// An archive that calls a hook before it stores a block, or before it lists objects.
 struct Interrupted {
     archive: Arc<dyn Storage>,
-    before_block: Box<dyn Fn() + Send + Sync>,
+    before: Step,
+    hook: Box<dyn Fn() + Send + Sync>,
+}
+
+#[derive(PartialEq)]
+enum Step {
+    Block,
+    List,
 }
 
 impl Storage for Interrupted {
     fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
-        if name.starts_with("backup-blocks/") {
-            (self.before_block)();
+        if self.before == Step::Block && name.starts_with("backup-blocks/") {
+            (self.hook)();
         }
         self.archive.put(name, content)
     }
@@ -359,6 +366,9 @@ impl Storage for Interrupted {
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>, Error> {
+        if self.before == Step::List {
+            (self.hook)();
+        }
         self.archive.list(prefix)
     }
 
@@ -382,9 +392,9 @@ fn a_prune_frees_what_no_backup_needs_but_never_beside_a_backup() {
     };
     let (sender, beside) = mpsc::channel();
     let prune = pruned.clone();
-    let before_block = Box::new(move || sender.send(prune()).unwrap());
+    let hook = Box::new(move || sender.send(prune()).unwrap());
     let interrupted: Arc<dyn Storage> =
-        Arc::new(Interrupted { archive: archive.clone(), before_block });
+        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
     let first = back_up(group, &interrupted).unwrap();
     assert_eq!(beside.recv().unwrap().unwrap_err().code, Code::Busy);
     assert_eq!(pruned().unwrap(), 0, "the backup needs all of them");
@@ -417,9 +427,9 @@ fn two_backups_at_once_both_last() {
         let (group, archive) = (group.clone(), archive.clone());
         move || drop(sender.send(back_up(&group, &archive)))
     };
-    let before_block = Box::new(begin_another);
+    let hook = Box::new(begin_another);
     let interrupted: Arc<dyn Storage> =
-        Arc::new(Interrupted { archive: archive.clone(), before_block });
+        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
     let first = back_up(&group, &interrupted).unwrap();
     assert_eq!(second.recv().unwrap().unwrap().index, first.index);
     let found = backup::find(&*archive, 1, 0, true).unwrap().expect("both were reported as made");
@@ -612,4 +622,22 @@ fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
     back_up(&kept.group, &archive).unwrap();
     kept.node.close().unwrap();
     assert_eq!(newest_texts(&archive), ["old", "kept"]);
+}
+
+#[test]
+fn a_backup_that_examined_the_archive_before_the_group_had_formed_is_refused() {
+    let folder = Folder::new();
+    let nodes = [1, 2].map(|node_id| Node::open(node_options(&folder, node_id)).unwrap());
+    let options = group_options(&members_of(&nodes));
+    let first = start(nodes[0].clone(), options.clone(), Behaviour::default());
+    let (second, group) = (Mutex::new(None), first.group.clone());
+    let hook = Box::new(move || {
+        let start_second = || start(nodes[1].clone(), options.clone(), Behaviour::default());
+        second.lock().unwrap().get_or_insert_with(start_second);
+        propose(&group, "formed").unwrap();
+    });
+    let archive = open_archive(&folder.node(9));
+    let archive: Arc<dyn Storage> = Arc::new(Interrupted { archive, before: Step::List, hook });
+    assert_eq!(back_up(&first.group, &archive).unwrap_err().code, Code::Forming);
+    back_up(&first.group, &archive).unwrap();
 }

@@ -6,8 +6,8 @@ use crate::support::membership::{
 };
 use crate::support::{
     cluster, cluster_with, eventually, group_options, keeping_nothing, leader, members_of,
-    node_options, propose, propose_many, reopen, start, status, take_snapshot, Behaviour, Folder,
-    Member, TIMEOUT,
+    node_options, propose, propose_many, reopen, start, status, take_snapshot, transfer, Behaviour,
+    Folder, Member, TIMEOUT,
 };
 use libraft::stopped::StoppedNode;
 use libraft::{Change, Code, GroupOptions, MemberRole, Node};
@@ -195,4 +195,30 @@ fn a_member_whose_group_was_forgotten_by_force_returns_as_a_new_member() {
     members[2] = start(node, first_options, Behaviour::default());
     wait_for_three_voters(&members[2]);
     same_everywhere(&members);
+}
+
+#[test]
+fn a_node_that_has_returned_to_one_of_two_groups_counts_as_connected_in_that_group() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let mut members = cluster(&folder, 3, |_| Behaviour::default());
+    let nodes: Vec<Node> = members.iter().map(|member| member.node.clone()).collect();
+    let options = GroupOptions { group_id: 2, ..group_options(&members_of(&nodes)) };
+    let start_other = |node: &Node| start(node.clone(), options.clone(), Behaviour::default());
+    let others: Vec<Member> = nodes.iter().map(start_other).collect();
+    for (group, node_id) in [(&members, 1), (&others, 2)] {
+        eventually("the transfer", || transfer(&group[leader(group)].group, node_id).ok());
+    }
+    empty(&folder, &mut members, 2);
+    eventually("that the leader of group 2 meets the emptied node", || {
+        let mut known = others[1].group.members().unwrap().into_iter();
+        known.find(|member| member.problem.contains("emptied or replaced"))
+    });
+    change_at_leader(&members, &[Change::remove(3), add_voter(&folder, 3)]);
+    wait_for_three_voters(&members[2]);
+    let changed_at = status(&members[2].group).commit_index;
+    eventually("reports from after the change that name no problem", || {
+        let known = members[0].group.members().unwrap();
+        known.iter().all(|m| m.applied_index >= changed_at && m.problem.is_empty()).then_some(())
+    });
 }
