@@ -87,17 +87,7 @@ impl Identity {
 
     /// Writes the identity into a folder, replacing the old one atomically and durably.
     pub(super) fn store(&self, disk: &dyn Disk, folder: &Path) -> Result<()> {
-        let new = folder.join(NEW_FILE);
-        let place = disk.display(&new);
-        let failed = |error| Error::from_io("write", &place, &error);
-        if disk.exists(&new).map_err(failed)? {
-            disk.delete(&new).map_err(failed)?;
-        }
-        let file = disk.open(&new, OpenMode::CreateNew).map_err(failed)?;
-        file.write_at(&self.encode(), 0).map_err(failed)?;
-        file.sync().map_err(failed)?;
-        disk.rename(&new, &folder.join(FILE)).map_err(failed)?;
-        disk.sync_dir(folder).map_err(failed)
+        replace_file(disk, folder, FILE, &self.encode())
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -171,6 +161,31 @@ impl Identity {
             openings: openings.chunks_exact(OPENING_BYTES).map(opening).collect(),
         })
     }
+}
+
+/// Replaces a file atomically and durably, by way of `<name>.new`.
+pub(super) fn replace_file(disk: &dyn Disk, folder: &Path, name: &str, bytes: &[u8]) -> Result<()> {
+    let new = folder.join(format!("{name}.new"));
+    let place = disk.display(&new);
+    let failed = |error| Error::from_io("write", &place, &error);
+    if disk.exists(&new).map_err(failed)? {
+        disk.delete(&new).map_err(failed)?;
+    }
+    let file = disk.open(&new, OpenMode::CreateNew).map_err(failed)?;
+    file.write_at(bytes, 0).map_err(failed)?;
+    file.sync().map_err(failed)?;
+    disk.rename(&new, &folder.join(name)).map_err(failed)?;
+    disk.sync_dir(folder).map_err(failed)
+}
+
+/// Deletes a file at the root of `disk` durably, if it exists.
+pub(super) fn delete_file(disk: &dyn Disk, name: &str) -> Result<()> {
+    let path = Path::new(name);
+    let failed = |error| Error::from_io("delete", disk.display(path), &error);
+    if disk.exists(path).map_err(failed)? {
+        disk.delete(path).map_err(failed)?;
+    }
+    disk.sync_dir(Path::new("")).map_err(failed)
 }
 
 /// The `N` bytes at `offset`, which the caller has checked to be there.

@@ -7,6 +7,8 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 
+use super::identity::delete_file;
+use super::receipt::Secret;
 use crate::disk::{Disk, OpenMode};
 use crate::error::{Code, Error, Result};
 use crate::ids::NodeId;
@@ -50,14 +52,12 @@ impl Mark {
         data.sync_dir(Path::new("")).map_err(failed)
     }
 
-    /// Removes the mark durably, if there is one. The caller has locked the directory.
+    /// Removes the mark durably, if there is one, and invalidates the receipts that peers hold.
+    /// The caller has locked the directory.
     pub fn lift(data: &dyn Disk) -> Result<()> {
-        let path = Path::new(FILE);
-        let failed = |error| Error::from_io("delete", data.display(path), &error);
-        if data.exists(path).map_err(failed)? {
-            data.delete(path).map_err(failed)?;
-        }
-        data.sync_dir(Path::new("")).map_err(failed)
+        // Otherwise a former member could mark a recovered directory again.
+        Secret::revoke(data)?;
+        delete_file(data, FILE)
     }
 
     /// The error with which the node stops, and with which every later start fails.

@@ -28,11 +28,13 @@ mod layout;
 mod lock;
 mod mark;
 mod presence;
+mod receipt;
 
 pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX};
 pub use layout::{claim, Claim};
 pub use mark::Mark;
 pub(crate) use presence::Presence;
+pub use receipt::{Receipt, Secret, RECEIPT_BYTES};
 
 use lock::DirectoryLock;
 

@@ -15,13 +15,13 @@ use super::event_loop::{self, EventLoop};
 use super::machine::queue::MachineQueue;
 use super::snapshots::program_storage::{prefix_of, ProgramStorages};
 use super::snapshots::watched_storage::{StorageCalls, WatchedStorage};
-use super::system::random::{new_incarnation, Random};
+use super::system::random::{new_incarnation, new_secret, Random};
 use super::system::sockets::{no_poll, Sockets, FIRST_TRANSPORT_TOKEN};
 use super::system::{Network, OperatingSystem, System, Wake};
 use super::threads::background::catch_panic;
 use super::threads::spawn::{refuse_in_forked_child, spawn, with_signals_blocked};
 use crate::deliberate::{is_on, Bug};
-use crate::directory::{Directory, Identity, Mark, Opening, Presence};
+use crate::directory::{Directory, Identity, Mark, Opening, Presence, Secret};
 use crate::disk::{Disk, FileSystem};
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, NodeId};
@@ -66,11 +66,12 @@ pub(crate) fn open(options: NodeOptions, serve: Serve) -> Result<Arc<NodeHandle>
     })?;
 
     directory.begin_opening(storage.opening(&mut random))?;
+    let secret = Secret::load_or_store(&*directory.disk(directory.path()), new_secret()?)?;
     let (poll, waker) = Sockets::poll()?;
     let transport = Transport::bind(
         poll.registry().try_clone().map_err(|error| no_poll(&error))?,
         FIRST_TRANSPORT_TOKEN,
-        transport_options(&options, &directory, security.clone(), random.next()),
+        transport_options(&options, &directory, secret, security.clone(), random.next()),
     )?;
     let connected = Connected {
         address: transport.local_address().to_string(),
@@ -265,6 +266,7 @@ fn security(options: &NodeOptions) -> Result<Option<Arc<Security>>> {
 fn transport_options(
     options: &NodeOptions,
     directory: &Directory,
+    secret: Secret,
     security: Option<Arc<Security>>,
     seed: u64,
 ) -> TransportOptions {
@@ -272,6 +274,7 @@ fn transport_options(
     let peer = PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation };
     let mut transport = TransportOptions::new(&identity.cluster, peer);
     transport.openings = identity.openings.clone();
+    transport.secret = Some(secret);
     transport.advertised_address = options.advertised_address.clone();
     transport.listen_address = options.listen_address.clone();
     transport.security = security;

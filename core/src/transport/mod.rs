@@ -40,7 +40,7 @@ use mio::event::Event;
 use mio::net::TcpListener;
 use mio::{Interest, Registry, Token};
 
-use crate::directory::Mark;
+use crate::directory::{Mark, Opening};
 use crate::error::Result;
 use crate::ids::{NodeId, FEATURE_LEVEL};
 use crate::log::Lsn;
@@ -98,12 +98,12 @@ pub enum Inbound {
     Connected {
         peer: PeerIdentity,
     },
-    /// A member says that this node's data directory is rolled back, or that a copy of it is running. This node must stop.
+    /// A member says, or any node proves, that this node's data directory is rolled back, or that a copy of it is running. This node must stop.
     Marked {
         mark: Mark,
     },
-    /// A node that has dialed this one says that the data directory is rolled back. Only a member that has proved its id may stop
-    /// this node. Another one may be a member that an old copy does not know, or one from before a recovery.
+    /// A node that has dialed this one says, without a valid receipt, that the data directory is
+    /// rolled back. That stops this node only if it is a member and has proved its id.
     Doubted {
         by: PeerIdentity,
         is_proven: bool,
@@ -255,10 +255,15 @@ impl Transport {
 
     /// How this node describes itself in a handshake. [`dial_blocking`] needs it too.
     pub fn peer_info(&self) -> PeerInfo {
+        let current = self.options.secret.as_ref().zip(self.options.openings.last());
+        let receipt = current.map(|(secret, opening)| {
+            secret.issue(Opening { position: self.position.max(opening.position), ..*opening })
+        });
         PeerInfo {
             cluster: self.options.cluster.clone(),
             identity: self.options.identity,
             openings: self.options.openings.clone(),
+            receipt,
             feature_level: FEATURE_LEVEL,
             advertised_address: self.options.advertised_address.clone(),
             frame_bytes_max: self.options.frame_bytes_max,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::directory::Opening;
+use crate::directory::{Opening, Secret};
 use crate::message::PeerIdentity;
 use crate::security::Security;
 
@@ -13,6 +13,8 @@ pub struct TransportOptions {
     pub identity: PeerIdentity,
     /// The openings of the data directory, the current one last.
     pub openings: Vec<Opening>,
+    /// The secret of the data directory. Without it, the node issues and accepts no receipts.
+    pub secret: Option<Secret>,
     /// `host:port` or `[ipv6]:port`. With port 0 the system chooses a free port.
     pub listen_address: String,
     /// The address that peers are told to dial; empty for the address on which this node listens.
@@ -41,6 +43,7 @@ impl TransportOptions {
             cluster: cluster.to_string(),
             identity,
             openings: Vec::new(),
+            secret: None,
             listen_address: "127.0.0.1:0".to_string(),
             advertised_address: String::new(),
             security: None,

@@ -12,8 +12,10 @@ use super::connection::{Connection, Phase, Read};
 use super::dial::ENDS_HANDSHAKE;
 use super::peer::Advertised;
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
+use super::rollback::proves_rollback;
 use super::{Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
+use crate::directory::Mark;
 use crate::error::Code;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
@@ -195,9 +197,10 @@ impl Transport {
                 }
                 FrameKind::Refuse => match handshake::decode_answer(frame)? {
                     Err(refuse) if refuse.code == Code::WrongIdentity => {
-                        inbound.push(Inbound::Doubted {
-                            by: peer,
-                            is_proven: self.options.security.is_some(),
+                        let is_proven = self.options.security.is_some();
+                        inbound.push(match self.mark_by_receipt(peer.node_id, &refuse) {
+                            Some(mark) => Inbound::Marked { mark },
+                            None => Inbound::Doubted { by: peer, is_proven },
                         });
                         Ok(Next::Close(
                             "it says that the directory of this node is rolled back".into(),
@@ -378,7 +381,8 @@ impl Transport {
                     is_at_listed_address: peer.was_dialed_at_listed_address(),
                     is_proven: self.check_proof(connection, node_id).is_ok(),
                 };
-                inbound.extend(refuser.verdict(&refuse).map(|mark| Inbound::Marked { mark }));
+                let mark = refuser.verdict(&refuse).or(self.mark_by_receipt(node_id, &refuse));
+                inbound.extend(mark.map(|mark| Inbound::Marked { mark }));
                 let is_news = refuse.code != Code::Busy;
                 self.remember_met(connection, node_id, refuse.incarnation);
                 let why = refuse.sentence;
@@ -437,6 +441,13 @@ impl Transport {
             inbound.push(Inbound::Connected { peer: actual });
         }
         Ok(Next::GoOn)
+    }
+
+    /// The mark for a refusal whose receipt proves a rollback. It does not matter who presents it.
+    fn mark_by_receipt(&self, told_by: NodeId, refuse: &Refuse) -> Option<Mark> {
+        let (receipt, secret) = refuse.receipt.zip(self.options.secret.as_ref())?;
+        proves_rollback(&receipt, secret, &self.options.openings)
+            .then_some(Mark::RolledBack { told_by })
     }
 
     /// Remembers which incarnation a dialed node has, unless its certificate names another node. Nil says nothing.

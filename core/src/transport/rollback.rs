@@ -9,12 +9,14 @@
 //! the remembered opening, or if an opening after that one began before the remembered position: it cannot
 //! be the same directory.
 //!
+//! The refusal carries the peer's latest receipt, which proves the loss to the peer itself.
+//!
 //! The refused node marks its directory and stops: see `verdict.rs`. A loss that no reachable peer has heard of cannot be
 //! detected.
 
 use std::collections::BTreeMap;
 
-use crate::directory::{Opening, OPENINGS_MAX};
+use crate::directory::{Opening, Receipt, Secret, OPENINGS_MAX, RECEIPT_BYTES};
 use crate::error::{Code, Error};
 use crate::ids::{NodeId, Uuid};
 use crate::log::Lsn;
@@ -23,13 +25,37 @@ use crate::wire::{PeerInfo, Refuse};
 
 /// How many peers are remembered. No real cluster has more; the limit is against invented identities.
 const PEERS_MAX: usize = 4096;
-/// Node id, incarnation, number of the opening, position.
-const ROW_BYTES: usize = 8 + 16 + 8 + 8;
+/// Node id, incarnation, number of the opening, position, receipt.
+const ROW_BYTES: usize = 8 + 16 + 8 + 8 + RECEIPT_BYTES;
 
 #[derive(Default)]
 pub struct RollbackDetector {
-    known: BTreeMap<(NodeId, Uuid), Opening>,
+    known: BTreeMap<(NodeId, Uuid), Seen>,
     changed: bool,
+}
+
+/// How far the directory of a peer is known to have been durable.
+struct Seen {
+    reached: Opening,
+    /// From its last handshake. All zeroes if it sent none.
+    receipt: Receipt,
+}
+
+/// Whether `receipt` was issued by a directory, and states progress that its `openings` lack.
+pub fn proves_rollback(receipt: &Receipt, secret: &Secret, openings: &[Opening]) -> bool {
+    secret.verify(receipt).is_some_and(|reached| !continues(openings, reached))
+}
+
+/// Whether a directory with these openings still has everything that it had at `reached`.
+fn continues(openings: &[Opening], reached: Opening) -> bool {
+    let later = match openings.iter().position(|opening| opening.number == reached.number) {
+        Some(at) => &openings[at + 1..],
+        // The opening may be older than the oldest in the list, which is limited in length.
+        None if openings.len() == OPENINGS_MAX => openings,
+        None => return false,
+    };
+    // A log on a disk of its own may have been put back after any of them.
+    later.iter().all(|opening| opening.position >= reached.position)
 }
 
 impl RollbackDetector {
@@ -42,8 +68,9 @@ impl RollbackDetector {
                 u64::from_le_bytes(bytes)
             };
             let incarnation = Uuid::from_slice(&row[8..24]).unwrap_or_default();
-            let opening = Opening { number: number(24), position: number(32) };
-            self.known.insert((number(0), incarnation), opening);
+            let reached = Opening { number: number(24), position: number(32) };
+            let receipt = Receipt::from_slice(&row[40..]).unwrap_or_default();
+            self.known.insert((number(0), incarnation), Seen { reached, receipt });
         }
     }
 
@@ -60,11 +87,12 @@ impl RollbackDetector {
             return None;
         }
         let mut memory = Vec::with_capacity(self.known.len() * ROW_BYTES);
-        for ((node_id, incarnation), opening) in &self.known {
+        for ((node_id, incarnation), Seen { reached, receipt }) in &self.known {
             memory.extend_from_slice(&node_id.to_le_bytes());
             memory.extend_from_slice(&incarnation.0);
-            memory.extend_from_slice(&opening.number.to_le_bytes());
-            memory.extend_from_slice(&opening.position.to_le_bytes());
+            memory.extend_from_slice(&reached.number.to_le_bytes());
+            memory.extend_from_slice(&reached.position.to_le_bytes());
+            memory.extend_from_slice(receipt.as_bytes());
         }
         Some(memory)
     }
@@ -72,18 +100,11 @@ impl RollbackDetector {
     /// Refuses a peer whose list of openings does not continue the remembered one.
     pub fn check(&self, peer: &PeerInfo) -> Result<(), Refuse> {
         let PeerIdentity { node_id, incarnation } = peer.identity;
-        let Some(known) = self.known.get(&(node_id, incarnation)) else { return Ok(()) };
-        let at = peer.openings.iter().position(|opening| opening.number == known.number);
-        let later = match at {
-            Some(at) => &peer.openings[at + 1..],
-            // The remembered opening may be older than the oldest in the list, which is limited in length.
-            None if peer.openings.len() == OPENINGS_MAX => &peer.openings[..],
-            None => return Err(set_back(node_id)),
-        };
-        // A log on a disk of its own may have been put back after any of them.
-        match later.iter().any(|opening| opening.position < known.position) {
-            true => Err(set_back(node_id)),
-            false => Ok(()),
+        match self.known.get(&(node_id, incarnation)) {
+            Some(seen) if !continues(&peer.openings, seen.reached) => {
+                Err(Refuse { receipt: Some(seen.receipt), ..set_back(node_id) })
+            }
+            _ => Ok(()),
         }
     }
 
@@ -94,17 +115,17 @@ impl RollbackDetector {
         if self.known.len() >= PEERS_MAX && !self.known.contains_key(&key) {
             return;
         }
-        let known = self.known.entry(key).or_insert(*newest);
-        if known.number != newest.number {
-            *known = *newest;
-        }
+        let reached = self.known.get(&key).map(|seen| seen.reached);
+        let reached = reached.filter(|known| known.number == newest.number).unwrap_or(*newest);
+        self.known.insert(key, Seen { reached, receipt: peer.receipt.unwrap_or_default() });
         self.changed = true;
     }
 
     /// Remembers that a peer's journal is durable up to `position`. `number` is that of the peer's opening:
     /// an impostor does not know it, so it cannot change the position.
     pub fn heard(&mut self, peer: PeerIdentity, number: u64, position: Lsn) {
-        let known = self.known.get_mut(&(peer.node_id, peer.incarnation));
+        let known =
+            self.known.get_mut(&(peer.node_id, peer.incarnation)).map(|seen| &mut seen.reached);
         let is_news = |known: &&mut Opening| known.number == number && known.position < position;
         if let Some(known) = known.filter(is_news) {
             known.position = position;
@@ -134,6 +155,7 @@ mod tests {
             cluster: "c".to_string(),
             identity: PeerIdentity { node_id: 1, incarnation: Uuid([1; 16]) },
             openings: openings.iter().map(opening).collect(),
+            receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: String::new(),
             frame_bytes_max: 0,
@@ -180,6 +202,25 @@ mod tests {
         // A new incarnation of the same node is not compared with the old one.
         let identity = PeerIdentity { node_id: 1, incarnation: Uuid([2; 16]) };
         detector.check(&PeerInfo { identity, ..peer_info(&[(5, 0)]) }).unwrap();
+    }
+
+    #[test]
+    fn a_receipt_proves_a_rollback_only_to_the_directory_that_lacks_what_it_states() {
+        let secret = Secret::new([1; 32]);
+        let receipt = Some(secret.issue(Opening { number: 20, position: 300 }));
+        let mut detector = RollbackDetector::default();
+        detector.met(&PeerInfo { receipt, ..peer_info(&[(10, 0), (20, 100)]) });
+        let mut restarted = RollbackDetector::default();
+        restarted.recall(&detector.take_memory().unwrap());
+        let presented = restarted.check(&peer_info(&[])).unwrap_err().receipt.unwrap();
+        let proves = |secret: &Secret, openings: &[(u64, Lsn)]| {
+            proves_rollback(&presented, secret, &peer_info(openings).openings)
+        };
+        assert!(proves(&secret, &[(10, 0), (21, 400)]), "copied while it was stopped");
+        assert!(proves(&secret, &[(10, 0), (20, 100), (31, 299)]), "copied while it ran");
+        assert!(!proves(&secret, &[(10, 0), (20, 100)]));
+        assert!(!proves(&secret, &[(10, 0), (20, 100), (30, 300)]));
+        assert!(!proves(&Secret::new([2; 32]), &[(10, 0), (21, 400)]));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use prost::Message as _;
 
 use super::frame::{self, Frame, FrameKind};
 use super::{sentence, WireError, PROTOCOL_MAX, PROTOCOL_MIN};
-use crate::directory::{Opening, OPENINGS_MAX};
+use crate::directory::{Opening, Receipt, OPENINGS_MAX};
 use crate::error::{Code, Error};
 use crate::ids::{NodeId, Uuid, ADDRESS_BYTES_MAX};
 use crate::message::PeerIdentity;
@@ -44,6 +44,8 @@ pub struct PeerInfo {
     pub identity: PeerIdentity,
     /// The newest openings of its data directory, the current one last.
     pub openings: Vec<Opening>,
+    /// How far its data directory is durable now.
+    pub receipt: Option<Receipt>,
     /// The newest feature that it understands: see [`crate::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
     /// The address at which other nodes reach this one. A node that does not have it listed sends its answers
@@ -83,6 +85,8 @@ pub struct Refuse {
     pub sentence: String,
     /// The incarnation that the refusing node has, if the other end looks for an earlier one; else nil.
     pub incarnation: Uuid,
+    /// The latest receipt of the other end, if that is refused as rolled back.
+    pub receipt: Option<Receipt>,
 }
 
 impl Hello {
@@ -205,13 +209,14 @@ impl Welcome {
 
 impl Refuse {
     pub fn new(code: Code, sentence: String) -> Refuse {
-        Refuse { code, sentence, incarnation: Uuid::NIL }
+        Refuse { code, sentence, incarnation: Uuid::NIL, receipt: None }
     }
 
     pub fn encode(&self) -> Vec<u8> {
         let sentence = sentence(&self.sentence, SENTENCE_BYTES_MAX);
         let incarnation = uuid_bytes(self.incarnation);
-        let body = WireRefuse { code: self.code.number(), sentence, incarnation };
+        let receipt = receipt_bytes(self.receipt);
+        let body = WireRefuse { code: self.code.number(), sentence, incarnation, receipt };
         frame::encode(FrameKind::Refuse, &body.encode_to_vec())
     }
 
@@ -221,6 +226,7 @@ impl Refuse {
             code: Code::from_number(refuse.code).unwrap_or(Code::HandshakeRefused),
             sentence: sentence(&refuse.sentence, SENTENCE_BYTES_MAX),
             incarnation: optional_uuid(&refuse.incarnation)?,
+            receipt: Receipt::from_slice(&refuse.receipt),
         })
     }
 }
@@ -320,6 +326,7 @@ fn peer_info(wire: Option<WirePeerInfo>) -> Result<PeerInfo, WireError> {
         cluster: wire.cluster,
         identity: PeerIdentity { node_id: wire.node_id, incarnation },
         openings: openings(wire.openings)?,
+        receipt: Receipt::from_slice(&wire.receipt),
         feature_level: wire.feature_level,
         advertised_address: wire.advertised_address,
         frame_bytes_max: wire.frame_bytes_max as usize,
@@ -338,6 +345,10 @@ fn optional_uuid(bytes: &[u8]) -> Result<Uuid, WireError> {
         return Ok(Uuid::NIL);
     }
     Uuid::from_slice(bytes).ok_or(WireError::new("an incarnation that is not 16 bytes long"))
+}
+
+fn receipt_bytes(receipt: Option<Receipt>) -> Bytes {
+    receipt.map_or(Bytes::new(), |receipt| Bytes::copy_from_slice(receipt.as_bytes()))
 }
 
 fn uuid_bytes(uuid: Uuid) -> Bytes {
@@ -364,6 +375,8 @@ struct WirePeerInfo {
     advertised_address: String,
     #[prost(uint32, tag = "7")]
     frame_bytes_max: u32,
+    #[prost(bytes = "bytes", tag = "8")]
+    receipt: Bytes,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -398,6 +411,8 @@ struct WireRefuse {
     sentence: String,
     #[prost(bytes = "bytes", tag = "3")]
     incarnation: Bytes,
+    #[prost(bytes = "bytes", tag = "4")]
+    receipt: Bytes,
 }
 
 impl From<&PeerInfo> for WirePeerInfo {
@@ -414,6 +429,7 @@ impl From<&PeerInfo> for WirePeerInfo {
             feature_level: peer_info.feature_level,
             advertised_address: peer_info.advertised_address.clone(),
             frame_bytes_max: peer_info.frame_bytes_max.min(u32::MAX as usize) as u32,
+            receipt: receipt_bytes(peer_info.receipt),
         }
     }
 }
@@ -429,6 +445,7 @@ mod tests {
             cluster: "orchard".to_string(),
             identity: PeerIdentity { node_id, incarnation: Uuid([node_id as u8; 16]) },
             openings: vec![Opening { number: 7, position: 1000 }],
+            receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: "127.0.0.1:7001".to_string(),
             frame_bytes_max: 1 << 20,

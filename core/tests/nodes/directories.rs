@@ -74,6 +74,29 @@ fn a_member_marks_an_older_copy_before_that_has_started_its_group() {
 }
 
 #[test]
+fn a_member_that_joined_after_the_copy_was_made_marks_it() {
+    for folder in [Folder::with_key(), Folder::new()] {
+        folder.expect_elections();
+        let mut members = cluster(&folder, 3, |_| Behaviour::default());
+        members.pop().unwrap().node.close().unwrap();
+        let backup = folder.node(3).with_extension("backup");
+        copy(&folder.node(3), &backup);
+        members.push(reopen(&folder, 3, waiting(), Behaviour::default()));
+        members.push(reopen(&folder, 4, waiting(), Behaviour::default()));
+        change_at_leader(&members, &[add_voter(&folder, 4)]);
+        eventually("that node 4 leads", || transfer(&members[leader(&members)].group, 4).ok());
+        propose(&members[3].group, "acknowledged").unwrap();
+        same_texts(&members[2].probe, &members[3].probe);
+        members[..3].iter().for_each(|member| member.node.close().unwrap());
+
+        fs::remove_dir_all(folder.node(3)).unwrap();
+        fs::rename(&backup, folder.node(3)).unwrap();
+        let old = Node::open(node_options(&folder, 3)).unwrap();
+        assert!(failure_of(&old).message.contains("node 4 said that it was rolled back"));
+    }
+}
+
+#[test]
 fn a_node_notices_that_a_second_start_has_claimed_its_emptied_directory() {
     let folder = Folder::new();
     let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);

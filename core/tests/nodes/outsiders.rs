@@ -29,6 +29,7 @@ fn dial(
         cluster: options.cluster,
         identity: own,
         openings: identity.map(|identity| identity.openings).unwrap_or_default(),
+        receipt: None,
         feature_level: FEATURE_LEVEL,
         advertised_address: String::new(),
         frame_bytes_max: 1 << 20,

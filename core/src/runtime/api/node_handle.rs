@@ -505,6 +505,7 @@ impl NodeHandle {
             cluster: identity.cluster.clone(),
             identity: PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation },
             openings: identity.openings.clone(),
+            receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: self.advertised_address.clone(),
             frame_bytes_max: FRAME_BYTES_MAX,

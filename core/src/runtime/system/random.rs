@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use crate::deliberate::{is_on, Bug};
+use crate::directory::Secret;
 use crate::error::{Code, Error, Result};
 use crate::ids::Uuid;
 
@@ -50,6 +51,13 @@ pub(crate) fn new_incarnation() -> Result<Uuid> {
     fill(&mut bytes)?;
     let now_ms = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as u64);
     Ok(Uuid(uuid::Builder::from_unix_timestamp_millis(now_ms, &bytes).into_uuid().into_bytes()))
+}
+
+/// The secret for a data directory that has none.
+pub(crate) fn new_secret() -> Result<Secret> {
+    let mut bytes = [0; 32];
+    fill(&mut bytes)?;
+    Ok(Secret::new(bytes))
 }
 
 fn fill(bytes: &mut [u8]) -> Result<()> {

@@ -102,6 +102,7 @@ impl Endpoint {
             cluster: known.cluster.clone(),
             identity,
             openings: known.openings.clone(),
+            receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: address(life.node),
             frame_bytes_max,
