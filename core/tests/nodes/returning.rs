@@ -210,9 +210,11 @@ fn a_node_that_has_returned_to_one_of_two_groups_counts_as_connected_in_that_gro
         eventually("the transfer", || transfer(&group[leader(group)].group, node_id).ok());
     }
     empty(&folder, &mut members, 2);
-    eventually("that the leader of group 2 meets the emptied node", || {
-        let mut known = others[1].group.members().unwrap().into_iter();
-        known.find(|member| member.problem.contains("emptied or replaced"))
+    // A leader looks for emptied nodes once per election timeout.
+    let timing = node_options(&folder, 2);
+    eventually("that the leader of group 2 has missed node 3 for a while", || {
+        let missed = others[1].group.members().unwrap().remove(2);
+        (missed.last_contact_ms > 3 * timing.election_ticks * timing.tick_ms).then_some(())
     });
     change_at_leader(&members, &[Change::remove(3), add_voter(&folder, 3)]);
     wait_for_three_voters(&members[2]);
