@@ -333,7 +333,8 @@ impl<C> Replica<C> {
     /// What this replica reports about itself.
     pub(super) fn own_report(&self) -> MemberReport {
         let is_cut_off = |member: &&Member| self.peer_health.dial_failure(member.node_id).is_some();
-        let unreachable = self.membership.members.iter().filter(is_cut_off);
+        // Raft ids may share a bit, so a learner that is down must not be in the set.
+        let unreachable = self.membership.voters().filter(is_cut_off);
         MemberReport {
             applied_index: self.apply.applied(),
             refuses_entries: self.trouble.refuses_entries(),

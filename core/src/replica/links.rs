@@ -18,14 +18,7 @@ impl<C> Replica<C> {
 
     fn cannot_dial(&self, from: RaftId, to: RaftId) -> bool {
         let peer = self.peer_health.get(from).filter(|_| to != self.meta.raft_id && to != from);
-        // Raft ids may share a bit. A member that is down explains it.
-        let explains = |other: &Member| {
-            other.raft_id != to
-                && MemberSet::of([other.raft_id].into_iter()).contains(to)
-                && !self.answers(other.raft_id)
-        };
         peer.is_some_and(|peer| peer.reported.unreachable.contains(to))
-            && !self.membership.members.iter().any(explains)
     }
 
     /// The voters besides this leader that store entries.

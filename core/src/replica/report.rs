@@ -121,7 +121,7 @@ pub struct MemberReport {
     pub ailment: Option<Ailment>,
     /// It stops, or its disk hangs. Another ailment may hide that.
     pub is_out: bool,
-    /// The members that it cannot connect to.
+    /// The voters that it cannot connect to.
     pub unreachable: MemberSet,
     /// Every configuration entry up to here is in force on it, also after a power cut.
     pub configured_index: Index,

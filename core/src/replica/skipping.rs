@@ -149,7 +149,7 @@ impl<C> Replica<C> {
             return false;
         }
         let answered =
-            peer.filter(|peer| peer.answered_at.is_some() && peer.answered_at >= self.leads_since);
+            peer.filter(|peer| self.leads_since.is_some() && peer.answered_at >= self.leads_since);
         let last = answered.map(|peer| peer.reported);
         let report = self.report_of(raft_id).or(last).unwrap_or_else(|| self.own_report());
         report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)

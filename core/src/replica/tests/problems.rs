@@ -355,4 +355,8 @@ fn a_learner_that_is_down_breaks_no_link_between_voters() {
     world.run(&[&[1, 2, 3]], 200);
     let said = problems(&world, 2) + &problems(&world, 3);
     assert_eq!((said.as_str(), condition(&world, 1).failures_tolerated), ("", 1));
+
+    cannot_dial(&mut world, 3, &[2, 55]);
+    world.run(&[&[1, 2, 3]], 200);
+    assert!(!condition(&world, 1).can_stop, "it hides no broken link either");
 }

@@ -312,3 +312,29 @@ fn a_report_from_an_earlier_leadership_does_not_allow_a_skip() {
     world.run(&[&[1, 2, 3]], 500);
     assert_new_leader_refuses_to_skip(world);
 }
+
+#[test]
+fn a_report_from_an_earlier_leadership_does_not_allow_a_skip_before_the_first_tick() {
+    let mut world = World::formed(3);
+    world.elect_by_transfer(2);
+    world.run(&[&[1, 2, 3]], 5);
+    world.elect_by_transfer(1);
+    world.run(&[&[1, 2, 3]], 500);
+    let index = with_poison(&mut world, &[1, 2]);
+    world.run(&[&[1, 2, 3]], 5);
+    world.crash(1);
+    for _ in 0..200 {
+        if world.status(2).role != crate::Role::Leader {
+            world.tick(3);
+            world.tick(2);
+            world.run(&[&[2, 3]], 0);
+        }
+    }
+    // A read brings the report of node 3 without a tick.
+    world.read_index(2);
+    world.run(&[&[2, 3]], 0);
+    let skipped = skip(&mut world, 2, index);
+    world.run(&[&[2, 3]], 5);
+    let message = &world.outcome(skipped).as_ref().unwrap_err().message;
+    assert!(message.contains("a majority has applied it"), "{message}");
+}
