@@ -4,7 +4,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::directory::{Access, Claim, Directory, Identity, Mark};
+use crate::directory::{Access, Claim, Directory, Identity, Mark, Secret};
 use crate::disk::FileSystem;
 use crate::error::{Code, Error, Result};
 use crate::ids::{GroupId, Index, Term, Uuid};
@@ -26,6 +26,8 @@ pub struct StoppedNode {
     identity: Identity,
     log: Log,
     groups: Vec<RecoveredGroup>,
+    /// Those of `groups` that were recovered since they were read.
+    recovered: Vec<GroupId>,
     snapshots: SnapshotStore,
     /// Released last.
     directory: Directory,
@@ -74,7 +76,7 @@ impl StoppedNode {
         groups.retain(|group| group.group_id != OWN_RECORDS && !is_tombstone(group));
         groups.sort_by_key(|group| group.group_id);
         let identity = directory.identity().clone();
-        Ok(StoppedNode { identity, log, groups, snapshots, directory })
+        Ok(StoppedNode { identity, log, groups, recovered: Vec::new(), snapshots, directory })
     }
 
     pub fn identity(&self) -> &Identity {
@@ -175,12 +177,15 @@ impl StoppedNode {
         let group = self.group(group_id)?;
         let log_id = group.log_id;
         let records = recover_alone(group, &*self.log.reader(log_id), self.identity.node_id)?;
+        // Otherwise a former member could mark the recovered directory.
+        Secret::revoke(&self.data())?;
         for record in records {
             self.log.append(log_id, record, true);
         }
         self.sync()?;
+        self.recovered.push(group_id);
         let mut is_shared = false;
-        for other in self.groups.iter().filter(|other| other.group_id != group_id) {
+        for other in self.groups.iter().filter(|other| !self.recovered.contains(&other.group_id)) {
             let members = HeldGroup::of(other)?.members;
             is_shared |= members.iter().any(|member| member.node_id != self.identity.node_id);
         }

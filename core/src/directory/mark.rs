@@ -8,7 +8,6 @@ use std::io;
 use std::path::Path;
 
 use super::identity::delete_file;
-use super::receipt::Secret;
 use crate::disk::{Disk, OpenMode};
 use crate::error::{Code, Error, Result};
 use crate::ids::NodeId;
@@ -52,11 +51,8 @@ impl Mark {
         data.sync_dir(Path::new("")).map_err(failed)
     }
 
-    /// Removes the mark durably, if there is one, and invalidates the receipts that peers hold.
-    /// The caller has locked the directory.
+    /// Removes the mark durably, if there is one. The caller has locked the directory.
     pub fn lift(data: &dyn Disk) -> Result<()> {
-        // Otherwise a former member could mark a recovered directory again.
-        Secret::revoke(data)?;
         delete_file(data, FILE)
     }
 

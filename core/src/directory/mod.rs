@@ -34,7 +34,7 @@ pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENING
 pub use layout::{claim, Claim};
 pub use mark::Mark;
 pub(crate) use presence::Presence;
-pub use receipt::{Receipt, Secret, RECEIPT_BYTES};
+pub use receipt::{Receipt, Secret};
 
 use lock::DirectoryLock;
 

@@ -16,14 +16,14 @@ const FILE: &str = "secret";
 const SECRET_BYTES: usize = blake3::KEY_LEN;
 const TAG_BYTES: usize = 16;
 /// The number of the opening, the position, and the tag.
-pub const RECEIPT_BYTES: usize = 8 + 8 + TAG_BYTES;
+const RECEIPT_BYTES: usize = 8 + 8 + TAG_BYTES;
 
 /// Says that the journal was durable up to a position during an opening.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Receipt([u8; RECEIPT_BYTES]);
 
 impl Receipt {
-    /// `None` unless there are exactly [`RECEIPT_BYTES`].
+    /// `None` unless there are exactly 32 bytes.
     pub fn from_slice(bytes: &[u8]) -> Option<Receipt> {
         bytes.try_into().ok().map(Receipt)
     }

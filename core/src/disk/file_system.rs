@@ -189,6 +189,11 @@ impl SystemFile {
 }
 
 impl File for SystemFile {
+    fn inode(&self) -> io::Result<Option<(u64, u64)>> {
+        use std::os::unix::fs::MetadataExt;
+        self.0.metadata().map(|metadata| Some((metadata.dev(), metadata.ino())))
+    }
+
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut filled = 0;
         while filled < buffer.len() {

@@ -77,6 +77,10 @@ pub trait File: Send + Sync {
     /// Reserves the blocks of a range, so that writing there needs no space; the length grows to
     /// cover it.
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()>;
+    /// The device and inode number, if the disk has them. No two open files have the same.
+    fn inode(&self) -> io::Result<Option<(u64, u64)>> {
+        Ok(None)
+    }
     fn set_len(&self, length: u64) -> io::Result<()>;
     fn len(&self) -> io::Result<u64>;
     fn is_empty(&self) -> io::Result<bool> {

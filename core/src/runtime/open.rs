@@ -146,7 +146,7 @@ impl Storage {
             salt_seed,
             checkpoint_directory: disks.sled,
         };
-        let presence = Presence::of([&data, &disks.log]);
+        let presence = Presence::of(&data, &disks.log)?;
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
         log.keep_oldest(&mut recovered);
         let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);

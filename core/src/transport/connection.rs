@@ -79,6 +79,8 @@ pub struct Connection {
     pub session: Option<Box<Session>>,
     /// The credentials with which the session began: see [`crate::security::Security::generation`].
     pub generation: u64,
+    /// Whether the node that dialed was sent a receipt: see `rollback.rs`.
+    pub has_receipt: bool,
     /// The socket had nothing more when it was last read.
     pub drained: bool,
     /// The longest frame body that the peer accepts.
@@ -156,6 +158,7 @@ impl Connection {
             held: None,
             session: None,
             generation: 0,
+            has_receipt: false,
             drained: false,
             peer_frame_bytes_max: 0,
             write_blocked: false,

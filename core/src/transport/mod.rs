@@ -40,7 +40,7 @@ use mio::event::Event;
 use mio::net::TcpListener;
 use mio::{Interest, Registry, Token};
 
-use crate::directory::{Mark, Opening};
+use crate::directory::Mark;
 use crate::error::Result;
 use crate::ids::{NodeId, FEATURE_LEVEL};
 use crate::log::Lsn;
@@ -255,15 +255,11 @@ impl Transport {
 
     /// How this node describes itself in a handshake. [`dial_blocking`] needs it too.
     pub fn peer_info(&self) -> PeerInfo {
-        let current = self.options.secret.as_ref().zip(self.options.openings.last());
-        let receipt = current.map(|(secret, opening)| {
-            secret.issue(Opening { position: self.position.max(opening.position), ..*opening })
-        });
         PeerInfo {
             cluster: self.options.cluster.clone(),
             identity: self.options.identity,
             openings: self.options.openings.clone(),
-            receipt,
+            receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: self.options.advertised_address.clone(),
             frame_bytes_max: self.options.frame_bytes_max,

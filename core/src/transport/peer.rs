@@ -194,6 +194,7 @@ impl Transport {
                 }
             });
             self.track_opening(node_id);
+            self.send_missing_receipt(node_id);
         }
     }
 

@@ -15,14 +15,14 @@ use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::rollback::proves_rollback;
 use super::{Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
-use crate::directory::Mark;
+use crate::directory::{Mark, Opening, Receipt};
 use crate::error::Code;
 use crate::ids::{NodeId, Uuid};
 use crate::message::PeerIdentity;
 use crate::security::{SessionError, TlsStream};
 use crate::stream::Stream;
-use crate::wire::handshake::{self, Hello, Refuse};
-use crate::wire::{frame, message, Frame, FrameKind, WireError};
+use crate::wire::handshake::{self, Hello, PeerInfo, Refuse, Welcome};
+use crate::wire::{frame, message, Frame, FrameKind, WireError, PROTOCOL_MIN};
 
 /// How many bytes are read from one connection before the others get their turn.
 // Tests use less than what any socket buffers, so that a round is cut short for certain.
@@ -231,6 +231,14 @@ impl Transport {
                 self.renewal_wanted(connection);
                 Ok(Next::GoOn)
             }
+            Phase::Sending { peer } if frame.kind == FrameKind::Welcome => {
+                let info = handshake::decode_answer(frame)?.ok().map(|welcome| welcome.peer_info);
+                if let Some(known) = self.peers.get_mut(&peer.node_id) {
+                    known.welcome = info.filter(|info| info.identity == peer);
+                }
+                self.track_opening(peer.node_id);
+                Ok(Next::GoOn)
+            }
             // What it asks can wait for the next connection.
             Phase::Ending { .. } => Ok(Next::GoOn),
             // The peer asks whether this process is still running: see `rival.rs`. If the socket's buffer is
@@ -260,7 +268,11 @@ impl Transport {
             Ok(welcome)
         });
         let answer = match answer {
-            Ok(welcome) => welcome.encode(),
+            Ok(mut welcome) => {
+                welcome.peer_info.receipt = self.receipt_for(identity);
+                connection.has_receipt = welcome.peer_info.receipt.is_some();
+                welcome.encode()
+            }
             Err(refuse) => {
                 if refuse.code != Code::Busy {
                     self.refused(connection.remote, &refuse.sentence);
@@ -366,7 +378,7 @@ impl Transport {
         slot: usize,
         node_id: NodeId,
         connection: &mut Connection,
-        answer: Result<handshake::Welcome, Refuse>,
+        answer: Result<Welcome, Refuse>,
         inbound: &mut Vec<Inbound>,
     ) -> Result<Next, WireError> {
         let remote = connection.remote;
@@ -441,6 +453,32 @@ impl Transport {
             inbound.push(Inbound::Connected { peer: actual });
         }
         Ok(Next::GoOn)
+    }
+
+    /// Only members get a receipt. A copy of this directory has the same secret, so a stranger
+    /// that met the copy could otherwise stop the original.
+    fn receipt_for(&self, peer: PeerIdentity) -> Option<Receipt> {
+        self.peers.get(&peer.node_id).filter(|known| known.lists(peer.incarnation))?;
+        let (secret, opening) = self.options.secret.as_ref().zip(self.options.openings.last())?;
+        Some(secret.issue(Opening { position: self.position.max(opening.position), ..*opening }))
+    }
+
+    /// Repeats the welcome, with a receipt, for a node that connected before it became a member.
+    pub(super) fn send_missing_receipt(&mut self, node_id: NodeId) {
+        let Some(&slot) = self.receiving.get(&node_id) else { return };
+        let lacking = self.slots[slot].as_ref().filter(|connection| !connection.has_receipt);
+        let Some(Phase::Receiving { peer }) = lacking.map(|connection| connection.phase) else {
+            return;
+        };
+        let receipt = self.receipt_for(peer);
+        let peer_info = PeerInfo { receipt, ..self.peer_info() };
+        let Some(connection) = self.slots[slot].as_mut().filter(|_| receipt.is_some()) else {
+            return;
+        };
+        connection.has_receipt = true;
+        connection.outgoing.push_frame(Welcome { protocol: PROTOCOL_MIN, peer_info }.encode());
+        // If writing fails, the next read notices that the connection is lost.
+        self.status.bytes_out += connection.write().unwrap_or(0) as u64;
     }
 
     /// The mark for a refusal whose receipt proves a rollback. It does not matter who presents it.

@@ -16,7 +16,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::directory::{Opening, Receipt, Secret, OPENINGS_MAX, RECEIPT_BYTES};
+use crate::directory::{Opening, Receipt, Secret, OPENINGS_MAX};
 use crate::error::{Code, Error};
 use crate::ids::{NodeId, Uuid};
 use crate::log::Lsn;
@@ -25,8 +25,9 @@ use crate::wire::{PeerInfo, Refuse};
 
 /// How many peers are remembered. No real cluster has more; the limit is against invented identities.
 const PEERS_MAX: usize = 4096;
-/// Node id, incarnation, number of the opening, position, receipt.
-const ROW_BYTES: usize = 8 + 16 + 8 + 8 + RECEIPT_BYTES;
+/// Node id, incarnation, number of the opening, position. A row of the same size may follow, with
+/// the node id and the receipt for that opening.
+const ROW_BYTES: usize = 8 + 16 + 8 + 8;
 
 #[derive(Default)]
 pub struct RollbackDetector {
@@ -37,8 +38,8 @@ pub struct RollbackDetector {
 /// How far the directory of a peer is known to have been durable.
 struct Seen {
     reached: Opening,
-    /// From its last handshake. All zeroes if it sent none.
-    receipt: Receipt,
+    /// From its last welcome.
+    receipt: Option<Receipt>,
 }
 
 /// Whether `receipt` was issued by a directory, and states progress that its `openings` lack.
@@ -61,7 +62,8 @@ fn continues(openings: &[Opening], reached: Opening) -> bool {
 impl RollbackDetector {
     /// Restores what this node remembered before it was restarted. An incomplete row is ignored.
     pub fn recall(&mut self, memory: &[u8]) {
-        for row in memory.chunks_exact(ROW_BYTES) {
+        let mut rows = memory.chunks_exact(ROW_BYTES).peekable();
+        while let Some(row) = rows.next() {
             let number = |at: usize| {
                 let mut bytes = [0; 8];
                 bytes.copy_from_slice(&row[at..at + 8]);
@@ -69,7 +71,8 @@ impl RollbackDetector {
             };
             let incarnation = Uuid::from_slice(&row[8..24]).unwrap_or_default();
             let reached = Opening { number: number(24), position: number(32) };
-            let receipt = Receipt::from_slice(&row[40..]).unwrap_or_default();
+            let receipt = rows.next_if(|next| next[..8] == row[..8] && next[8..16] == row[24..32]);
+            let receipt = receipt.and_then(|next| Receipt::from_slice(&next[8..]));
             self.known.insert((number(0), incarnation), Seen { reached, receipt });
         }
     }
@@ -92,7 +95,10 @@ impl RollbackDetector {
             memory.extend_from_slice(&incarnation.0);
             memory.extend_from_slice(&reached.number.to_le_bytes());
             memory.extend_from_slice(&reached.position.to_le_bytes());
-            memory.extend_from_slice(receipt.as_bytes());
+            if let Some(receipt) = receipt {
+                memory.extend_from_slice(&node_id.to_le_bytes());
+                memory.extend_from_slice(receipt.as_bytes());
+            }
         }
         Some(memory)
     }
@@ -102,7 +108,7 @@ impl RollbackDetector {
         let PeerIdentity { node_id, incarnation } = peer.identity;
         match self.known.get(&(node_id, incarnation)) {
             Some(seen) if !continues(&peer.openings, seen.reached) => {
-                Err(Refuse { receipt: Some(seen.receipt), ..set_back(node_id) })
+                Err(Refuse { receipt: seen.receipt, ..set_back(node_id) })
             }
             _ => Ok(()),
         }
@@ -115,9 +121,14 @@ impl RollbackDetector {
         if self.known.len() >= PEERS_MAX && !self.known.contains_key(&key) {
             return;
         }
-        let reached = self.known.get(&key).map(|seen| seen.reached);
-        let reached = reached.filter(|known| known.number == newest.number).unwrap_or(*newest);
-        self.known.insert(key, Seen { reached, receipt: peer.receipt.unwrap_or_default() });
+        let unknown = || Seen { reached: *newest, receipt: None };
+        let seen = self.known.entry(key).or_insert_with(unknown);
+        if seen.reached.number != newest.number {
+            *seen = unknown();
+        }
+        let is_of_opening =
+            |one: &Receipt| one.as_bytes().starts_with(&newest.number.to_le_bytes());
+        seen.receipt = peer.receipt.filter(is_of_opening).or(seen.receipt);
         self.changed = true;
     }
 

@@ -3,7 +3,7 @@
 //! Any node can have itself dialed by connecting to this one, and an address can pass to another node. Neither may be able to stop
 //! this one. So only a member counts, at an address that its groups list, and only if it has proved which node it is. With TLS, a member
 //! that has dialed this node counts too: see [`super::Inbound::Doubted`]. Any node counts if it presents a valid
-//! receipt: see `rollback.rs`.
+//! receipt, which only members get: see `rollback.rs`.
 
 use crate::deliberate::{is_on, Bug};
 use crate::directory::Mark;

@@ -44,7 +44,7 @@ pub struct PeerInfo {
     pub identity: PeerIdentity,
     /// The newest openings of its data directory, the current one last.
     pub openings: Vec<Opening>,
-    /// How far its data directory is durable now.
+    /// How far its data directory is durable now. Only in the welcome for a member.
     pub receipt: Option<Receipt>,
     /// The newest feature that it understands: see [`crate::ids::FEATURE_LEVEL`].
     pub feature_level: u32,

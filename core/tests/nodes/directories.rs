@@ -8,11 +8,11 @@ use std::time::Duration;
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
     cluster, eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
-    propose_many, recorder, reopen, same_texts, status, take_snapshot, transfer, Behaviour, Folder,
-    TIMEOUT,
+    propose_many, recorder, reopen, same_texts, start, status, take_snapshot, transfer, Behaviour,
+    Folder, Member, TIMEOUT,
 };
 use libraft::stopped::StoppedNode;
-use libraft::{Change, Code, Error, Node, NodeOptions};
+use libraft::{Change, Code, Error, GroupOptions, Node, NodeOptions};
 
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
@@ -44,7 +44,7 @@ fn roll_back_node_3(folder: &Folder) {
 }
 
 /// The first half of that. Returns node 1, which still runs.
-fn put_node_3_back(folder: &Folder) -> crate::support::Member {
+fn put_node_3_back(folder: &Folder) -> Member {
     let mut members = cluster(folder, 3, |_| Behaviour::default());
     propose(&members[0].group, "old").unwrap();
     same_texts(&members[2].probe, &members[0].probe);
@@ -60,8 +60,7 @@ fn put_node_3_back(folder: &Folder) -> crate::support::Member {
     propose(&members[0].group, "acknowledged").unwrap();
     third.node.close().unwrap();
 
-    fs::remove_dir_all(folder.node(3)).unwrap();
-    fs::rename(&backup, folder.node(3)).unwrap();
+    put_back(folder, 3, &backup);
     members.remove(0)
 }
 
@@ -89,8 +88,7 @@ fn a_member_that_joined_after_the_copy_was_made_marks_it() {
         same_texts(&members[2].probe, &members[3].probe);
         members[..3].iter().for_each(|member| member.node.close().unwrap());
 
-        fs::remove_dir_all(folder.node(3)).unwrap();
-        fs::rename(&backup, folder.node(3)).unwrap();
+        put_back(&folder, 3, &backup);
         let old = Node::open(node_options(&folder, 3)).unwrap();
         assert!(failure_of(&old).message.contains("node 4 said that it was rolled back"));
     }
@@ -157,8 +155,7 @@ fn a_directory_that_was_replaced_by_an_older_copy_is_refused_until_the_node_is_a
     propose(&back.group, "the backup lacks this").unwrap();
     back.node.close().unwrap();
 
-    fs::remove_dir_all(folder.node(3)).unwrap();
-    fs::rename(&backup, folder.node(3)).unwrap();
+    put_back(&folder, 3, &backup);
     let old = reopen(&folder, 3, group_options(&[]), Behaviour::default());
     failure_of(&old.node);
     let refused = old.group.wait_ready(Duration::from_millis(100));
@@ -243,10 +240,7 @@ fn a_recovered_older_copy_is_not_healthy_while_the_former_members_run() {
     eventually("its health", || recovered.node.health().unwrap().healthy.then_some(()));
     // The two formations never exchange a message, since node 1 refuses the directory.
     let _first = reopen(&folder, 1, group_options(&[]), Behaviour::default());
-    let says =
-        |problem: &String| problem.starts_with("node 1 has seen more of this data directory");
-    eventually("the problem", || recovered.node.health().unwrap().problems.into_iter().find(says));
-    propose(&recovered.group, "it is not stopped by a node that is no member").unwrap();
+    assert_doubted_but_serving(&recovered);
 }
 
 #[test]
@@ -285,4 +279,72 @@ fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of
     propose(&members[0].group, "later").unwrap();
     eventually("the state", || (back.probe.texts().len() == 6).then_some(()));
     assert_eq!(status(&back.group).raft_id, raft_id);
+}
+
+fn put_back(folder: &Folder, node_id: u64, copy: &Path) {
+    fs::remove_dir_all(folder.node(node_id)).unwrap();
+    fs::rename(copy, folder.node(node_id)).unwrap();
+}
+
+/// Waits until a node was told that it is rolled back, and checks that it still serves.
+fn assert_doubted_but_serving(member: &Member) {
+    let says = |problem: &String| problem.contains("has seen more of this data directory");
+    eventually("the refusal", || {
+        assert!(member.node.status().unwrap().failure.is_none(), "it was stopped");
+        member.node.health().unwrap().problems.into_iter().find(says)
+    });
+    propose(&member.group, "still serving").unwrap();
+}
+
+#[test]
+fn a_stranger_that_has_met_a_copy_cannot_stop_the_original() {
+    let folder = Folder::with_key();
+    cluster(&folder, 1, |_| Behaviour::default()).remove(0).node.close().unwrap();
+    let original = folder.node(1).with_extension("original");
+    copy(&folder.node(1), &original);
+    let nodes = [1, 4].map(|node_id| Node::open(node_options(&folder, node_id)).unwrap());
+    // Only node 4 starts this group, which makes it dial node 1.
+    let options = GroupOptions { group_id: 2, ..group_options(&members_of(&nodes)) };
+    let stranger = start(nodes[1].clone(), options, Behaviour::default());
+    eventually("a handshake", || stranger.node.status().ok().filter(|s| s.connected_peers == 1));
+    nodes[0].close().unwrap();
+    put_back(&folder, 1, &original);
+    assert_doubted_but_serving(&reopen(&folder, 1, waiting(), Behaviour::default()));
+}
+
+#[test]
+fn a_former_member_cannot_stop_a_node_that_recovered_one_group_and_forgot_the_other() {
+    let folder = Folder::with_key();
+    folder.expect_elections();
+    let members = cluster(&folder, 2, |_| Behaviour::default());
+    let nodes = [members[0].node.clone(), members[1].node.clone()];
+    let options = GroupOptions { group_id: 2, ..group_options(&members_of(&nodes)) };
+    let others = nodes.map(|node| start(node, options.clone(), Behaviour::default()));
+    propose(&others[1].group, "formed").unwrap();
+    members[1].node.close().unwrap();
+    let backup = folder.node(2).with_extension("backup");
+    copy(&folder.node(2), &backup);
+    let back = reopen(&folder, 2, waiting(), Behaviour::default());
+    eventually("a write", || propose(&members[0].group, "later").ok());
+    [&members[0], &back].iter().for_each(|member| member.node.close().unwrap());
+    put_back(&folder, 2, &backup);
+
+    let mut stopped = StoppedNode::open(&folder.node(2), None, None).unwrap();
+    stopped.recover(1).unwrap();
+    stopped.forget_group(2, true).unwrap();
+    stopped.close().unwrap();
+    let recovered = reopen(&folder, 2, waiting(), Behaviour::default());
+    let _former = reopen(&folder, 1, waiting(), Behaviour::default());
+    assert_doubted_but_serving(&recovered);
+}
+
+#[test]
+fn a_node_whose_log_is_replaced_by_a_copy_while_it_runs_stops_acknowledging() {
+    let folder = Folder::new();
+    let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
+    // Of a copy of the whole directory, the node would notice the same file.
+    let identity = folder.node(1).join("log/identity");
+    fs::copy(&identity, identity.with_extension("copy")).unwrap();
+    fs::rename(identity.with_extension("copy"), identity).unwrap();
+    assert!(failure_of(&member.node).message.contains("while the node was running"));
 }
