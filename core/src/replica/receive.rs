@@ -15,7 +15,7 @@ use super::initial_members;
 use super::start;
 use super::storage::ReplicaStorage;
 use crate::deliberate::{is_on, Bug};
-use crate::ids::{NodeId, RaftId, Term, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
+use crate::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
 use crate::log::Admission;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 
@@ -196,6 +196,10 @@ impl<C> Replica<C> {
         if let Err(reason) = check_message(raft, from, &message) {
             return self.drop_message(reason);
         }
+        if let Some(index) = conflict_with_committed(raft, &message) {
+            self.warn_of_conflict(from, index);
+            return self.drop_message("it conflicts with a committed entry");
+        }
         let kind = message.get_msg_type();
         let is_superfluous =
             kind == MessageType::MsgHeartbeatResponse && self.is_superfluous(from, &message);
@@ -369,6 +373,20 @@ fn check_message(raft: &RawNode<ReplicaStorage>, from: RaftId, message: &Message
         // Snapshots are transferred separately. Replicas never send the other types to each other.
         _ => Err("its type is not one that replicas send to each other"),
     }
+}
+
+/// The index at which an append contradicts a committed entry. Raft rules that out for a leader
+/// whose term is not over, unless a voter has lost votes or entries.
+fn conflict_with_committed(raft: &RawNode<ReplicaStorage>, message: &Message) -> Option<Index> {
+    if message.get_msg_type() != MessageType::MsgAppend || message.term < raft.raft.term {
+        return None;
+    }
+    let entries = message.entries.iter().map(|entry| (entry.index, entry.term));
+    std::iter::once((message.index, message.log_term))
+        .chain(entries)
+        .take_while(|(index, _)| *index <= raft.raft.raft_log.committed)
+        .find(|(index, term)| raft.store().term_of(*index).is_some_and(|own| own != *term))
+        .map(|(index, _)| index)
 }
 
 /// Checks the term that a peer says it is in.

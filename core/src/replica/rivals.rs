@@ -12,9 +12,10 @@
 use raft::eraftpb::MessageType;
 
 use super::core::{Phase, Replica};
+use super::membership::Member;
 use crate::deliberate::{is_on, Bug};
 use crate::error::{Code, Error};
-use crate::ids::RaftId;
+use crate::ids::{Index, RaftId};
 use crate::log::Record;
 use crate::message::{Envelope, PeerIdentity, PeerMessage};
 
@@ -115,6 +116,19 @@ impl<C> Replica<C> {
                 PeerMessage::Refused { code: Code::GroupExists, message: message.into() },
             );
         }
+    }
+
+    /// The leader `from` has another entry at `index` than the one that this replica has committed.
+    pub(super) fn warn_of_conflict(&mut self, from: RaftId, index: Index) {
+        let Some(Member { node_id, .. }) = self.membership.get(from) else { return };
+        let message = format!(
+            "node {} has committed another entry at index {index} than its leader, node {node_id}, \
+             so a member has voted with an older copy of its directory. Both sides may have \
+             acknowledged writes: stop the clients, delete nothing, and see \"When a directory is \
+             marked\" in docs/operations.md",
+            self.options.node.node_id
+        );
+        self.warn_of_rival(&message, None);
     }
 
     fn set_contested(&mut self, is_contested: bool) {

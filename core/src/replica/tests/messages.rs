@@ -364,3 +364,17 @@ fn a_node_that_is_no_member_cannot_tell_a_replica_that_it_is_out() {
         serves(world);
     }
 }
+
+#[test]
+fn a_leader_that_contradicts_a_committed_entry_makes_health_fail_on_both() {
+    for (index, log_term, entries) in [(4, 3, vec![]), (3, 2, vec![entry(4, 3)])] {
+        let mut world = group();
+        let envelope = envelope(&world, Message { term: 3, ..append(index, log_term, entries) });
+        world.step(2, Event::Message { peer: identity(1), envelope });
+        world.settle();
+        for node_id in [2, 1] {
+            let warning = world.status(node_id).warning.expect("a warning").message;
+            assert!(warning.contains("node 2 has committed another entry at index 4"), "{warning}");
+        }
+    }
+}
