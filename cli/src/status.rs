@@ -156,7 +156,8 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
 fn why_needed(group: &Value) -> String {
     let (status, members) = (&group["status"], group["members"].as_array());
     let voters = members.into_iter().flatten().filter(|member| member["role"] != "learner").count();
-    let sick = members::sick(group);
+    let mut sick = members::sick(group);
+    sick.dedup();
     let why = match () {
         () if status["leader"].is_null() => "it has no leader that this node knows".to_string(),
         () if !text(&status["pending_change"]).is_empty() => {

@@ -146,8 +146,12 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     let (node_id, groups) = (node.identity().node_id, node.groups()?);
     let group = match (group_id, &groups[..]) {
         (None, [only]) => only,
-        (None, _) => {
-            return Err("the node holds several groups, or none: choose one with --group".into())
+        (None, []) => return Err("the node holds no group".into()),
+        (None, all) => {
+            let ids: Vec<u64> = all.iter().map(|group| group.group_id).collect();
+            return Err(
+                format!("the node holds the groups {ids:?}: choose one with --group").into()
+            );
         }
         (Some(id), all) => all
             .iter()
@@ -176,7 +180,11 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     }
     node.recover(group_id)?;
     let next = match node.mark()? {
-        Some(_) => "the directory stays marked until its other groups are recovered too",
+        Some(_) => {
+            "the directory stays marked while it shares other groups. Recover only those that have \
+             lost their majority too. Run `raftctl forget-group --force` for the others, and then \
+             this command again"
+        }
         None => "start it, and add others with `raftctl add`",
     };
     node.close()?;
@@ -207,8 +215,8 @@ pub fn lift_mark(target: &StoppedTarget, force: bool) -> Outcome<()> {
         explain(target.json, &format!("the directory is marked: {mark}. {risk}."));
         if !force {
             node.close()?;
-            return Err("nothing was changed. If its groups have a leader without this node, empty the directory, which loses \
-                        nothing. Repeat this with --force only if the member was wrong"
+            return Err("nothing was changed. If its groups have a leader without this node, see \"When a directory is marked\" \
+                        in docs/operations.md. Repeat this with --force only if the member was wrong"
                 .into());
         }
         node.lift_mark()?;

@@ -63,7 +63,11 @@ impl Mark {
                 (Code::DirectoryInUse, "Leave the other process running, and do not start this one. If the other one is gone, this \
                  directory may lack what it acknowledged. ")
             }
-            Mark::RolledBack { .. } | Mark::Unreadable => (Code::WrongIdentity, ""),
+            Mark::RolledBack { .. } | Mark::Unreadable => (
+                Code::WrongIdentity,
+                "If it has served since it was put back, the other members may have different \
+                 states: first see \"When a directory is marked\" in docs/operations.md. ",
+            ),
         };
         let message = format!(
             "the data directory {} is marked, and must not vote: {self}. {advice}{}. If a majority is lost for good, \

@@ -47,7 +47,7 @@ impl<C> Replica<C> {
                 Change::remove(node_id).of(spare.incarnation())
             }
         };
-        if step.kind == ChangeKind::AddLearner {
+        if step.kind == ChangeKind::AddLearner && self.changes.is_empty() {
             let group = self.options.group.group_id;
             tracing::info!(group, node = node_id, "a node with an emptied directory is taken back");
         }
