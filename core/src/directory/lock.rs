@@ -13,6 +13,8 @@ use std::path::{Path, PathBuf};
 use crate::disk::open_regular;
 use crate::error::{Code, Error, Result};
 
+pub(super) const FILE: &str = "lock";
+
 /// Holds the lock of one folder until dropped.
 pub(super) struct DirectoryLock {
     /// Close-on-exec, as the standard library opens every file.
@@ -25,7 +27,7 @@ pub(super) struct DirectoryLock {
 impl DirectoryLock {
     /// Takes the lock of `folder` or fails at once.
     pub(super) fn acquire(folder: &Path) -> Result<DirectoryLock> {
-        let path = folder.join("lock");
+        let path = folder.join(FILE);
         let failed = |error: io::Error| Error::from_io("lock", path.display(), &error);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
@@ -44,7 +46,7 @@ impl DirectoryLock {
 
     /// Keeps nodes out of `folder`, but not other readers, and writes nothing. `None` if the folder has no lock: no node runs there.
     pub(super) fn share(folder: &Path) -> Result<Option<DirectoryLock>> {
-        let path = folder.join("lock");
+        let path = folder.join(FILE);
         let mut file = match open_regular(OpenOptions::new().read(true), &path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(|error| Error::from_io("lock", path.display(), &error))?,
@@ -78,7 +80,7 @@ impl Drop for DirectoryLock {
 fn try_lock(file: &mut fs::File, folder: &Path, kind: libc::c_int) -> Result<()> {
     flock(file, kind | libc::LOCK_NB).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => in_use(folder, file),
-        _ => Error::from_io("lock", folder.join("lock").display(), &error),
+        _ => Error::from_io("lock", folder.join(FILE).display(), &error),
     })
 }
 

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::identity::{Identity, FILE};
+use super::lock::FILE as LOCK_FILE;
 use crate::disk::{Disk, File, OpenMode};
 use crate::error::{Code, Error, Result};
 use crate::ids::Uuid;
@@ -17,6 +18,8 @@ pub(crate) struct Presence {
     /// The incarnation and the boot counter. A process that starts on the emptied directory
     /// writes others.
     start: Option<(Uuid, u64)>,
+    /// The identity of the data directory is rewritten at every opening, but its lock is not.
+    lock: Option<Arc<dyn File>>,
     log: Arc<dyn Disk>,
     /// The identity of the log, which is never rewritten. A copy of it has another inode.
     log_identity: Option<Arc<dyn File>>,
@@ -25,22 +28,26 @@ pub(crate) struct Presence {
 impl Presence {
     /// Watches those of the directories that have an identity now.
     pub(crate) fn of(data: &Arc<dyn Disk>, log: &Arc<dyn Disk>) -> Result<Presence> {
-        let (start, log_identity) = (start_of(&**data)?, open_identity(&**log)?);
-        Ok(Presence { data: data.clone(), start, log: log.clone(), log_identity })
+        Ok(Presence {
+            data: data.clone(),
+            start: start_of(&**data)?,
+            lock: open(&**data, LOCK_FILE)?,
+            log: log.clone(),
+            log_identity: open(&**log, FILE)?,
+        })
     }
 
     /// An error of a disk proves nothing, and may pass.
     fn replaced(&self) -> Option<&dyn Disk> {
         let is_other_start = |start| start_of(&*self.data).is_ok_and(|found| found != Some(start));
-        if self.start.is_some_and(is_other_start) {
+        let lock = open(&*self.data, LOCK_FILE).ok().flatten();
+        let is_other_lock =
+            self.lock.as_ref().zip(lock).is_some_and(|(held, found)| differ(held, &found));
+        if self.start.is_some_and(is_other_start) || is_other_lock {
             return Some(&*self.data);
         }
-        let held = self.log_identity.as_ref()?;
-        let is_same = match open_identity(&*self.log).ok()? {
-            Some(found) => found.inode().ok()? == held.inode().ok()?,
-            None => false,
-        };
-        (!is_same).then_some(&*self.log)
+        let (held, found) = (self.log_identity.as_ref()?, open(&*self.log, FILE).ok()?);
+        found.is_none_or(|found| differ(held, &found)).then_some(&*self.log)
     }
 
     /// **Threads**: may block for as long as a disk does. **Errors**: `Corrupted` if an identity is gone, or is another one.
@@ -56,11 +63,15 @@ impl Presence {
     }
 }
 
-fn open_identity(disk: &dyn Disk) -> Result<Option<Arc<dyn File>>> {
-    match disk.open(Path::new(FILE), OpenMode::Read) {
+fn differ(held: &Arc<dyn File>, found: &Arc<dyn File>) -> bool {
+    matches!((held.inode(), found.inode()), (Ok(held), Ok(found)) if held != found)
+}
+
+fn open(disk: &dyn Disk, name: &str) -> Result<Option<Arc<dyn File>>> {
+    match disk.open(Path::new(name), OpenMode::Read) {
         Ok(file) => Ok(Some(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Error::from_io("read", disk.display(Path::new(FILE)), &error)),
+        Err(error) => Err(Error::from_io("read", disk.display(Path::new(name)), &error)),
     }
 }
 

@@ -233,7 +233,8 @@ impl Transport {
             }
             Phase::Sending { peer } if frame.kind == FrameKind::Welcome => {
                 let info = handshake::decode_answer(frame)?.ok().map(|welcome| welcome.peer_info);
-                if let Some(known) = self.peers.get_mut(&peer.node_id) {
+                let known = self.peers.get_mut(&peer.node_id);
+                if let Some(known) = known.filter(|known| known.connection == Some(slot)) {
                     known.welcome = info.filter(|info| info.identity == peer);
                 }
                 self.track_opening(peer.node_id);

@@ -26,7 +26,7 @@ use crate::wire::{PeerInfo, Refuse};
 /// How many peers are remembered. No real cluster has more; the limit is against invented identities.
 const PEERS_MAX: usize = 4096;
 /// Node id, incarnation, number of the opening, position. A row of the same size may follow, with
-/// the node id and the receipt for that opening.
+/// the node id with all bits inverted, and the last receipt.
 const ROW_BYTES: usize = 8 + 16 + 8 + 8;
 
 #[derive(Default)]
@@ -38,7 +38,7 @@ pub struct RollbackDetector {
 /// How far the directory of a peer is known to have been durable.
 struct Seen {
     reached: Opening,
-    /// From its last welcome.
+    /// From the last welcome that had one.
     receipt: Option<Receipt>,
 }
 
@@ -71,7 +71,7 @@ impl RollbackDetector {
             };
             let incarnation = Uuid::from_slice(&row[8..24]).unwrap_or_default();
             let reached = Opening { number: number(24), position: number(32) };
-            let receipt = rows.next_if(|next| next[..8] == row[..8] && next[8..16] == row[24..32]);
+            let receipt = rows.next_if(|next| next[..8] == (!number(0)).to_le_bytes());
             let receipt = receipt.and_then(|next| Receipt::from_slice(&next[8..]));
             self.known.insert((number(0), incarnation), Seen { reached, receipt });
         }
@@ -79,9 +79,10 @@ impl RollbackDetector {
 
     /// The part of `memory` that is about the nodes for which `is_member` is true.
     pub fn only_of(memory: &[u8], is_member: impl Fn(NodeId) -> bool) -> Vec<u8> {
-        let is_kept =
-            |row: &&[u8]| row.first_chunk().is_some_and(|id| is_member(NodeId::from_le_bytes(*id)));
-        memory.chunks_exact(ROW_BYTES).filter(is_kept).flatten().copied().collect()
+        let mut kept = RollbackDetector { changed: true, ..RollbackDetector::default() };
+        kept.recall(memory);
+        kept.known.retain(|(node_id, _), _| is_member(*node_id));
+        kept.take_memory().unwrap_or_default()
     }
 
     /// What must be remembered across restarts, if that has changed since the last call.
@@ -96,7 +97,7 @@ impl RollbackDetector {
             memory.extend_from_slice(&reached.number.to_le_bytes());
             memory.extend_from_slice(&reached.position.to_le_bytes());
             if let Some(receipt) = receipt {
-                memory.extend_from_slice(&node_id.to_le_bytes());
+                memory.extend_from_slice(&(!node_id).to_le_bytes());
                 memory.extend_from_slice(receipt.as_bytes());
             }
         }
@@ -121,14 +122,12 @@ impl RollbackDetector {
         if self.known.len() >= PEERS_MAX && !self.known.contains_key(&key) {
             return;
         }
-        let unknown = || Seen { reached: *newest, receipt: None };
-        let seen = self.known.entry(key).or_insert_with(unknown);
+        let seen = self.known.entry(key).or_insert(Seen { reached: *newest, receipt: None });
         if seen.reached.number != newest.number {
-            *seen = unknown();
+            seen.reached = *newest;
         }
-        let is_of_opening =
-            |one: &Receipt| one.as_bytes().starts_with(&newest.number.to_le_bytes());
-        seen.receipt = peer.receipt.filter(is_of_opening).or(seen.receipt);
+        // A node sends none before it has started its groups. The earlier one remains valid.
+        seen.receipt = peer.receipt.or(seen.receipt);
         self.changed = true;
     }
 
@@ -221,8 +220,11 @@ mod tests {
         let receipt = Some(secret.issue(Opening { number: 20, position: 300 }));
         let mut detector = RollbackDetector::default();
         detector.met(&PeerInfo { receipt, ..peer_info(&[(10, 0), (20, 100)]) });
+        // A start that ends before the groups do.
+        detector.met(&peer_info(&[(10, 0), (20, 100), (30, 300)]));
         let mut restarted = RollbackDetector::default();
-        restarted.recall(&detector.take_memory().unwrap());
+        restarted
+            .recall(&RollbackDetector::only_of(&detector.take_memory().unwrap(), |id| id == 1));
         let presented = restarted.check(&peer_info(&[])).unwrap_err().receipt.unwrap();
         let proves = |secret: &Secret, openings: &[(u64, Lsn)]| {
             proves_rollback(&presented, secret, &peer_info(openings).openings)

@@ -339,12 +339,14 @@ fn a_former_member_cannot_stop_a_node_that_recovered_one_group_and_forgot_the_ot
 }
 
 #[test]
-fn a_node_whose_log_is_replaced_by_a_copy_while_it_runs_stops_acknowledging() {
-    let folder = Folder::new();
-    let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
-    // Of a copy of the whole directory, the node would notice the same file.
-    let identity = folder.node(1).join("log/identity");
-    fs::copy(&identity, identity.with_extension("copy")).unwrap();
-    fs::rename(identity.with_extension("copy"), identity).unwrap();
-    assert!(failure_of(&member.node).message.contains("while the node was running"));
+fn a_node_whose_directory_is_replaced_by_a_copy_while_it_runs_stops_acknowledging() {
+    // The node tells a copy of the data directory, and of the log, by these files.
+    for name in ["lock", "log/identity"] {
+        let folder = Folder::new();
+        let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
+        let file = folder.node(1).join(name);
+        fs::copy(&file, file.with_extension("copy")).unwrap();
+        fs::rename(file.with_extension("copy"), file).unwrap();
+        assert!(failure_of(&member.node).message.contains("while the node was running"));
+    }
 }
