@@ -179,13 +179,17 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         return Err("nothing was changed".into());
     }
     node.recover(group_id)?;
+    let is_shared = |other: &&StoppedGroup| {
+        other.group_id != group_id && other.held.members.iter().any(|m| m.node_id != node_id)
+    };
+    let shared: Vec<u64> = groups.iter().filter(is_shared).map(|other| other.group_id).collect();
     let next = match node.mark()? {
-        Some(_) => {
-            "the directory stays marked while it shares other groups. Recover only those that have \
-             lost their majority too. Run `raftctl forget-group --force` for the others, and then \
-             this command again"
-        }
-        None => "start it, and add others with `raftctl add`",
+        Some(_) => format!(
+            "the directory stays marked while it shares the groups {shared:?} with other nodes. \
+             Recover those that have lost their majority too. For those that have a leader on \
+             another node, run `raftctl forget-group --force` here, and then this command again"
+        ),
+        None => "start it, and add others with `raftctl add`".to_string(),
     };
     node.close()?;
     say(&format!("node {node_id} is the only member of group {group_id}: {next}"));

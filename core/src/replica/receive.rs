@@ -385,7 +385,10 @@ fn conflict_with_committed(raft: &RawNode<ReplicaStorage>, message: &Message) ->
     std::iter::once((message.index, message.log_term))
         .chain(entries)
         .take_while(|(index, _)| *index <= raft.raft.raft_log.committed)
-        .find(|(index, term)| raft.store().term_of(*index).is_some_and(|own| own != *term))
+        // The store lacks what raft-rs has taken since the last drain.
+        .find(|(index, term)| {
+            raft.raft.raft_log.term(*index).is_ok_and(|own| own != 0 && own != *term)
+        })
         .map(|(index, _)| index)
 }
 

@@ -378,3 +378,19 @@ fn a_leader_that_contradicts_a_committed_entry_makes_health_fail_on_both() {
         }
     }
 }
+
+#[test]
+fn an_append_that_arrives_twice_before_a_drain_contradicts_nothing() {
+    let mut world = group();
+    let uncommitted = envelope(&world, append(4, 2, vec![entry(5, 2)]));
+    world.step(2, Event::Message { peer: identity(1), envelope: uncommitted });
+    let replacing = Message { from: 3, term: 3, commit: 5, ..append(4, 2, vec![entry(5, 3)]) };
+    for _ in 0..2 {
+        let event =
+            Event::Message { peer: identity(3), envelope: envelope(&world, replacing.clone()) };
+        world.node_mut(2).replica.as_mut().unwrap().step(event);
+    }
+    world.drain(2);
+    assert_eq!(world.status(2).commit_index, 5);
+    assert!(world.status(2).warning.is_none(), "{:?}", world.status(2).warning);
+}
