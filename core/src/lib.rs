@@ -6,46 +6,38 @@
 //!
 //! `examples/rust/kv.rs` is a complete program. `docs/architecture.md` shows how the modules fit together.
 
-mod address;
+mod api;
 pub mod backup;
-pub mod cancellation;
-pub mod chain;
-mod change;
 pub mod control;
-mod control_socket;
 #[cfg(feature = "deliberate-bugs")]
 pub mod deliberate;
 #[cfg(not(feature = "deliberate-bugs"))]
 mod deliberate;
+mod diagnostics;
 pub mod directory;
 pub mod disk;
-pub mod error;
-pub mod event;
-pub mod folder;
-pub mod group;
-pub mod ids;
-mod injected_faults;
-#[doc(hidden)]
-pub mod lock;
 pub mod log;
-pub mod logging;
 pub mod machine;
-pub mod message;
-pub mod metrics;
-pub mod node;
 pub mod options;
-#[doc(hidden)] // raftctl uses it too.
-pub mod printable;
+mod os;
 pub mod replica;
 pub mod runtime;
 pub mod security;
 pub mod snapshot;
-pub mod status;
 pub mod stopped;
-pub mod storage;
-pub mod stream;
 pub mod transport;
+mod types;
 pub mod wire;
+
+pub use api::{group, node};
+#[doc(hidden)] // raftctl uses it too.
+pub use diagnostics::printable;
+pub use diagnostics::{logging, metrics};
+pub use machine::folder;
+#[doc(hidden)]
+pub use os::lock;
+pub use os::stream;
+pub use types::{cancellation, chain, error, event, ids, message, status, storage};
 
 pub use backup::Backup;
 /// The program on that page is compiled and run.
@@ -54,7 +46,6 @@ pub use backup::Backup;
 struct ComingFrom;
 
 pub use cancellation::Cancellation;
-pub use change::{Change, ChangeKind};
 pub use error::{Code, Error, Leader, Outcome, Result};
 pub use event::GroupEvent;
 pub use group::{BatchCompleter, Completer, Completion, Group};
@@ -64,3 +55,4 @@ pub use options::{GroupOptions, InitialMember, NodeOptions};
 pub use security::{generate_cluster_key, Credentials};
 pub use status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
 pub use storage::Storage;
+pub use types::change::{Change, ChangeKind};

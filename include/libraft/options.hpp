@@ -1,4 +1,4 @@
-// Generated from core/src/options.rs by `make generate`: edit that file.
+// Generated from core/src/options/mod.rs by `make generate`: edit that file.
 #ifndef LIBRAFT_OPTIONS_HPP
 #define LIBRAFT_OPTIONS_HPP
 

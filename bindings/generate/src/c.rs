@@ -11,7 +11,8 @@ const TEXT_BYTES: usize = 264;
 pub fn files(interface: &Interface) -> Vec<Written> {
     let file = |name: &str, from: &str, content: String| {
         let head = format!(
-            "//! Generated from core/src/{from}.rs by `make generate`: edit that file.\n\n"
+            "//! Generated from {} by `make generate`: edit that file.\n\n",
+            crate::read::path_of(from)
         );
         Written { path: format!("ffi/src/interface/{name}.rs"), content: head + &content }
     };

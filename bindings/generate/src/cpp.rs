@@ -31,9 +31,10 @@ fn header(name: &str, from: &str, system: &[&str], own: &[&str], content: &str) 
     let system: String = system.iter().map(|file| format!("#include <{file}>\n")).collect();
     let own: String = own.iter().map(|file| format!("#include \"{file}.hpp\"\n")).collect();
     let content = format!(
-        "// Generated from core/src/{from}.rs by `make generate`: edit that file.\n\
+        "// Generated from {} by `make generate`: edit that file.\n\
          #ifndef {guard}\n#define {guard}\n\n{system}\n{own}\n\
-         LIBRAFT_NAMESPACE_BEGIN\n\n{content}LIBRAFT_NAMESPACE_END\n\n#endif\n"
+         LIBRAFT_NAMESPACE_BEGIN\n\n{content}LIBRAFT_NAMESPACE_END\n\n#endif\n",
+        crate::read::path_of(from)
     );
     Written { path: format!("include/libraft/{name}.hpp"), content }
 }

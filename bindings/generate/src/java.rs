@@ -43,7 +43,8 @@ pub fn files(interface: &Interface) -> Vec<Written> {
 /// A class of the package, with the imports that it needs.
 fn file(class: &str, from: &str, body: &str) -> Written {
     let mut content = format!(
-        "// Generated from core/src/{from}.rs by `make generate`: edit that file.\n\npackage io.libraft;\n\n"
+        "// Generated from {} by `make generate`: edit that file.\n\npackage io.libraft;\n\n",
+        crate::read::path_of(from)
     );
     let packages = [
         ("java.nio.file", "Path"),

@@ -1,6 +1,6 @@
 //! Writes the options, statuses, errors and events of all languages from one source.
 //!
-//! The source is plain Rust in `core/src/{options,error,status,event}.rs`: its names, doc comments,
+//! The source is plain Rust in `core/src/options` and `core/src/types`: its names, doc comments,
 //! defaults and ranges. `docs/interface.md` explains what is generated from it, and the rules.
 //!
 //! ```text

@@ -2,7 +2,7 @@
 
 use crate::text::Text;
 
-/// Everything that `core/src/{options,error,status,event}.rs` declare.
+/// Everything that `core/src/options` and `core/src/types` declare.
 pub struct Interface {
     /// `NodeOptions` and `GroupOptions`.
     pub options: Vec<Struct>,

@@ -11,7 +11,10 @@ const WIDTH: usize = 100;
 
 pub fn files(interface: &Interface) -> Vec<Written> {
     let head = |from: &str| {
-        format!("Generated from core/src/{from}.rs by `make generate`: edit that file.\n\n")
+        format!(
+            "Generated from {} by `make generate`: edit that file.\n\n",
+            crate::read::path_of(from)
+        )
     };
     let typescript = |from: &str, content: String| Written {
         path: format!("bindings/node/lib/interface/{from}.ts"),

@@ -33,7 +33,8 @@ pub fn files(interface: &Interface) -> Vec<Written> {
     let python = |name: &str, from: &str, content: String| Written {
         path: format!("bindings/python/python/libraft/{name}.py"),
         content: format!(
-            "# Generated from core/src/{from}.rs by `make generate`: edit that file.\n{content}"
+            "# Generated from {} by `make generate`: edit that file.\n{content}",
+            crate::read::path_of(from)
         ),
     };
     let mut files = vec![

@@ -14,7 +14,7 @@ use crate::text::Text;
 /// The error text says what is wrong with the source, for the person who changed it.
 pub type Result<T> = std::result::Result<T, String>;
 
-/// Reads `core/src/{options,error,status,event}.rs` below `root`.
+/// Reads `core/src/options` and `core/src/types` below `root`.
 pub fn read(root: &Path) -> Result<Interface> {
     let options = Source::read(root, "options")?;
     let error = Source::read(root, "error")?;
@@ -35,6 +35,14 @@ pub fn read(root: &Path) -> Result<Interface> {
     })
 }
 
+/// The path of a source file, from the root of the repository.
+pub fn path_of(name: &str) -> String {
+    match name {
+        "options" => "core/src/options/mod.rs".to_owned(),
+        _ => format!("core/src/types/{name}.rs"),
+    }
+}
+
 /// One file of the core.
 struct Source {
     name: String,
@@ -45,13 +53,12 @@ struct Source {
 
 impl Source {
     fn read(root: &Path, name: &str) -> Result<Source> {
-        let path = root.join(format!("core/src/{name}.rs"));
+        let path = root.join(path_of(name));
         let text =
             fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         let file =
             syn::parse_file(&text).map_err(|error| format!("{}: {error}", path.display()))?;
-        let mut source =
-            Source { name: format!("core/src/{name}.rs"), file, constants: HashMap::new() };
+        let mut source = Source { name: path_of(name), file, constants: HashMap::new() };
         // A constant may use others that are declared after it, so repeat until no more are found.
         for _ in 0..source.file.items.len() {
             let before = source.constants.len();

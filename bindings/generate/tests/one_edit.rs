@@ -66,7 +66,7 @@ fn an_option_that_is_added_to_the_core_is_in_every_language_with_its_text() {
     for source in SOURCES {
         copy(&root.join(source), &place.join(source));
     }
-    let options = place.join("core/src/options.rs");
+    let options = place.join("core/src/options/mod.rs");
     let mut source = fs::read_to_string(&options).unwrap();
     add(&mut source, "pub struct GroupOptions {", "\n}\n", &format!("\n{FIELD}"));
     add(&mut source, "\n        GroupOptions {", "\n        }\n", &format!("\n{DEFAULT}"));

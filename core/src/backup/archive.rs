@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use super::manifest::{BackupManifest, Origin};
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, Uuid};
-use crate::printable::{printable, NAME_BYTES_MAX};
+use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, SnapshotPoint};
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::storage::Storage;
 
 const BLOCKS: &str = "backup-blocks/";
 const MANIFESTS: &str = "backups/";

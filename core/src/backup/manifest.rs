@@ -5,10 +5,10 @@ use prost::Message as _;
 
 use super::Backup;
 use crate::directory::CLUSTER_BYTES_MAX;
-use crate::error::{Code, Error, Result};
-use crate::ids::Uuid;
 use crate::machine::MachineKind;
 use crate::snapshot::Manifest;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
 
 const MAGIC: &[u8; 8] = b"raft-bak";
 /// The format version that this build writes, and the newest that it reads.

@@ -4,10 +4,10 @@
 //! time, at least one of them sees the other, and gives up. A mark is renewed every minute. One that is an hour old was left by
 //! a process that died: whoever finds it removes it. A process that only slept sees that its mark is gone, and gives up too.
 
-use crate::error::{Code, Error, Result};
-use crate::ids::Uuid;
-use crate::printable::{printable, NAME_BYTES_MAX};
-use crate::storage::Storage;
+use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
+use crate::types::storage::Storage;
 
 const MARKS: &str = "backup-marks/";
 const RENEWED_AFTER_SECONDS: u64 = 60;

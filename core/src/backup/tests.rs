@@ -10,9 +10,9 @@ use bytes::Bytes;
 use super::archive::Archive;
 use super::*;
 use crate::disk::MemoryDisk;
-use crate::ids::Uuid;
 use crate::machine::MachineKind;
 use crate::snapshot::{Block, DirectoryStorage, SnapshotPoint};
+use crate::types::ids::Uuid;
 
 const GROUP: GroupId = 3;
 /// Marks of processes that died no longer count.

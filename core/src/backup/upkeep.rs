@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::archive::{block_name, Archive, Place};
 use super::mark::{Mark, Work};
 use super::{Backup, BackupManifest};
-use crate::error::{Code, Error, Result};
-use crate::ids::Uuid;
 use crate::snapshot::block::BlockHash;
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
+use crate::types::storage::Storage;
 
 /// A backup, and which group it is of.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,13 +8,13 @@ use super::manifest::{BackupManifest, Origin};
 use super::mark::{Mark, Work};
 use super::Backup;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::Uuid;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::manifest::BLOCKS_MAX;
 use crate::snapshot::writer::BlockSink;
 use crate::snapshot::{Block, Manifest, SnapshotPoint};
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
+use crate::types::storage::Storage;
 
 /// What a backup asks the runtime.
 pub(crate) trait Surroundings: Send {

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::encode;
-use crate::control_socket;
-use crate::error::{Code, Error, Result};
+use crate::directory::control_socket;
+use crate::types::error::{Code, Error, Result};
 
 /// A node says something every second. This much later it hangs.
 const SILENCE_MAX: Duration = Duration::from_secs(30);

@@ -3,10 +3,10 @@
 use std::fmt::Write;
 
 use crate::backup::Backup;
-use crate::error::{Code, Error, Leader, Outcome};
-use crate::event::GroupEvent;
-use crate::ids::Uuid;
-use crate::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
+use crate::types::error::{Code, Error, Leader, Outcome};
+use crate::types::event::GroupEvent;
+use crate::types::ids::Uuid;
+use crate::types::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
 
 pub trait ToJson {
     /// Appends the value to `out`.

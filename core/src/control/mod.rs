@@ -30,19 +30,19 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::api::group::{Completer, Completion, Group};
 use crate::backup::Backup;
-use crate::cancellation::Cancellation;
-use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
+use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
-use crate::error::{Code, Error, Leader, Result};
-use crate::group::{Completer, Completion, Group};
-use crate::ids::GroupId;
-use crate::printable::printable;
+use crate::os::stream::Stream;
 use crate::runtime::{Dial, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
-use crate::status::{Member, Role};
-use crate::stream::Stream;
+use crate::types::cancellation::Cancellation;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Error, Leader, Result};
+use crate::types::ids::GroupId;
+use crate::types::status::{Member, Role};
 use crate::wire::Intent;
 
 mod client;

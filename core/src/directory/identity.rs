@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use crate::disk::{Disk, OpenMode};
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, Uuid};
 use crate::log::Lsn;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, Uuid};
 
 /// The version of the layout of a data directory that this library writes, and the newest it reads.
 pub const FORMAT_VERSION: u32 = 1;

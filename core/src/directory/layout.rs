@@ -6,8 +6,8 @@ use std::path::Path;
 use super::identity::{Identity, CLUSTER_BYTES_MAX, FORMAT_VERSION, NEW_FILE};
 use crate::deliberate::{is_on, Bug};
 use crate::disk::Disk;
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, Uuid};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, Uuid};
 
 /// Who wants to open a data directory.
 #[derive(Clone, Copy, Debug)]

@@ -11,7 +11,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::disk::open_regular;
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 pub(super) const FILE: &str = "lock";
 

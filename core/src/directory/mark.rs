@@ -9,8 +9,8 @@ use std::path::Path;
 
 use super::identity::delete_file;
 use crate::disk::{Disk, OpenMode};
-use crate::error::{Code, Error, Result};
-use crate::ids::NodeId;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::NodeId;
 
 const FILE: &str = "marked";
 /// More than this version writes.

@@ -20,9 +20,10 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::{sync_name, Disk, FileSystem, Overlay};
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, Uuid};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, Uuid};
 
+pub(crate) mod control_socket;
 mod identity;
 mod layout;
 mod lock;

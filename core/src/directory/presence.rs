@@ -8,8 +8,8 @@ use std::sync::Arc;
 use super::identity::{Identity, FILE};
 use super::lock::FILE as LOCK_FILE;
 use crate::disk::{Disk, File, OpenMode};
-use crate::error::{Code, Error, Result};
-use crate::ids::Uuid;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
 
 /// The directories without which a node must not acknowledge, each at the root of a disk.
 #[derive(Clone)]

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use super::identity::{delete_file, replace_file, Opening};
 use crate::disk::{Disk, OpenMode};
-use crate::error::{Error, Result};
+use crate::types::error::{Error, Result};
 
 const FILE: &str = "secret";
 const SECRET_BYTES: usize = blake3::KEY_LEN;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
-use crate::lock::{Mutex, MutexGuard};
+use crate::os::lock::{Mutex, MutexGuard};
 
 /// A power cut leaves the old or the new content of a sector, never a part of each.
 const SECTOR_BYTES: usize = 512;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
-use crate::lock::Mutex;
+use crate::os::lock::Mutex;
 
 /// The free space that it reports: a full disk can be examined too.
 const AVAILABLE_BYTES: u64 = 1 << 40;

@@ -3,7 +3,7 @@
 use super::batch::BLOCK_BYTES;
 use super::maintenance::READY_SEGMENTS_MAX;
 use super::Log;
-use crate::error::{Code, Error};
+use crate::types::error::{Code, Error};
 
 /// An entry of the largest size, with its header. The journal may always grow by this much, however small its
 /// segments are. Otherwise such an entry might never be admitted.

@@ -4,7 +4,7 @@
 use super::codec::{put_frame, Fields, FrameOf, FRAME_HEADER_BYTES};
 use super::summary::Summary;
 use super::Lsn;
-use crate::chain::{Chain, Place};
+use crate::types::chain::{Chain, Place};
 
 /// Batches start at multiples of this, and are padded to whole blocks. So a write never touches a block that
 /// is already durable.

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use super::codec::{put_entries, take_entries, Fields};
 use super::record::LogId;
 use super::Lsn;
-use crate::chain::Chain;
-use crate::error::{Error, Result};
-use crate::ids::Index;
-use crate::lock::RwLock;
+use crate::os::lock::RwLock;
+use crate::types::chain::Chain;
+use crate::types::error::{Error, Result};
+use crate::types::ids::Index;
 use raft::eraftpb::Entry;
 
 /// No value is larger, so that sled never puts one into a file of its own.

@@ -17,8 +17,8 @@ use super::record::{LogId, RecoveredGroup};
 use super::segment::{Scanner, SegmentFile};
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
-use crate::error::Result;
-use crate::ids::Index;
+use crate::types::error::Result;
+use crate::types::ids::Index;
 
 /// Entries go into the checkpoint in chunks of about this size.
 const CHUNK_BYTES: usize = 56 << 10;

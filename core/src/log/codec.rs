@@ -5,8 +5,8 @@ use raft::eraftpb::{Entry, EntryType};
 
 use super::record::{HardState, LogId, Record};
 use super::Lsn;
-use crate::chain::{Chain, SHARED_BYTES_MIN};
-use crate::ids::{GroupId, Index, Term, Uuid, NUMBER_LIMIT};
+use crate::types::chain::{Chain, SHARED_BYTES_MIN};
+use crate::types::ids::{GroupId, Index, Term, Uuid, NUMBER_LIMIT};
 
 /// The header of every frame: checksum, length of the payload, position, log id, kind and part.
 pub(super) const FRAME_HEADER_BYTES: usize = 26;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use super::checkpoint::{Changes, CheckpointFolder, CheckpointStore, Visit};
 use super::codec::Fields;
 use crate::disk::{Disk, OpenMode};
-use crate::error::{Code, Error, Result};
-use crate::lock::{Mutex, MutexGuard};
+use crate::os::lock::{Mutex, MutexGuard};
+use crate::types::error::{Code, Error, Result};
 
 const FOLDER: &str = "checkpoint";
 const FILE: &str = "store";

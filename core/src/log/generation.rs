@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::checkpoint::{Changes, CheckpointFolder, CheckpointState, CheckpointStore, STATE_KEY};
 use super::segment::CheckpointMark;
 use super::Lsn;
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// Opens the newest generation that holds everything the journal no longer has, and deletes the others.
 pub(super) fn open(

@@ -10,8 +10,8 @@ use super::record::LogId;
 use super::segment::Segment;
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
-use crate::ids::Index;
-use crate::lock::{Mutex, MutexGuard};
+use crate::os::lock::{Mutex, MutexGuard};
+use crate::types::ids::Index;
 
 /// Where a record of entries lies.
 #[derive(Clone)]

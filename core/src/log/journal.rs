@@ -13,7 +13,7 @@ use super::segment::{CheckpointMark, Segment, SegmentFile, SegmentFiles, Segment
 use super::summary::Summary;
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// The records that wait for the next barrier.
 pub(super) struct Pending {

@@ -9,7 +9,7 @@ use super::maintenance_job::{Checkpointed, Done, FinishedMaintenance, Maintenanc
 use super::segment::SegmentFile;
 use super::{Log, Lsn, FIRST_BYTES};
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// The number of segments to keep prepared: the next one, and a spare one for hard states and compactions.
 const READY_SEGMENTS: usize = 2;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::checkpoint::{Checkpoint, CheckpointFolder, CheckpointState};
 use super::checkpointer::{copy, CheckpointPlan};
 use super::segment::{SegmentFile, SegmentFiles};
-use crate::error::Result;
+use crate::types::error::Result;
 
 /// A piece of maintenance that may block: preparing a segment, moving entries into sled,
 /// recycling.

@@ -14,11 +14,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use crate::chain::Chain;
+use crate::deliberate::injected_faults;
 use crate::disk::Disk;
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index};
-use crate::injected_faults;
+use crate::types::chain::Chain;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index};
 
 mod admission;
 mod assembly;

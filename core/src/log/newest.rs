@@ -8,7 +8,7 @@ use super::batch::BLOCK_BYTES;
 use super::codec::Fields;
 use super::segment::JOURNAL_FOLDER;
 use crate::disk::{Disk, File, OpenMode};
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 const FILE: &str = "newest";
 const NEW_FILE: &str = "newest.new";

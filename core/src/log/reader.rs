@@ -9,8 +9,8 @@ use super::checkpoint::{chunk_at, damaged, Checkpoint};
 use super::codec::{check_frame, take_entries, Kind, FRAME_HEADER_BYTES};
 use super::index::{FrameAt, GroupIndex, Location, Place, Run};
 use super::EntryReader;
-use crate::error::{Code, Error, Result};
-use crate::ids::Index;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Index;
 
 /// What an entry counts towards `max_bytes`, in addition to its data and context.
 const ENTRY_OVERHEAD_BYTES: u64 = 16;

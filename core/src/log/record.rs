@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use crate::ids::{GroupId, Index, Term, Uuid};
+use crate::types::ids::{GroupId, Index, Term, Uuid};
 
 /// Identifies the log of a group on this node. An id is never reused, so a group that is removed and created
 /// again inherits nothing.

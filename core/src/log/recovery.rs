@@ -20,7 +20,7 @@ use super::summary::Summary;
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
 use crate::disk::Disk;
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// Everything that was recovered.
 pub(super) struct Recovered {

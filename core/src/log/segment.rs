@@ -10,10 +10,10 @@ use super::codec::Fields;
 use super::newest::{Newest, NewestFile};
 use super::summary::Summary;
 use super::Lsn;
-use crate::chain::Chain;
 use crate::disk::{Disk, File, OpenMode};
-use crate::error::{Code, Error, Result};
-use crate::lock::{Mutex, MutexGuard};
+use crate::os::lock::{Mutex, MutexGuard};
+use crate::types::chain::Chain;
+use crate::types::error::{Code, Error, Result};
 
 /// The folder of the journal below the log's root.
 pub(super) const JOURNAL_FOLDER: &str = "journal";

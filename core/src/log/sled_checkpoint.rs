@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use super::checkpoint::{Changes, CheckpointFolder, CheckpointStore, Visit};
 use crate::disk::{Disk, FileSystem, OpenMode};
-use crate::error::{Code, Error, Result};
-use crate::lock::{RwLock, RwLockReadGuard};
+use crate::os::lock::{RwLock, RwLockReadGuard};
+use crate::types::error::{Code, Error, Result};
 
 /// sled puts tree nodes that are larger than a quarter of this into separate files, and never syncs those.
 const SEGMENT_BYTES: usize = 8 << 20;

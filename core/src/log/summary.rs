@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use super::codec::{put_frame, FrameOf, Kind, Part, ENTRIES_HEADER_BYTES};
-use crate::chain::Chain;
+use crate::types::chain::Chain;
 
 /// A summary takes at most the size of its segment divided by this.
 const PART_OF_SEGMENT: u64 = 128;

@@ -4,8 +4,8 @@ use std::io::{self, Read, Write};
 use std::sync::{mpsc, Arc};
 
 use super::{MachineError, MachineResult, Reply, SnapshotSaver, SnapshotWriter};
-use crate::error::{Code, Error, Result};
-use crate::lock::Mutex;
+use crate::os::lock::Mutex;
+use crate::types::error::{Code, Error, Result};
 
 /// A reader or writer that the program uses until the library takes it back.
 pub(crate) struct Lent<T>(Arc<Mutex<Option<T>>>);

@@ -9,7 +9,7 @@ use super::{
     AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
     SnapshotReader, SnapshotWriter, StateMachine,
 };
-use crate::cancellation::Cancellation;
+use crate::types::cancellation::Cancellation;
 
 /// A request to a state machine. [`StateMachine`] has a method for each, which says what must be done.
 pub enum Request {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io::{self, Read};
 
-use crate::ids::{Index, Term};
+use crate::types::ids::{Index, Term};
 
 /// Yields the state that `restore_snapshot` reads, and says what it is.
 pub struct SnapshotReader {

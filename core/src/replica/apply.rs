@@ -15,9 +15,9 @@ use super::effect::MachineWork;
 use super::entry::{entry_bytes, ProposalId};
 use super::membership::Membership;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{Index, RaftId, Term};
-use crate::message::{AppliedEntry, Completion};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, RaftId, Term};
+use crate::types::message::{AppliedEntry, Completion};
 
 /// A batch for the machine ends before it exceeds one of these, but it has at least one entry.
 const BATCH_BYTES_MAX: u64 = 1 << 20;

@@ -9,13 +9,13 @@ use super::initial_members;
 use super::membership::{same_configuration, ConfiguredRole, Member, Membership};
 use super::readiness::{Progress, Readiness};
 use super::removal::Removal;
-use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Outcome, Result};
-use crate::event::GroupEvent;
-use crate::ids::{Index, NodeId, RaftId, Term};
 use crate::log::Record;
-use crate::message::Completion;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, NodeId, RaftId, Term};
+use crate::types::message::Completion;
 
 /// A change of the membership that this replica was asked for, or decided on.
 pub struct ChangeCall<C> {

@@ -11,10 +11,10 @@ use raft::eraftpb::{Entry, EntryType};
 
 use super::core::Replica;
 use super::effect::MachineWork;
-use crate::error::{Code, Error, Result};
-use crate::event::GroupEvent;
-use crate::ids::{Index, RaftId};
-use crate::message::PeerMessage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, RaftId};
+use crate::types::message::PeerMessage;
 
 /// The data of the entry. That of a proposal never begins with 0: see [`super::entry::ProposalId`].
 pub const COMPARE_STATES: &[u8] = &[0, 1];

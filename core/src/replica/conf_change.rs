@@ -8,10 +8,12 @@ use prost::Message as _;
 use raft::eraftpb;
 
 use super::membership::{ConfiguredRole, MachineVersion, Member, Membership, MEMBERS_MAX};
-use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{Index, NodeId, RaftId, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{
+    Index, NodeId, RaftId, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
+};
 
 /// The transition that is ended by an entry of its own.
 const EXPLICIT: i32 = 2;

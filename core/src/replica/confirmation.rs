@@ -8,7 +8,7 @@
 use super::core::{Phase, Replica};
 use super::removal::Removal;
 use crate::deliberate::{is_on, Bug};
-use crate::ids::{Index, RaftId};
+use crate::types::ids::{Index, RaftId};
 
 impl<C> Replica<C> {
     /// Every configuration entry up to here is in force on this replica, also after a power cut.

@@ -28,14 +28,14 @@ use super::snapshots::Snapshots;
 use super::start;
 use super::storage::ReplicaStorage;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Outcome, Result};
-use crate::event::GroupEvent;
-use crate::ids::{Index, NodeId, RaftId, Uuid};
 use crate::log::{Admission, EntryReader, RecoveredGroup};
 use crate::machine::MachineKind;
-use crate::message::PeerIdentity;
 use crate::options::{GroupOptions, NodeOptions};
-use crate::status::GroupStatus;
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, NodeId, RaftId, Uuid};
+use crate::types::message::PeerIdentity;
+use crate::types::status::GroupStatus;
 
 /// The status of a replica.
 pub type ReplicaStatus = GroupStatus;
@@ -50,7 +50,7 @@ pub struct ReplicaOptions {
     pub incarnation: Uuid,
     /// How often the data directory was opened.
     pub boot_counter: u64,
-    /// The feature level of this version: see [`crate::ids::FEATURE_LEVEL`].
+    /// The feature level of this version: see [`crate::types::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
     pub machine_kind: MachineKind,
     /// The newest snapshot of the group in this node's store, if it holds a state.

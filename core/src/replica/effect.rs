@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 
-use crate::error::Result;
-use crate::event::GroupEvent;
-use crate::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::log::Record;
-use crate::message::{AppliedEntry, Completion, Envelope, PeerIdentity};
+use crate::types::error::Result;
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
+use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity};
 
 /// Everything that a replica wants done after a batch of events. Carry it out in the order of the fields. The
 /// caller drains the buffers and reuses them for the next batch.

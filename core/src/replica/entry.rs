@@ -9,8 +9,8 @@ use std::ops::Deref;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use raft::eraftpb::Entry;
 
-use crate::chain::SHARED_BYTES_MIN;
-use crate::ids::{RaftId, NUMBER_LIMIT};
+use crate::types::chain::SHARED_BYTES_MIN;
+use crate::types::ids::{RaftId, NUMBER_LIMIT};
 
 /// Identifies a proposal. No other proposal of the group ever has the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use raft::eraftpb::Entry;
 
 use super::entry::entry_bytes;
-use crate::ids::Index;
+use crate::types::ids::Index;
 
 /// Limited in bytes, except for entries that must stay: those that are not durable yet, or that
 /// raft-rs has not handed out.

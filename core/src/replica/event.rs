@@ -8,11 +8,11 @@ use super::entry::Payload;
 use super::health::DialFailures;
 use super::membership::Membership;
 use super::propose::Wanted;
-use crate::change::Change;
-use crate::error::{Error, Result};
-use crate::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::log::Admission;
-use crate::message::{Envelope, PeerIdentity};
+use crate::types::change::Change;
+use crate::types::error::{Error, Result};
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
+use crate::types::message::{Envelope, PeerIdentity};
 
 /// Something that happened. `C` is the caller's completion, which the replica hands back with the result.
 pub enum Event<C> {

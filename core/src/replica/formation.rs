@@ -18,11 +18,13 @@ use super::meta::{formation_id, have_same_members, members_digest, Meta};
 use super::removal::Removal;
 use super::start;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 use crate::log::Record;
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::options::InitialMember;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{
+    NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
+};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl forget-group`): this node never forms \

@@ -21,10 +21,10 @@ use super::core::Replica;
 use super::membership::{ConfiguredRole, Member};
 use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error};
-use crate::event::GroupEvent;
-use crate::ids::{Index, RaftId, Term};
 use crate::log::Admission;
+use crate::types::error::{Code, Error};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, RaftId, Term};
 
 /// A replica in trouble, or without its state, campaigns only after this many election timeouts without a
 /// leader. No other member has won by then, and this one may have the only complete log.

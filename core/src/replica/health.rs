@@ -13,7 +13,7 @@ use super::core::{Phase, Replica};
 use super::membership::{ConfiguredRole, Member};
 use super::removal::Removal;
 use super::report::{Ailment, LeaderReport, MemberReport, MemberSet};
-use crate::ids::{Index, NodeId, RaftId, Term};
+use crate::types::ids::{Index, NodeId, RaftId, Term};
 
 /// Why the last attempt to connect has failed, for each node that cannot be reached.
 pub type DialFailures = Arc<[(NodeId, String)]>;

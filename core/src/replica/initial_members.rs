@@ -7,11 +7,11 @@ use super::conf_change::ConfChange;
 use super::membership::Membership;
 use super::start::for_each_configuration;
 use super::storage::ReplicaStorage;
-use crate::change::Change;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{Index, NodeId};
 use crate::options::GroupOptions;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, NodeId};
 
 /// Checks a change that the leader is asked for. Learners count too: any member can be promoted later, by a leader that does not
 /// know this node's options.

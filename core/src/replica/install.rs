@@ -18,12 +18,12 @@ use super::ready::hard_state_of;
 use super::receive::check_term;
 use super::start;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::event::GroupEvent;
-use crate::ids::{Index, RaftId, Term, Uuid, NUMBER_LIMIT};
 use crate::log::{HardState, Record};
 use crate::machine::MachineKind;
-use crate::message::PeerIdentity;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, RaftId, Term, Uuid, NUMBER_LIMIT};
+use crate::types::message::PeerIdentity;
 
 /// A snapshot that the log continues, and that the machine has not been restored from yet.
 pub struct Installing {

@@ -6,7 +6,7 @@
 use super::core::Replica;
 use super::membership::Member;
 use super::report::MemberSet;
-use crate::ids::RaftId;
+use crate::types::ids::RaftId;
 
 const ADVICE: &str = "if a node has moved, `raftctl set-address` tells the others";
 

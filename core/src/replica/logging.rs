@@ -12,7 +12,7 @@ use tracing::{debug, enabled, error, trace, warn};
 
 use super::core::Replica;
 use super::membership::{ConfiguredRole, Member, Membership};
-use crate::ids::{GroupId, Index, NodeId, RaftId};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId};
 
 /// What was logged last.
 #[derive(Debug, Default)]

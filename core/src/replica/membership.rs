@@ -10,12 +10,12 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::ConfState;
 
-use crate::error::{Code, Error, Result};
-use crate::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
-use crate::message::PeerIdentity;
-use crate::printable::printable;
-use crate::status::Member as PublicMember;
-use crate::status::MemberRole;
+use crate::diagnostics::printable::printable;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
+use crate::types::message::PeerIdentity;
+use crate::types::status::Member as PublicMember;
+use crate::types::status::MemberRole;
 
 /// The most members that a group can have. Each costs a connection and a copy of the log.
 pub const MEMBERS_MAX: usize = 64;
@@ -35,7 +35,7 @@ pub struct Membership {
     #[prost(uint64, optional, tag = "3")]
     pub last_user_index: Option<Index>,
     /// The feature level that every member supports, and that the group's log may use: see
-    /// [`crate::ids::FEATURE_LEVEL`].
+    /// [`crate::types::ids::FEATURE_LEVEL`].
     #[prost(uint32, tag = "4")]
     pub feature_level: u32,
     /// Entries that no state machine applies: see `skipping.rs`.

@@ -8,9 +8,9 @@ use prost::Message as _;
 use sha2::{Digest, Sha256};
 
 use super::event::InitialState;
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 use crate::options::InitialMember;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct MetaRecord {

@@ -115,7 +115,7 @@ mod tests;
 mod tombstone;
 
 pub use self::core::{Replica, ReplicaOptions, ReplicaStatus};
-pub use crate::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
+pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
 pub use comparison::StateHash;
 pub use conf_change::ConfChange;
 pub use effect::{Effects, MachineWork, SendSnapshot};

@@ -3,12 +3,12 @@
 use raft::StateRole;
 
 use super::core::{Phase, Replica, ReplicaStatus};
-use crate::error::Leader;
-use crate::event::GroupEvent;
-use crate::ids::{RaftId, Term};
-use crate::message::PeerIdentity;
 use crate::options::{InitialMember, NodeOptions};
-use crate::status::{Member, Role};
+use crate::types::error::Leader;
+use crate::types::event::GroupEvent;
+use crate::types::ids::{RaftId, Term};
+use crate::types::message::PeerIdentity;
+use crate::types::status::{Member, Role};
 
 /// The state of raft-rs when it was last checked, to notice changes.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]

@@ -15,9 +15,9 @@ use bytes::{Bytes, BytesMut};
 
 use super::entry::{Payload, ProposalId, BLOCK_BYTES, PROPOSAL_ID_BYTES_MAX};
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{RaftId, Term};
-use crate::message::Completion;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{RaftId, Term};
+use crate::types::message::Completion;
 
 /// A proposal waits for long if it has outlived so many intervals between samples.
 pub const WAIT_SAMPLES: usize = 3;

@@ -6,8 +6,8 @@ use super::core::{Phase, Replica};
 use super::membership::{ConfiguredRole, Member};
 use super::pending::WAIT_SAMPLES;
 use super::report::Ailment;
-use crate::error::{Code, Error};
 use crate::log::Admission;
+use crate::types::error::{Code, Error};
 
 /// One thing that keeps a replica from serving. Causes come before their effects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,9 +11,9 @@ use super::core::Replica;
 use super::entry::{entry_bytes, entry_of, Payload, ProposalId, PROPOSAL_ID_BYTES_MAX};
 use super::pending::Done;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error};
-use crate::ids::{NodeId, RaftId, Term};
-use crate::message::{Completion, Envelope, PeerMessage};
+use crate::types::error::{Code, Error};
+use crate::types::ids::{NodeId, RaftId, Term};
+use crate::types::message::{Completion, Envelope, PeerMessage};
 
 /// Bytes of proposals that go into raft-rs, or to the leader, in one message.
 const LEAVING_BYTES_MAX: u64 = 1 << 20;

@@ -9,7 +9,7 @@ use super::core::Replica;
 use super::membership::{ConfiguredRole, Member, Membership};
 use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
-use crate::ids::{Index, RaftId};
+use crate::types::ids::{Index, RaftId};
 
 /// What the members must have reached for one change.
 #[derive(Clone, Copy, Debug)]

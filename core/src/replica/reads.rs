@@ -11,9 +11,9 @@ use super::core::Replica;
 use super::pending::Done;
 use super::storage::ReplicaStorage;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error};
-use crate::ids::{Index, RaftId};
-use crate::message::{Completion, PeerMessage};
+use crate::types::error::{Code, Error};
+use crate::types::ids::{Index, RaftId};
+use crate::types::message::{Completion, PeerMessage};
 
 /// How many batches may wait for a read index at the same time. Later reads share the next batch.
 const ASKED_MAX: usize = 4;

@@ -11,10 +11,10 @@ use raft::{Ready, StateRole};
 use super::core::{Replica, ReplicaOptions};
 use super::entry::entry_bytes;
 use crate::deliberate::{is_on, Bug};
-use crate::error::Result;
-use crate::ids::{Index, Term};
 use crate::log::{self, Record};
-use crate::message::PeerMessage;
+use crate::types::error::Result;
+use crate::types::ids::{Index, Term};
+use crate::types::message::PeerMessage;
 
 /// The membership is recorded again after this many entries. A start reads all entries after the last such
 /// record, in search of newer configurations, so this bounds the time that it takes.

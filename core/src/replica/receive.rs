@@ -15,9 +15,9 @@ use super::initial_members;
 use super::start;
 use super::storage::ReplicaStorage;
 use crate::deliberate::{is_on, Bug};
-use crate::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
 use crate::log::Admission;
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// How many senders a replica remembers that are not in its membership yet.
 const CONTACTS_MAX: usize = 16;

@@ -10,10 +10,10 @@ use super::membership::{ConfiguredRole, Membership};
 use super::meta::{recovered_formation_id, Meta};
 use super::start::FOLD_BYTES_MAX;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, RaftId, Term, Uuid};
 use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
-use crate::status::{Member, MemberRole};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, RaftId, Term, Uuid};
+use crate::types::status::{Member, MemberRole};
 
 /// A recovery raises the term by this much. An operator who compares logs for the next recovery then never prefers a disk of the
 /// formation before, whose members may have had later elections.

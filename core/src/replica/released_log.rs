@@ -11,8 +11,8 @@ use super::core::Replica;
 use super::membership::Member;
 use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
-use crate::ids::{Index, RaftId};
 use crate::log::Record;
+use crate::types::ids::{Index, RaftId};
 
 impl<C> Replica<C> {
     /// Gives up the state of a failed machine once the log is twice as long as the options allow, or at once if they set no length. Called at every tick.

@@ -21,11 +21,11 @@ use super::core::{Phase, Replica};
 use super::membership::ConfiguredRole;
 use super::receive::names_a_member;
 use super::start;
-use crate::error::{Code, Error};
-use crate::event::GroupEvent;
-use crate::ids::RaftId;
 use crate::log::Record;
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::error::{Code, Error};
+use crate::types::event::GroupEvent;
+use crate::types::ids::RaftId;
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// Whether the others may still need a removed replica.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 
 use raft::eraftpb::Message;
 
-use crate::ids::{Index, RaftId, NUMBER_LIMIT};
+use crate::types::ids::{Index, RaftId, NUMBER_LIMIT};
 
 /// Why a member should not lead. If there are several reasons, it reports the first. The numbers are those on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +114,7 @@ pub struct MemberReport {
     /// Its log takes no entries now: the disk is full, or far behind.
     pub refuses_entries: bool,
     pub priority: i64,
-    /// The feature level that it supports: see [`crate::ids::FEATURE_LEVEL`].
+    /// The feature level that it supports: see [`crate::types::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
     /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
     pub failed_index: Index,

@@ -10,11 +10,11 @@
 use super::conf_change::ConfChange;
 use super::core::Replica;
 use super::membership::{ConfiguredRole, Member};
-use crate::change::{Change, ChangeKind};
 use crate::deliberate::{is_on, Bug};
-use crate::ids::{NodeId, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
-use crate::message::{PeerIdentity, PeerMessage};
 use crate::options::GroupOptions;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::ids::{NodeId, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::types::message::{PeerIdentity, PeerMessage};
 
 impl<C> Replica<C> {
     /// The members that a leader has not heard of for an election timeout.

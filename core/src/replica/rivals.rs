@@ -14,10 +14,10 @@ use raft::eraftpb::MessageType;
 use super::core::{Phase, Replica};
 use super::membership::Member;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error};
-use crate::ids::{Index, RaftId};
 use crate::log::Record;
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::error::{Code, Error};
+use crate::types::ids::{Index, RaftId};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// A formation that has had a leader within so many election timeouts is alive. A warning lasts as long.
 const RECENT_ELECTIONS: u64 = 10;

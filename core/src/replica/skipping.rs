@@ -13,11 +13,11 @@ use super::membership::{Member, Membership};
 use super::meta::Meta;
 use super::report::Ailment;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{Index, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 use crate::log::{Record, RecoveredGroup};
 use crate::machine::MachineKind;
-use crate::message::Completion;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::types::message::Completion;
 
 /// The most entries that a group skips. Each is a defect of the program, and every change of the membership names them all.
 const SKIPPED_MAX: usize = 64;

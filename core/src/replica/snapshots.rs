@@ -16,13 +16,13 @@ use super::membership::Membership;
 use super::meta::snapshot_id;
 use super::state::StateSearch;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::event::GroupEvent;
-use crate::ids::{Index, RaftId, Term, Uuid};
 use crate::log::Record;
 use crate::machine::MachineKind;
-use crate::message::Completion;
-use crate::message::PeerIdentity;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, RaftId, Term, Uuid};
+use crate::types::message::Completion;
+use crate::types::message::PeerIdentity;
 
 /// After a failed snapshot, no automatic one is taken for this many election timeouts. A member to which transfers fail is sent
 /// one as often.

@@ -24,10 +24,10 @@ use super::ready::{message_bytes_max, messages_max};
 use super::removal::Removal;
 use super::storage::ReplicaStorage;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::Index;
 use crate::log::{HardState, Record, RecoveredGroup};
 use crate::machine::MachineKind;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Index;
 
 /// A new group starts as if its log were compacted up to here. So a member that joins always begins with a
 /// snapshot, which contains the membership.
@@ -407,7 +407,7 @@ pub fn begin_group<C>(replica: &mut Replica<C>, membership: Membership) -> Resul
     let is_restored = restored.is_some();
     let InitialState { snapshot, index, term, last_user_index, .. } =
         restored.unwrap_or(InitialState {
-            snapshot: crate::ids::Uuid::NIL,
+            snapshot: crate::types::ids::Uuid::NIL,
             index: FORMATION_INDEX,
             term: FORMATION_TERM,
             last_user_index: None,

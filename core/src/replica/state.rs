@@ -13,11 +13,11 @@ use super::membership::Membership;
 use super::report::Ailment;
 use super::start;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error};
-use crate::ids::{Index, RaftId, Uuid};
 use crate::log::Record;
 use crate::machine::MachineKind;
-use crate::message::PeerMessage;
+use crate::types::error::{Code, Error};
+use crate::types::ids::{Index, RaftId, Uuid};
+use crate::types::message::PeerMessage;
 
 /// A member that says nothing may be sending. The next one is asked after so many election timeouts, and after twice as many the next
 /// time, so that a long transfer is not doubled again and again.

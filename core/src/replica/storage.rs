@@ -13,9 +13,9 @@ use raft::storage::GetEntriesContext;
 use raft::{RaftState, Storage, StorageError};
 
 use super::entry_cache::EntryCache;
-use crate::error::Error;
-use crate::ids::{Index, RaftId, Term};
 use crate::log::{EntryReader, RecoveredGroup};
+use crate::types::error::Error;
+use crate::types::ids::{Index, RaftId, Term};
 
 /// How many requests of raft-rs may wait for the same read. Others are dropped, and raft-rs repeats them.
 const CONTEXTS_MAX: usize = 8;
@@ -265,7 +265,7 @@ impl ReplicaStorage {
             };
             if piece.first().map(|entry| entry.index) != Some(next) {
                 return Err(Error::rejected(
-                    crate::error::Code::Internal,
+                    crate::types::error::Code::Internal,
                     format!("the log was asked for entry {next} and did not return it"),
                 ));
             }

@@ -14,10 +14,10 @@ use super::conf_change::ConfChange;
 use super::core::Replica;
 use super::meta::Meta;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Result};
-use crate::ids::RaftId;
 use crate::log::{HardState, RecoveredGroup};
-use crate::message::{Envelope, PeerIdentity};
+use crate::types::error::{Code, Result};
+use crate::types::ids::RaftId;
+use crate::types::message::{Envelope, PeerIdentity};
 
 /// The meta record that must remain when a group is forgotten. `None` if the group never formed on this node: it has neither voted nor
 /// acknowledged anything then.

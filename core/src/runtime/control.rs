@@ -11,11 +11,11 @@ use std::time::Duration;
 use socket2::SockRef;
 
 use super::api::node_handle::NodeHandle;
-use crate::control_socket;
-use crate::error::Error;
-use crate::lock::Mutex;
-use crate::message::PeerIdentity;
-use crate::stream::Stream;
+use crate::directory::control_socket;
+use crate::os::lock::Mutex;
+use crate::os::stream::Stream;
+use crate::types::error::Error;
+use crate::types::message::PeerIdentity;
 
 /// Answers what is asked over a connection. It is called on a thread of its own.
 pub(crate) type Serve = fn(&Arc<NodeHandle>, Box<dyn Stream>, Origin);

@@ -23,17 +23,17 @@ use super::threads::spawn::{refuse_in_forked_child, spawn, with_signals_blocked}
 use crate::deliberate::{is_on, Bug};
 use crate::directory::{Directory, Identity, Mark, Opening, Presence, Secret};
 use crate::disk::{Disk, FileSystem};
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, NodeId};
 use crate::log::{Log, LogOptions, Record, RecoveredGroup};
 use crate::machine::RequestHandler;
-use crate::message::PeerIdentity;
 use crate::options::{GroupOptions, NodeOptions};
 use crate::replica::HeldGroup;
 use crate::security::Security;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
-use crate::status::NodeStatus;
 use crate::transport::{RollbackDetector, Transport, TransportOptions};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, NodeId};
+use crate::types::message::PeerIdentity;
+use crate::types::status::NodeStatus;
 
 /// The standby thread runs the event loop when a barrier takes longer than this, or than a tick if that is shorter.
 const STANDBY_AFTER: Duration = Duration::from_millis(20);

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use ring::{digest, hkdf, rand, signature};
 
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 const PREFIX: &str = "libraft-key-1-";
 const KEY_BYTES: usize = 32;

@@ -38,9 +38,9 @@ pub(crate) use cluster_key::join_cluster_keys;
 pub use session::{Session, SessionError};
 pub use stream::TlsStream;
 
-use crate::error::{Code, Error, Result};
-use crate::ids::NodeId;
-use crate::lock::Mutex;
+use crate::os::lock::Mutex;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::NodeId;
 use cluster_key::ClusterKey;
 use names::NamePattern;
 use verifier::{Refusal, Verifier};

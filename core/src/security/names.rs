@@ -1,7 +1,7 @@
 //! The URI that names a node in its certificate.
 
-use crate::error::{Code, Error, Result};
-use crate::ids::NodeId;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::NodeId;
 
 /// The name of a node unless the options say otherwise.
 pub const DEFAULT_PATTERN: &str = "libraft://{cluster}/node/{node_id}";

@@ -14,7 +14,7 @@ use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, EncodeError, EncryptError, UnbufferedStatus};
 use rustls::{AlertDescription, ClientConfig, Error as TlsError, ServerConfig};
 
-use crate::printable::printable;
+use crate::diagnostics::printable::printable;
 
 /// How much of an error of rustls is shown.
 const ERROR_BYTES_MAX: usize = 200;

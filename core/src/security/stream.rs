@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::session::{Session, SessionError};
 use super::{Security, Trust};
-use crate::stream::Stream;
+use crate::os::stream::Stream;
 
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 

@@ -14,8 +14,8 @@ use rustls::{
 use webpki::{EndEntityCert, KeyUsage};
 
 use super::names::NamePattern;
-use crate::ids::NodeId;
-use crate::printable::printable;
+use crate::diagnostics::printable::printable;
+use crate::types::ids::NodeId;
 
 /// Whose certificates are accepted, and for which names.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use super::block::BlockSizes;
 use super::io_error;
 use super::manifest::Manifest;
 use super::store::SnapshotPin;
-use crate::error::{Error, Result};
+use crate::types::error::{Error, Result};
 
 /// Reads one snapshot and pins it. It needs the memory of one block, however long the stream is.
 pub struct BlockReader {

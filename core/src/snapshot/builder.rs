@@ -7,7 +7,7 @@ use super::manifest::{Manifest, SnapshotPoint, BLOCKS_MAX};
 use super::store::SnapshotStore;
 use super::writer::BlockSink;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// A snapshot that is being written or received. It needs the memory of the names of all blocks.
 ///

@@ -8,8 +8,8 @@ use super::block::BlockHash;
 use super::block_table::BlockTable;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::running_calls::RunningCalls;
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, Uuid};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, Uuid};
 
 /// The snapshots of all groups, and their blocks.
 #[derive(Default)]

@@ -3,8 +3,8 @@
 use super::catalog::Catalog;
 use super::running_calls::Call;
 use super::store::{block_name, manifest_name, mark_name, SnapshotStore};
-use crate::error::Result;
-use crate::ids::{GroupId, Uuid};
+use crate::types::error::Result;
+use crate::types::ids::{GroupId, Uuid};
 
 impl SnapshotStore {
     /// Deletes snapshots that are neither needed nor pinned, and blocks that no snapshot uses. This also happens whenever a

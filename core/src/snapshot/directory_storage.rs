@@ -9,9 +9,9 @@ use std::sync::Arc;
 use super::block::BlockHash;
 use super::store::FOLDERS;
 use crate::disk::{Disk, File, FileSystem, OpenMode};
-use crate::error::{Code, Error, Result};
-use crate::lock::Mutex;
-use crate::storage::{Storage, OBJECT_BYTES_MAX};
+use crate::os::lock::Mutex;
+use crate::types::error::{Code, Error, Result};
+use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
 /// The ending of a file that is being written.
 const NEW: &str = ".new";

@@ -23,9 +23,9 @@ use super::block::{Block, BLOCK_BYTES_MAX, CHUNK_BYTES_MIN};
 use super::chunks::{ChunkBits, ChunkHash};
 use super::framed_stream::broken;
 use super::manifest::{decode_blocks, encode_blocks, SnapshotPoint, MEMBERSHIP_BYTES_MAX};
-use crate::error::{Code, Error, Result};
-use crate::ids::{RaftId, Term, Uuid, NUMBER_LIMIT};
-use crate::printable::printable;
+use crate::diagnostics::printable::printable;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{RaftId, Term, Uuid, NUMBER_LIMIT};
 
 /// The longest message in bytes, but for Data.
 pub(super) const CONTROL_BYTES_MAX: usize = MEMBERSHIP_BYTES_MAX + 256;

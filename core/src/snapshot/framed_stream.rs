@@ -4,8 +4,8 @@ use std::io;
 use std::net::Shutdown;
 use std::time::{Duration, Instant};
 
-use crate::error::{Code, Error, Result};
-use crate::stream::Stream;
+use crate::os::stream::Stream;
+use crate::types::error::{Code, Error, Result};
 use crate::wire::frame::{check_body, header, read_header, HEADER_BYTES};
 use crate::wire::{FrameKind, WireError};
 

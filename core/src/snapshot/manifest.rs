@@ -6,9 +6,9 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::block::{Block, BlockHash};
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, Term, Uuid, NUMBER_LIMIT};
-use crate::storage::OBJECT_BYTES_MAX;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, Term, Uuid, NUMBER_LIMIT};
+use crate::types::storage::OBJECT_BYTES_MAX;
 
 /// The format version that this build writes, and the newest that it reads.
 pub const FORMAT_VERSION: u32 = 1;

@@ -1,14 +1,14 @@
 //! Snapshots: the state of a group at an index, stored on this node's disk and sent to peers.
 //!
 //! What a state machine writes is one stream. It is cut into [`Block`]s, each named by the hash of its content, and a
-//! [`Manifest`] lists them. A [`SnapshotStore`] keeps both in a [`Storage`](crate::storage::Storage). Blocks that are there already are neither written
+//! [`Manifest`] lists them. A [`SnapshotStore`] keeps both in a [`Storage`](crate::Storage). Blocks that are there already are neither written
 //! nor sent again; so an interrupted transfer goes on where it stopped. `docs/snapshots.md` says more.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use std::io;
 
-use crate::error::{Code, Error};
+use crate::types::error::{Code, Error};
 
 pub mod block;
 pub mod block_reader;

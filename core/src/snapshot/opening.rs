@@ -10,11 +10,11 @@ use super::store::{
     block_name, mark_name, parse_group_id, parse_manifest_name, SnapshotStore, BLOCKS, MANIFESTS,
     PARTIAL,
 };
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, Uuid};
 use crate::log::RecoveredGroup;
 use crate::replica::{has_forgotten, is_tombstone, may_hold_skipped};
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::storage::Storage;
 
 /// After so many attempts, a manifest that cannot be read counts as damaged.
 const FAILED_READS_MAX: u32 = 10;

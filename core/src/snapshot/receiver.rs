@@ -13,8 +13,8 @@ use super::exchange::{
 use super::framed_stream::{broken, FramedStream};
 use super::manifest::Manifest;
 use super::store::SnapshotStore;
-use crate::error::{Code, Error, Result};
-use crate::stream::Stream;
+use crate::os::stream::Stream;
+use crate::types::error::{Code, Error, Result};
 
 /// Receives a snapshot over a connection whose handshake is done, and stores it in `store`. When this returns
 /// without an error, the snapshot is complete, verified and durable. It is used only after

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::catalog::Catalog;
 use super::store::SnapshotStore;
-use crate::lock::{MutexGuard, Signal};
+use crate::os::lock::{MutexGuard, Signal};
 
 /// After this time, a waiting thread looks again.
 const WAIT_MAX: Duration = Duration::from_secs(1);

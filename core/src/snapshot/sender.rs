@@ -9,10 +9,10 @@ use super::exchange::{Begin, BlocksDigest, Message, Want, CONTROL_BYTES_MAX, OFF
 use super::framed_stream::{broken, FramedStream};
 use super::manifest::BLOCKS_MAX;
 use super::writer::{BlockSink, BlockWriter};
-use crate::error::{Code, Error, Result};
 use crate::machine::lent::save_to;
 use crate::machine::SnapshotSaver;
-use crate::stream::Stream;
+use crate::os::stream::Stream;
+use crate::types::error::{Code, Error, Result};
 
 /// Where the snapshot to send comes from.
 pub enum Source {

@@ -20,10 +20,10 @@ use super::opening::Unread;
 use super::running_calls::Call;
 use super::writer::StoreWriter;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, Uuid};
-use crate::lock::{Mutex, MutexGuard, Signal};
-use crate::storage::Storage;
+use crate::os::lock::{Mutex, MutexGuard, Signal};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::storage::Storage;
 
 pub(super) const BLOCKS: &str = "blocks/";
 pub(super) const MANIFESTS: &str = "manifests/";

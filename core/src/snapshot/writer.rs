@@ -7,8 +7,8 @@ use super::block::{BlockSizes, Cutter};
 use super::builder::SnapshotBuilder;
 use super::io_error;
 use super::manifest::Manifest;
-use crate::error::{Error, Result};
 use crate::machine::SnapshotWriter;
+use crate::types::error::{Error, Result};
 
 /// Takes the blocks of a stream, one after the other.
 pub trait BlockSink {

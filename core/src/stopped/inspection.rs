@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use super::{StoppedGroup, StoppedNode};
 use crate::directory::{Access, Identity, Mark};
 use crate::disk::open_regular;
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// The directory of a stopped node, open for reading. No node can open it meanwhile, but other inspections can.
 ///

@@ -8,7 +8,7 @@ use mio::net::{TcpListener, TcpStream};
 
 use super::connection::{Connection, Phase};
 use super::{resolver, Transport, TransportOptions};
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
 /// How many accepted connections may be waiting for the peer's hello. One more drops another: see

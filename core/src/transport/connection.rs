@@ -13,9 +13,9 @@ use socket2::SockRef;
 
 use super::outgoing::{Outgoing, Written};
 use super::rival::ConnectedOpening;
-use crate::ids::NodeId;
-use crate::message::PeerIdentity;
 use crate::security::Session;
+use crate::types::ids::NodeId;
+use crate::types::message::PeerIdentity;
 use crate::wire::{FrameReader, PartReader};
 
 /// The stage that a connection has reached.

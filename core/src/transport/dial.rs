@@ -6,11 +6,11 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use super::resolver;
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, Uuid};
-use crate::message::PeerIdentity;
+use crate::os::stream::Stream;
 use crate::security::{Security, TlsStream};
-use crate::stream::Stream;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::wire::handshake::{self, HANDSHAKE_BYTES_MAX};
 use crate::wire::{FrameReader, Hello, Intent, PeerInfo};
 

@@ -41,11 +41,11 @@ use mio::net::TcpListener;
 use mio::{Interest, Registry, Token};
 
 use crate::directory::Mark;
-use crate::error::Result;
-use crate::ids::{NodeId, FEATURE_LEVEL};
 use crate::log::Lsn;
-use crate::message::{Envelope, PeerIdentity};
-use crate::stream::Stream;
+use crate::os::stream::Stream;
+use crate::types::error::Result;
+use crate::types::ids::{NodeId, FEATURE_LEVEL};
+use crate::types::message::{Envelope, PeerIdentity};
 use crate::wire::PeerInfo;
 
 mod accept;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::directory::{Opening, Secret};
-use crate::message::PeerIdentity;
 use crate::security::Security;
+use crate::types::message::PeerIdentity;
 
 /// The options of a transport. [`TransportOptions::new`] sets the defaults.
 #[derive(Clone, Debug)]

@@ -10,9 +10,9 @@ use std::io::{self, IoSlice};
 
 use raft::eraftpb::MessageType;
 
-use crate::chain::{Chain, SHARED_BYTES_MIN};
 use crate::log::Lsn;
-use crate::message::{Envelope, PeerMessage};
+use crate::types::chain::{Chain, SHARED_BYTES_MIN};
+use crate::types::message::{Envelope, PeerMessage};
 use crate::wire::frame::{self, FrameKind, HEADER_BYTES};
 use crate::wire::message::{self, ENVELOPES_PER_FRAME_MAX, ITEMS_PER_FRAME_MAX};
 use crate::wire::WireError;

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 
 use super::connection::Phase;
 use super::Transport;
-use crate::ids::{NodeId, Uuid};
-use crate::message::PeerIdentity;
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::wire::handshake::wrong_incarnation;
 use crate::wire::PeerInfo;
 

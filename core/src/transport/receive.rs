@@ -16,11 +16,11 @@ use super::rollback::proves_rollback;
 use super::{Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
 use crate::directory::{Mark, Opening, Receipt};
-use crate::error::Code;
-use crate::ids::{NodeId, Uuid};
-use crate::message::PeerIdentity;
+use crate::os::stream::Stream;
 use crate::security::{SessionError, TlsStream};
-use crate::stream::Stream;
+use crate::types::error::Code;
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::wire::handshake::{self, Hello, PeerInfo, Refuse, Welcome};
 use crate::wire::{frame, message, Frame, FrameKind, WireError, PROTOCOL_MIN};
 

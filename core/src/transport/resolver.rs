@@ -10,8 +10,8 @@ use std::sync::mpsc::{channel, Receiver, Sender};
 use std::thread;
 use std::time::Duration;
 
-use crate::address::{invalid, parse};
-use crate::error::{Code, Error, Result};
+use crate::options::address::{invalid, parse};
+use crate::types::error::{Code, Error, Result};
 
 /// How many names are resolved at the same time. Further ones wait.
 pub const RESOLVERS_MAX: usize = 4;

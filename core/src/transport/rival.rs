@@ -13,7 +13,7 @@
 
 use std::fmt::Display;
 
-use crate::error::Code;
+use crate::types::error::Code;
 use crate::wire::frame::{self, FrameKind};
 use crate::wire::{PeerInfo, Refuse};
 
@@ -84,8 +84,8 @@ impl ConnectedOpening {
 mod tests {
     use super::*;
     use crate::directory::Opening;
-    use crate::ids::{Uuid, FEATURE_LEVEL};
-    use crate::message::PeerIdentity;
+    use crate::types::ids::{Uuid, FEATURE_LEVEL};
+    use crate::types::message::PeerIdentity;
 
     fn opening(number: u64) -> PeerInfo {
         PeerInfo {

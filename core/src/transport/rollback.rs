@@ -17,10 +17,10 @@
 use std::collections::BTreeMap;
 
 use crate::directory::{Opening, Receipt, Secret, OPENINGS_MAX};
-use crate::error::{Code, Error};
-use crate::ids::{NodeId, Uuid};
 use crate::log::Lsn;
-use crate::message::PeerIdentity;
+use crate::types::error::{Code, Error};
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::wire::{PeerInfo, Refuse};
 
 /// How many peers are remembered. No real cluster has more; the limit is against invented identities.
@@ -156,7 +156,7 @@ fn set_back(node_id: NodeId) -> Refuse {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::FEATURE_LEVEL;
+    use crate::types::ids::FEATURE_LEVEL;
 
     fn peer_info(openings: &[(u64, Lsn)]) -> PeerInfo {
         let opening =

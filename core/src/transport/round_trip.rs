@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::connection::{Connection, Phase};
 use super::Transport;
-use crate::ids::NodeId;
+use crate::types::ids::NodeId;
 
 impl Transport {
     /// The present round trip to each node that messages can be sent to. Empty if the system does not say it.

@@ -15,9 +15,9 @@ use mio::{Events, Poll};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
-use crate::error::Code;
-use crate::ids::Uuid;
-use crate::message::PeerMessage;
+use crate::types::error::Code;
+use crate::types::ids::Uuid;
+use crate::types::message::PeerMessage;
 use crate::wire::frame::{self, FrameKind, HEADER_BYTES};
 use crate::wire::{Hello, PROTOCOL_MAX};
 

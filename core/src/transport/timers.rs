@@ -6,9 +6,9 @@ use mio::net::TcpStream;
 
 use super::connection::{Connection, Phase};
 use super::{Inbound, Transport};
-use crate::error::Result;
-use crate::ids::NodeId;
-use crate::message::PeerIdentity;
+use crate::types::error::Result;
+use crate::types::ids::NodeId;
+use crate::types::message::PeerIdentity;
 use crate::wire::frame::{self, FrameKind};
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 use crate::wire::{Hello, Intent};
@@ -118,7 +118,7 @@ impl Transport {
             peer.resolved.clear();
         }
         if peer.resolved.is_empty() {
-            match crate::address::parse(&address) {
+            match crate::options::address::parse(&address) {
                 Ok(Some(number)) => peer.resolved.push(number),
                 Ok(None) => {
                     peer.resolving = self.resolver.start(&address);

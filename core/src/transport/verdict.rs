@@ -7,8 +7,8 @@
 
 use crate::deliberate::{is_on, Bug};
 use crate::directory::Mark;
-use crate::error::Code;
-use crate::ids::NodeId;
+use crate::types::error::Code;
+use crate::types::ids::NodeId;
 use crate::wire::Refuse;
 
 /// The node that answered a hello with a refusal.

@@ -9,8 +9,8 @@
 use bytes::{Bytes, BytesMut};
 
 use super::WireError;
-use crate::chain::{Chain, Place};
 use crate::log::Lsn;
+use crate::types::chain::{Chain, Place};
 
 pub const HEADER_BYTES: usize = 24;
 /// How many bytes of the header the checksum covers.

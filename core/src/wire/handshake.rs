@@ -10,11 +10,11 @@ use prost::Message as _;
 
 use super::frame::{self, Frame, FrameKind};
 use super::{sentence, WireError, PROTOCOL_MAX, PROTOCOL_MIN};
+use crate::diagnostics::printable::is_unprintable;
 use crate::directory::{Opening, Receipt, OPENINGS_MAX};
-use crate::error::{Code, Error};
-use crate::ids::{NodeId, Uuid, ADDRESS_BYTES_MAX};
-use crate::message::PeerIdentity;
-use crate::printable::is_unprintable;
+use crate::types::error::{Code, Error};
+use crate::types::ids::{NodeId, Uuid, ADDRESS_BYTES_MAX};
+use crate::types::message::PeerIdentity;
 
 /// The largest body of a handshake frame in bytes.
 pub const HANDSHAKE_BYTES_MAX: usize = 4096;
@@ -46,7 +46,7 @@ pub struct PeerInfo {
     pub openings: Vec<Opening>,
     /// How far its data directory is durable now. Only in the welcome for a member.
     pub receipt: Option<Receipt>,
-    /// The newest feature that it understands: see [`crate::ids::FEATURE_LEVEL`].
+    /// The newest feature that it understands: see [`crate::types::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
     /// The address at which other nodes reach this one. A node that does not have it listed sends its answers
     /// there.
@@ -437,7 +437,7 @@ impl From<&PeerInfo> for WirePeerInfo {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::FEATURE_LEVEL;
+    use crate::types::ids::FEATURE_LEVEL;
     use crate::wire::FrameReader;
 
     pub fn somebody(node_id: NodeId) -> PeerInfo {

@@ -19,9 +19,9 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use super::bytes::{put_varint, Reader, VARINT_BYTES_MAX};
 use super::frame::Frame;
 use super::WireError;
-use crate::chain::Chain;
-use crate::ids::{Uuid, NUMBER_LIMIT};
-use crate::message::{Envelope, PeerMessage};
+use crate::types::chain::Chain;
+use crate::types::ids::{Uuid, NUMBER_LIMIT};
+use crate::types::message::{Envelope, PeerMessage};
 
 /// The most entries, proposals and sequences in one frame.
 pub const ITEMS_PER_FRAME_MAX: usize = 1 << 16;

@@ -57,7 +57,11 @@ fn sentence(text: &str, bytes_max: usize) -> String {
         if sentence.len() + character.len_utf8() > bytes_max {
             break;
         }
-        sentence.push(if crate::printable::is_unprintable(character) { ' ' } else { character });
+        sentence.push(if crate::diagnostics::printable::is_unprintable(character) {
+            ' '
+        } else {
+            character
+        });
     }
     sentence
 }

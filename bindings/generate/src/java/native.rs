@@ -8,7 +8,8 @@ use crate::Written;
 pub fn files(interface: &Interface) -> Vec<Written> {
     let file = |name: &str, from: &str, content: String| {
         let head = format!(
-            "//! Generated from core/src/{from}.rs by `make generate`: edit that file.\n\n"
+            "//! Generated from {} by `make generate`: edit that file.\n\n",
+            crate::read::path_of(from)
         );
         Written {
             path: format!("bindings/java/native/src/flat/{name}.rs"),

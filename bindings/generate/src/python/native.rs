@@ -9,7 +9,8 @@ pub fn files(interface: &Interface) -> Vec<Written> {
     let file = |name: &str, from: &str, content: String| Written {
         path: format!("bindings/python/src/interface/{name}.rs"),
         content: format!(
-            "//! Generated from core/src/{from}.rs by `make generate`: edit that file.\n\n{content}"
+            "//! Generated from {} by `make generate`: edit that file.\n\n{content}",
+            crate::read::path_of(from)
         ),
     };
     vec![

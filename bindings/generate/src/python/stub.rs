@@ -20,7 +20,7 @@ pub fn stub(root: &Path, interface: &Interface) -> Result<Written> {
     let texts = Texts::read(&root.join(SOURCES), interface)?;
     let mut out = format!(
         "# Generated from {TEMPLATE} by `make generate`: edit that file.\n\
-         # Texts are the doc comments of {SOURCES}; options come from core/src/options.rs.\n"
+         # Texts are the doc comments of {SOURCES}; options come from core/src/options/mod.rs.\n"
     );
     // The class and the function that the line belongs to.
     let (mut class, mut function) = (String::new(), String::new());

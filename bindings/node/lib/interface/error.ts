@@ -1,4 +1,4 @@
-// Generated from core/src/error.rs by `make generate`: edit that file.
+// Generated from core/src/types/error.rs by `make generate`: edit that file.
 
 /** The cause of an error. The same in every language. */
 export const Code = {

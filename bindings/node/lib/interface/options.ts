@@ -1,4 +1,4 @@
-// Generated from core/src/options.rs by `make generate`: edit that file.
+// Generated from core/src/options/mod.rs by `make generate`: edit that file.
 
 import type { Id, Shape } from '../options';
 import type { Storage } from '../storage';

@@ -1,5 +1,5 @@
 # Generated from bindings/python/_libraft.pyi.in by `make generate`: edit that file.
-# Texts are the doc comments of bindings/python/src; options come from core/src/options.rs.
+# Texts are the doc comments of bindings/python/src; options come from core/src/options/mod.rs.
 """The native half of libraft. Use what `libraft` re-exports from here."""
 
 import os

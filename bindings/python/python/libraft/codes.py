@@ -1,4 +1,4 @@
-# Generated from core/src/error.rs by `make generate`: edit that file.
+# Generated from core/src/types/error.rs by `make generate`: edit that file.
 """What errors have: a code, an outcome, and perhaps a leader."""
 
 import enum

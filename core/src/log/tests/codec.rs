@@ -6,7 +6,7 @@ use raft::eraftpb::{Entry, EntryType};
 use super::super::codec::*;
 use super::super::Record;
 use super::{entries, entry};
-use crate::chain::Chain;
+use crate::types::chain::Chain;
 
 fn sample() -> Vec<Entry> {
     let mut entries = vec![

@@ -20,7 +20,7 @@ use raft::eraftpb::Entry;
 
 use super::*;
 use crate::disk::MemoryDisk;
-use crate::ids::Term;
+use crate::types::ids::Term;
 
 /// SplitMix64.
 pub(super) struct Random(pub u64);
@@ -172,7 +172,7 @@ fn a_reset_replaces_the_log_and_asks_for_the_restore_until_it_is_done() {
     let (mut log, _) = open(&disk, 1).unwrap();
     let log_id = log.create_group(5);
     log.append(log_id, entries(1, 30, 1, 10), true);
-    let snapshot = crate::ids::Uuid([3; 16]);
+    let snapshot = crate::types::ids::Uuid([3; 16]);
     let hard_state = HardState { term: 4, vote: 0, commit: 20 };
     let membership = Bytes::from_static(b"m");
     let reset = Record::Reset { index: 20, term: 4, membership, snapshot, hard_state };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raft::eraftpb::Entry;
 
 use super::super::*;
-use crate::ids::{Term, Uuid};
+use crate::types::ids::{Term, Uuid};
 
 #[derive(Clone, Default)]
 pub struct Model {

@@ -10,7 +10,7 @@ use super::super::*;
 use super::model::{Model, ModelGroup};
 use super::{open, Random};
 use crate::disk::MemoryDisk;
-use crate::ids::Uuid;
+use crate::types::ids::Uuid;
 
 struct World {
     random: Random,

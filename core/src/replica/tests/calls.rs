@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::world::{options_with, space, World};
-use crate::error::{Code, Error, Outcome};
 use crate::log::Admission;
 use crate::replica::{Event, PeerMessage, Wanted};
-use crate::status::Role;
+use crate::types::error::{Code, Error, Outcome};
+use crate::types::status::Role;
 
 #[test]
 fn three_nodes_form_elect_replicate_and_read() {

@@ -1,10 +1,10 @@
 //! Changes of the voters whose commit only the leader knows of.
 
 use super::world::{learner, options, World};
-use crate::change::{Change, ChangeKind};
-use crate::error::{Code, Error};
-use crate::ids::NodeId;
 use crate::replica::Event;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Error};
+use crate::types::ids::NodeId;
 
 fn voter(node_id: NodeId) -> Change {
     Change { kind: ChangeKind::AddVoter, ..learner(node_id) }

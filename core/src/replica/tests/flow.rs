@@ -3,9 +3,9 @@
 use raft::eraftpb::MessageType;
 
 use super::world::{Packet, World};
-use crate::error::{Code, Outcome};
 use crate::log::Record;
 use crate::replica::{Event, PeerMessage};
+use crate::types::error::{Code, Outcome};
 
 const ENTRY_BYTES: usize = 1 << 20;
 /// The limit is 8 MiB. One more proposal may exceed it, and the ids of proposals count too.

@@ -1,10 +1,10 @@
 //! How groups form, and which members are refused.
 
 use super::world::{options, options_with, Machine, StoredSnapshot, World};
-use crate::error::Code;
-use crate::ids::Uuid;
 use crate::replica::{InitialState, ReplicaOptions, SnapshotMeta};
-use crate::status::Role;
+use crate::types::error::Code;
+use crate::types::ids::Uuid;
+use crate::types::status::Role;
 
 #[test]
 fn nobody_votes_before_all_initial_members_have_met() {

@@ -5,8 +5,8 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::random::Chance;
 use super::world::{options_with, World, GROUP};
-use crate::ids::Uuid;
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage, SnapshotMeta};
+use crate::types::ids::Uuid;
 
 const KINDS: [MessageType; 19] = [
     MessageType::MsgHup,
@@ -99,11 +99,11 @@ fn body(chance: &mut Chance, message: Message, last: u64) -> PeerMessage {
         2 => PeerMessage::ProposeRefused {
             boot,
             sequences: vec![sequence, u64::MAX],
-            code: crate::error::Code::Busy,
+            code: crate::types::error::Code::Busy,
         },
         3 => PeerMessage::Read { boot, sequence },
         4 => PeerMessage::ReadIndex { boot, sequence, index: number(chance, last) },
-        5 => PeerMessage::ReadRefused { boot, sequence, code: crate::error::Code::Busy },
+        5 => PeerMessage::ReadRefused { boot, sequence, code: crate::types::error::Code::Busy },
         6 => PeerMessage::Formation {
             members: Uuid::NIL,
             incarnation: Uuid([message.from as u8; 16]),

@@ -3,12 +3,12 @@
 use raft::eraftpb::MessageType;
 
 use super::world::{learner, options, options_with, space, Packet, World};
-use crate::change::Change;
-use crate::error::{Code, Error, Outcome};
-use crate::ids::NodeId;
 use crate::log::Admission;
 use crate::replica::{Event, PeerMessage};
-use crate::status::Role;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Outcome};
+use crate::types::ids::NodeId;
+use crate::types::status::Role;
 
 /// Lets time pass and everything happen, except for the disks in `hung_disks` and the
 /// machines in `stuck_machines`.

@@ -1,9 +1,9 @@
 //! A list of one initial member, which would form a second group if its node lost its disk.
 
 use super::world::{learner, options, World};
-use crate::change::{Change, ChangeKind};
-use crate::error::{Code, Outcome, Result};
-use crate::ids::NodeId;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Outcome, Result};
+use crate::types::ids::NodeId;
 
 fn restart_with(world: &mut World, node_id: NodeId, list: &[NodeId]) -> Result<()> {
     world.crash(node_id);

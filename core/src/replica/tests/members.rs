@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::world::{learner, options, options_with, World};
-use crate::change::{Change, ChangeKind};
-use crate::error::{Code, Outcome};
-use crate::ids::{NodeId, Uuid};
 use crate::machine::MachineKind;
 use crate::replica::{Event, MachineWork, Membership, ReplicaOptions};
-use crate::status::{MemberRole, Role};
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Outcome};
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::status::{MemberRole, Role};
 
 fn voter(node_id: NodeId) -> Change {
     Change { kind: ChangeKind::AddVoter, ..learner(node_id) }

@@ -4,9 +4,9 @@
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::world::{World, GROUP};
-use crate::ids::{NodeId, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage, SnapshotMeta};
-use crate::status::Role;
+use crate::types::ids::{NodeId, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
+use crate::types::status::Role;
 
 fn message(kind: MessageType, from: u64, term: u64) -> Message {
     let mut message = Message { from, to: 2, term, ..Message::default() };
@@ -277,9 +277,15 @@ fn a_panic_puts_one_replica_out_of_service_and_answers_its_calls() {
         world.tick(2);
     }
     assert_eq!(world.status(2).role, Role::Stopped);
-    assert_eq!(world.code(call), (crate::error::Code::Panicked, crate::error::Outcome::Unknown));
+    assert_eq!(
+        world.code(call),
+        (crate::types::error::Code::Panicked, crate::types::error::Outcome::Unknown)
+    );
     let late = world.propose(2, "y");
-    assert_eq!(world.code(late), (crate::error::Code::Panicked, crate::error::Outcome::Rejected));
+    assert_eq!(
+        world.code(late),
+        (crate::types::error::Code::Panicked, crate::types::error::Outcome::Rejected)
+    );
     world.step(2, Event::Persisted { number: 99 });
     world.step(2, Event::Applied { results: vec![] });
 }

@@ -2,13 +2,13 @@
 
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};
-use crate::change::Change;
-use crate::error::{Code, Error, Outcome};
-use crate::ids::{NodeId, Uuid};
 use crate::log::Admission;
-use crate::message::PeerIdentity;
 use crate::replica::{Condition, Event, MachineWork, ReplicaOptions};
-use crate::status::Role;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Outcome};
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
+use crate::types::status::Role;
 
 fn condition(world: &World, node_id: NodeId) -> Condition {
     world.node(node_id).replica.as_ref().unwrap().condition()

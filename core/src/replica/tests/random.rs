@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 
 use super::world::{options_with, World};
-use crate::change::Change;
-use crate::error::{Code, Outcome};
-use crate::event::GroupEvent;
-use crate::ids::{Index, NodeId, Term, Uuid};
 use crate::machine::MachineKind;
 use crate::replica::Event;
-use crate::status::{MemberRole, Role};
+use crate::types::change::Change;
+use crate::types::error::{Code, Outcome};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, NodeId, Term, Uuid};
+use crate::types::status::{MemberRole, Role};
 
 pub struct Chance(u64);
 

@@ -1,11 +1,11 @@
 //! When a change of the voters begins, and when it gives up.
 
 use super::world::{learner, options, World};
-use crate::change::{Change, ChangeKind};
-use crate::error::{Code, Error, Outcome};
-use crate::ids::NodeId;
 use crate::replica::Event;
-use crate::status::MemberRole;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Error, Outcome};
+use crate::types::ids::NodeId;
+use crate::types::status::MemberRole;
 
 fn voters(world: &World) -> Vec<NodeId> {
     let members = world.node(1).replica.as_ref().unwrap().members().into_iter();

@@ -1,9 +1,9 @@
 //! Tests of a group that goes on after it has lost its majority.
 
 use super::world::{learner, Reader, World};
-use crate::error::Code;
 use crate::replica::{recover_alone, Event};
-use crate::status::Role;
+use crate::types::error::Code;
+use crate::types::status::Role;
 
 #[test]
 fn one_member_goes_on_alone_with_its_whole_log_and_takes_in_others() {

@@ -2,9 +2,9 @@
 
 use super::handover::{live, machine_fails};
 use super::world::{options_with, World};
-use crate::ids::NodeId;
 use crate::machine::MachineKind;
 use crate::replica::{Event, ReplicaOptions};
+use crate::types::ids::NodeId;
 
 /// The machines of the `failed` nodes fail at the first of 200 entries. Returns its index.
 fn group_with_failed(failed: &[NodeId], machine_kind: MachineKind) -> (World, u64) {

@@ -1,12 +1,12 @@
 //! What the others still need a removed replica for, and how it returns.
 
 use super::world::{learner, options, Packet, World, GROUP};
-use crate::change::Change;
-use crate::error::{Code, Outcome};
-use crate::event::GroupEvent;
-use crate::ids::{NodeId, Uuid};
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage};
-use crate::status::Role;
+use crate::types::change::Change;
+use crate::types::error::{Code, Outcome};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::status::Role;
 
 /// Two voters; node 1 leads.
 fn pair() -> World {

@@ -1,11 +1,11 @@
 //! Tests of nodes that come back with an empty data directory, and of learners that stand by.
 
 use super::world::{learner, options, options_with, World};
-use crate::change::{Change, ChangeKind};
-use crate::ids::{NodeId, Uuid};
-use crate::message::PeerIdentity;
 use crate::replica::{Event, ReplicaOptions};
-use crate::status::MemberRole;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
+use crate::types::status::MemberRole;
 
 /// Raft id, node id and role of each member, as a node knows them.
 fn roles(world: &World, node_id: NodeId) -> Vec<(u64, NodeId, MemberRole)> {

@@ -1,9 +1,9 @@
 //! Two formations of one group that meet.
 
 use super::world::{options, World};
-use crate::error::Code;
-use crate::ids::Uuid;
 use crate::replica::{Event, PeerIdentity, ReplicaOptions};
+use crate::types::error::Code;
+use crate::types::ids::Uuid;
 
 /// Node 1 of three has another data directory, and has formed the group on it alone.
 fn with_second_formation(incarnation: Uuid) -> World {

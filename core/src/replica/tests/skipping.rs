@@ -1,11 +1,11 @@
 //! Tests of entries that no state machine can apply.
 
 use super::world::World;
-use crate::error::{Code, Error};
-use crate::ids::{Index, NodeId};
 use crate::machine::MachineKind;
 use crate::replica::Event;
-use crate::status::Role;
+use crate::types::error::{Code, Error};
+use crate::types::ids::{Index, NodeId};
+use crate::types::status::Role;
 
 /// The machine of a node fails at the entries that it has to apply.
 fn machine_fails(world: &mut World, node_id: NodeId) {

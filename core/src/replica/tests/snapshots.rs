@@ -4,14 +4,14 @@
 use super::world::{
     learner, on_disk, options, options_with, Machine, Packet, StoredSnapshot, World,
 };
-use crate::change::Change;
-use crate::error::{Code, Error, Outcome};
-use crate::event::GroupEvent;
-use crate::ids::Uuid;
 use crate::log::Record;
 use crate::machine::MachineKind;
 use crate::replica::{Event, MachineWork, PeerIdentity, PeerMessage, ReplicaOptions, SnapshotMeta};
-use crate::status::Role;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Outcome};
+use crate::types::event::GroupEvent;
+use crate::types::ids::Uuid;
+use crate::types::status::Role;
 
 /// Three nodes, the third of which lags behind a compacted log.
 fn lagging() -> World {

@@ -1,9 +1,9 @@
 //! Nodes on which a group was forgotten.
 
 use super::world::{learner, options, options_with, World};
-use crate::change::{Change, ChangeKind};
-use crate::ids::NodeId;
-use crate::status::{MemberRole, Role};
+use crate::types::change::{Change, ChangeKind};
+use crate::types::ids::NodeId;
+use crate::types::status::{MemberRole, Role};
 
 fn voter(node_id: NodeId) -> Change {
     Change { kind: ChangeKind::AddVoter, ..learner(node_id) }
@@ -110,5 +110,5 @@ fn a_member_that_has_forgotten_the_group_does_not_return_with_a_list_of_one() {
     forget_and_restart(&mut world, 3);
     world.run(&[&[1, 2, 3]], 40);
     let failure = world.status(3).failure.expect("it is refused");
-    assert_eq!(failure.code, crate::error::Code::InitialMembersConflict);
+    assert_eq!(failure.code, crate::types::error::Code::InitialMembersConflict);
 }

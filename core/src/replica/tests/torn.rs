@@ -1,10 +1,10 @@
 //! A barrier that crosses the end of a segment is written in pieces, and a crash may keep any prefix of its records.
 
 use super::world::{learner, options, Reader, World};
-use crate::change::Change;
-use crate::ids::NodeId;
 use crate::log::Record;
 use crate::replica::{recover_alone, Event, PeerIdentity};
+use crate::types::change::Change;
+use crate::types::ids::NodeId;
 
 /// The records of a node that are not durable yet.
 fn unsynced(world: &World, node_id: NodeId) -> Vec<Record> {

@@ -25,14 +25,14 @@ use std::path::PathBuf;
 use raft::eraftpb::{Entry, EntryType, Message};
 
 use super::world::{options, World};
-use crate::change::Change;
-use crate::error::Result;
-use crate::ids::{NodeId, Uuid};
 use crate::log::Record;
 use crate::replica::entry::ProposalId;
 use crate::replica::{
     Completion, Effects, Envelope, Event, MachineWork, PeerMessage, ReplicaOptions,
 };
+use crate::types::change::Change;
+use crate::types::error::Result;
+use crate::types::ids::{NodeId, Uuid};
 
 /// Describes every effect of a node, each in a line.
 pub fn describe(node_id: NodeId, effects: &Effects<u64>, lines: &mut Vec<String>) {

@@ -7,15 +7,15 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use crate::change::Change;
-use crate::error::{Code, Error, Result};
-use crate::event::GroupEvent;
-use crate::ids::{Index, NodeId, Term, Uuid, FEATURE_LEVEL};
 use crate::log::{Admission, EntryReader, HardState, Record, RecoveredGroup};
 use crate::machine::MachineKind;
 use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::*;
-use crate::status::Role;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, NodeId, Term, Uuid, FEATURE_LEVEL};
+use crate::types::status::Role;
 
 pub const GROUP: u64 = 7;
 
@@ -681,7 +681,7 @@ impl World {
         self.is_done(call) && self.outcome(call).is_ok()
     }
 
-    pub fn code(&self, call: u64) -> (Code, crate::error::Outcome) {
+    pub fn code(&self, call: u64) -> (Code, crate::types::error::Outcome) {
         let error = self.outcome(call).as_ref().expect_err("the call should have failed");
         (error.code, error.outcome)
     }

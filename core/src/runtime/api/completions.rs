@@ -5,12 +5,12 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
 use super::group_handle::GroupHandle;
-use crate::cancellation::Cancellation;
-use crate::error::Result;
-use crate::event::GroupEvent;
-use crate::lock::{Condvar, Mutex};
-use crate::message::Completion;
-use crate::metrics::GroupMetrics;
+use crate::diagnostics::metrics::GroupMetrics;
+use crate::os::lock::{Condvar, Mutex};
+use crate::types::cancellation::Cancellation;
+use crate::types::error::Result;
+use crate::types::event::GroupEvent;
+use crate::types::message::Completion;
 
 /// Receives the result of a call, once.
 pub struct Completer {

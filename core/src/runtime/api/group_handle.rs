@@ -7,14 +7,14 @@ use std::sync::Arc;
 use super::inbox::GroupKey;
 use super::node_handle::Done;
 use crate::deliberate::{is_on, Bug};
-use crate::error::{Code, Error, Outcome, Result};
-use crate::event::GroupEvent;
-use crate::ids::NodeId;
-use crate::lock::{Mutex, MutexGuard};
-use crate::metrics::GroupMetrics;
+use crate::diagnostics::metrics::GroupMetrics;
 use crate::options::GroupOptions;
+use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Wanted};
-use crate::status::{GroupStatus, Member, Role};
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::NodeId;
+use crate::types::status::{GroupStatus, Member, Role};
 
 /// How many events may wait for a group's listener.
 const EVENTS_MAX: usize = 1024;

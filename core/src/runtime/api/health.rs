@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::group_handle::GroupHandle;
-use crate::ids::{GroupId, NodeId};
 use crate::options::NodeOptions;
-use crate::status::{Health, NodeStatus};
+use crate::types::ids::{GroupId, NodeId};
+use crate::types::status::{Health, NodeStatus};
 
 /// A call of the snapshot storage hangs if it takes this long. An object has a few megabytes at most.
 const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);

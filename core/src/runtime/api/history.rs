@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::event::GroupEvent;
-use crate::ids::GroupId;
-use crate::lock::{Condvar, Mutex};
+use crate::os::lock::{Condvar, Mutex};
+use crate::types::event::GroupEvent;
+use crate::types::ids::GroupId;
 
 /// How many events are kept.
 const EVENTS_MAX: usize = 256;

@@ -13,12 +13,12 @@ use super::super::system::Wake;
 use super::completions::Call;
 use super::group_handle::GroupHandle;
 use super::node_handle::Done;
-use crate::change::Change;
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, RaftId, Uuid};
-use crate::lock::Mutex;
 use crate::machine::{MachineResult, Opened};
+use crate::os::lock::Mutex;
 use crate::replica::{Event, InitialState, Payload, SnapshotTaken, StateHash, BLOCK_BYTES};
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, RaftId, Uuid};
 
 /// Names one start of a group on this node. Never used twice while the node is open.
 pub(crate) type GroupKey = u64;

@@ -22,19 +22,19 @@ use super::group_handle::GroupHandle;
 use super::health::{self, NodeFacts};
 use super::history::History;
 use super::inbox::{closed, Command, GroupKey, Inbox};
+use crate::diagnostics::metrics::{self, GroupView, Histogram, NodeTimes};
 use crate::directory::Identity;
-use crate::error::{Code, Error, Result};
-use crate::event::GroupEvent;
-use crate::ids::{GroupId, NodeId, FEATURE_LEVEL};
-use crate::lock::{Condvar, Mutex};
 use crate::log::FinishedMaintenance;
-use crate::message::PeerIdentity;
-use crate::metrics::{self, GroupView, Histogram, NodeTimes};
 use crate::options::NodeOptions;
+use crate::os::lock::{Condvar, Mutex};
+use crate::os::stream::Stream;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
-use crate::status::{Health, NodeStatus};
-use crate::stream::Stream;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{GroupId, NodeId, FEATURE_LEVEL};
+use crate::types::message::PeerIdentity;
+use crate::types::status::{Health, NodeStatus};
 use crate::wire::PeerInfo;
 
 /// Called once, with the result of something that takes a while.

@@ -12,10 +12,10 @@ use super::super::threads::background::catch_panic;
 use super::groups::Stage;
 use super::EventLoop;
 use crate::directory::{Mark, Presence};
-use crate::error::{Code, Error};
 use crate::log::{Admission, Barrier, FinishedBarrier, Lsn, Record};
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::replica::{Event, Payload};
+use crate::types::error::{Code, Error};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// The journal is sealed once the node has written nothing for this long.
 const IDLE: Duration = Duration::from_secs(1);

@@ -10,12 +10,12 @@ use super::super::threads::background::catch_panic;
 use super::groups::Stage;
 use super::waiting_calls::not_running;
 use super::{Called, EventLoop};
-use crate::error::Result;
-use crate::event::GroupEvent;
 use crate::log::Record;
-use crate::message::Completion;
 use crate::replica::{Effects, Event, MachineWork};
 use crate::snapshot::SnapshotPoint;
+use crate::types::error::Result;
+use crate::types::event::GroupEvent;
+use crate::types::message::Completion;
 
 impl EventLoop {
     /// Gives an event to a group's replica. Until the replica is open, calls wait.

@@ -3,10 +3,10 @@
 use super::super::api::completions::Delivered;
 use super::super::api::node_handle::Done;
 use super::EventLoop;
-use crate::error::{Code, Error, Result};
-use crate::ids::GroupId;
 use crate::log::Lsn;
 use crate::replica::{is_tombstone, tombstone};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::GroupId;
 
 impl EventLoop {
     /// Deletes what the log holds of a group that never formed. Calls `done` when that is durable.

@@ -13,16 +13,16 @@ use super::super::snapshots::fetch::fetch_backup;
 use super::messages::CommitUpdates;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
-use crate::error::{Code, Error, Result};
-use crate::event::GroupEvent;
-use crate::ids::{GroupId, Uuid, FEATURE_LEVEL};
 use crate::log::{Lsn, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
-use crate::message::PeerIdentity;
 use crate::options::NodeOptions;
 use crate::replica::{ConditionKey, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta};
 use crate::snapshot::SnapshotPoint;
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{GroupId, Uuid, FEATURE_LEVEL};
+use crate::types::message::PeerIdentity;
+use crate::types::storage::Storage;
 
 /// A group that runs on this node, from its start until its machine is dropped.
 pub(super) struct HostedGroup {

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use super::super::api::node_handle::NodeHandle;
 use super::super::system::Dial;
-use crate::change::Change;
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, Uuid};
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, Uuid};
 use crate::wire::Intent;
 
 /// A node has at least this long to answer.

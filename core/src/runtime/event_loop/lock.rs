@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use super::super::api::inbox::Inbox;
 use super::super::api::node_handle::NodeHandle;
 use super::{EventLoop, Turn};
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// `close` waits this long for a disk that hangs.
 const CLOSE_WAIT: Duration = Duration::from_secs(5);

@@ -14,11 +14,11 @@ use super::super::control::{self, Origin};
 use super::groups::Stage;
 use super::EventLoop;
 use crate::directory::Mark;
-use crate::ids::{NodeId, Uuid};
 use crate::log::Admission;
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::replica::{DialFailures, Event, HeldGroup};
 use crate::transport::Inbound;
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::wire::handshake::wrong_incarnation;
 
 /// What the event loop knows of the connections to peers.
@@ -305,7 +305,7 @@ mod tests {
     use raft::eraftpb::{Entry, Message};
 
     use super::*;
-    use crate::ids::RaftId;
+    use crate::types::ids::RaftId;
 
     fn envelope(kind: MessageType, to: RaftId, commit: u64, entries: usize) -> Envelope {
         let mut message = Message { to, commit, ..Message::default() };

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use raft::eraftpb::MessageType;
 
-use crate::ids::{GroupId, NodeId};
-use crate::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::ids::{GroupId, NodeId};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// One is enough to fail the health. Others take the place of those that start.
 const GROUPS_MAX: usize = 64;
@@ -59,7 +59,7 @@ mod tests {
     use raft::eraftpb::Message;
 
     use super::*;
-    use crate::ids::Uuid;
+    use crate::types::ids::Uuid;
 
     fn heartbeat(group_id: GroupId) -> Envelope {
         let mut message = Message::default();

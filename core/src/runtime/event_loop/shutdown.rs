@@ -8,9 +8,9 @@ use super::super::api::inbox::{closed, Command, GroupKey, Taken};
 use super::groups::Stage;
 use super::EventLoop;
 use crate::directory::Directory;
-use crate::error::Result;
-use crate::lock::{Condvar, Mutex};
+use crate::os::lock::{Condvar, Mutex};
 use crate::replica::Event;
+use crate::types::error::Result;
 
 #[derive(Default)]
 pub(super) struct Shutdown {

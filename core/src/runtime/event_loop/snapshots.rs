@@ -11,13 +11,13 @@ use super::super::snapshots::reuse::SavingState;
 use super::super::snapshots::{back_up::BackupCall, receive, send::SnapshotTransfer};
 use super::groups::{HostedGroup, Stage};
 use super::EventLoop;
-use crate::error::{Code, Error};
-use crate::ids::Uuid;
 use crate::machine::MachineKind;
-use crate::message::PeerIdentity;
+use crate::os::stream::Stream;
 use crate::replica::{Event, SendSnapshot};
 use crate::snapshot::SnapshotPoint;
-use crate::stream::Stream;
+use crate::types::error::{Code, Error};
+use crate::types::ids::Uuid;
+use crate::types::message::PeerIdentity;
 
 impl EventLoop {
     /// Sends a stored snapshot to a peer.

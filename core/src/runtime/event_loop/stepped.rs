@@ -15,11 +15,11 @@ use super::shutdown::Latch;
 use super::{EventLoop, Observer, Turn};
 use crate::directory::Identity;
 use crate::disk::Disk;
-use crate::error::Result;
-use crate::ids::{GroupId, RaftId};
 use crate::log::{FinishedBarrier, LogStatus, RecoveredGroup};
 use crate::options::NodeOptions;
 use crate::snapshot::BlockSizes;
+use crate::types::error::Result;
+use crate::types::ids::{GroupId, RaftId};
 
 /// Makes the connections of a node. It gets the identity that the data directory has from now on.
 pub type MakeNetwork = Box<dyn FnOnce(&Identity) -> Box<dyn Network>>;

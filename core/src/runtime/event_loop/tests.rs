@@ -10,18 +10,18 @@ use super::super::system::sockets::{Sockets, FIRST_TRANSPORT_TOKEN};
 use super::super::system::{Network, OperatingSystem, System};
 use super::stepped::{Environment, SteppedNode};
 use super::Turn;
+use crate::api::group::{Completer, Completion, Group};
+use crate::api::node::Node;
 use crate::directory::{claim, Claim, Identity};
 use crate::disk::MemoryDisk;
-use crate::error::{Code, Result};
-use crate::group::{Completer, Completion, Group};
-use crate::ids::Uuid;
 use crate::log::Barrier;
 use crate::machine::{Apply, Reply, SnapshotReader, SnapshotWriter, StateMachine};
-use crate::node::Node;
 use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::PeerIdentity;
 use crate::snapshot::BlockSizes;
 use crate::transport::{Transport, TransportOptions};
+use crate::types::error::{Code, Result};
+use crate::types::ids::Uuid;
 
 const ADDRESS: &str = "127.0.0.1:1";
 /// So that a small state has several blocks.

@@ -6,9 +6,9 @@ use super::super::api::inbox::{stopped, Command, GroupKey};
 use super::groups::{HostedGroup, Stage};
 use super::identify::identify_new_members;
 use super::EventLoop;
-use crate::change::Change;
-use crate::error::{Code, Error, Result};
 use crate::replica::Event;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Result};
 
 /// The waiting calls of one group. Its limits on pending calls bound their number.
 #[derive(Default)]

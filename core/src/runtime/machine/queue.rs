@@ -15,17 +15,17 @@ use super::super::snapshots::reuse::SavingState;
 use super::super::snapshots::send::SnapshotTransfer;
 use super::super::snapshots::MachineSnapshots;
 use super::threads::MachineThreads;
-use crate::cancellation::Cancellation;
-use crate::ids::GroupId;
-use crate::lock::{Mutex, MutexGuard};
+use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::{
     Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, SnapshotSaver,
     SnapshotWriter,
 };
-use crate::message::AppliedEntry;
-use crate::metrics::GroupMetrics;
+use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::MachineWork;
 use crate::snapshot::SnapshotPoint;
+use crate::types::cancellation::Cancellation;
+use crate::types::ids::GroupId;
+use crate::types::message::AppliedEntry;
 
 /// A request to a machine.
 pub(in crate::runtime) enum Work {

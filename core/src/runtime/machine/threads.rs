@@ -10,8 +10,8 @@ use std::thread::JoinHandle;
 use super::super::threads::spawn::spawn;
 use super::queue::MachineQueue;
 use crate::deliberate::{is_on, Bug};
-use crate::error::Result;
-use crate::lock::{Condvar, Mutex};
+use crate::os::lock::{Condvar, Mutex};
+use crate::types::error::Result;
 
 /// The most threads of a node. If as many callbacks block at the same time, other groups do wait for them.
 const THREADS_MAX: usize = 256;

@@ -15,14 +15,14 @@ use super::super::machine::queue::MachineQueue;
 use super::super::threads::background::catch_panic;
 use super::{save_failed, MachineSnapshots};
 use crate::backup::{Archive, Backup, BackupWriter, Origin, Surroundings};
-use crate::error::{Code, Error, Result};
-use crate::ids::{Index, Term, Uuid};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
 use crate::replica::{Membership, ReplicaStatus};
 use crate::snapshot::writer::BlockWriter;
 use crate::snapshot::{BlockReader, SnapshotPoint};
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, Term, Uuid};
+use crate::types::storage::Storage;
 
 /// Receives the result of a backup.
 pub(crate) type BackupDone = Box<dyn FnOnce(Result<Backup>) + Send>;

@@ -9,13 +9,13 @@ use super::super::api::group_handle::GroupHandle;
 use super::super::api::node_handle::NodeHandle;
 use super::super::threads::background::catch_panic;
 use crate::backup::{Archive, BackupManifest};
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, FEATURE_LEVEL};
 use crate::machine::MachineKind;
 use crate::replica::{restored_snapshot_id, InitialState, Membership};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint};
-use crate::status::Role;
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, FEATURE_LEVEL};
+use crate::types::status::Role;
+use crate::types::storage::Storage;
 
 /// How long to wait until the copy can begin.
 const BEGIN_WAIT_MAX: Duration = Duration::from_secs(60);

@@ -7,10 +7,10 @@ use super::super::api::inbox::MachineAnswer;
 use super::super::machine::queue::MachineQueue;
 use super::take::save;
 use super::{prepare, save_failed, MachineSnapshots};
-use crate::error::Result;
 use crate::machine::lent::Lent;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotWriter};
 use crate::replica::StateHash;
+use crate::types::error::Result;
 
 #[derive(Default)]
 struct StateHasher(blake3::Hasher);

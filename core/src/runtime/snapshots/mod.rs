@@ -10,10 +10,10 @@ use std::time::Instant;
 use super::machine::queue::{describe, MachineQueue};
 use super::system::{Signal, System};
 use super::threads::background::Jobs;
-use crate::error::{Code, Error, Result};
-use crate::lock::Mutex;
 use crate::machine::{MachineError, MachineResult, Reply, Request, SnapshotSaver};
+use crate::os::lock::Mutex;
 use crate::snapshot::SnapshotStore;
+use crate::types::error::{Code, Error, Result};
 use opening::Opening;
 
 pub(crate) mod back_up;

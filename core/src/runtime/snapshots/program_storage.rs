@@ -11,11 +11,11 @@ use std::time::{Duration, Instant};
 
 use super::super::system::{Signal, System};
 use super::super::threads::background::Jobs;
-use crate::cancellation::Cancellation;
 use crate::directory::Identity;
-use crate::error::{Code, Error, Result};
-use crate::lock::Mutex;
-use crate::storage::{Storage, OBJECT_BYTES_MAX};
+use crate::os::lock::Mutex;
+use crate::types::cancellation::Cancellation;
+use crate::types::error::{Code, Error, Result};
+use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
 /// How long the library waits for a call.
 const WAIT_MAX: Duration = Duration::from_secs(30);

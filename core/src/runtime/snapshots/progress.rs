@@ -6,11 +6,11 @@ use std::time::Duration;
 use super::super::api::group_handle::{GroupHandle, Moved};
 use super::super::api::inbox::Command;
 use super::super::api::node_handle::NodeHandle;
-use crate::error::{Code, Error};
-use crate::event::GroupEvent;
-use crate::ids::{Index, NodeId};
-use crate::lock::Mutex;
+use crate::os::lock::Mutex;
 use crate::replica::Event;
+use crate::types::error::{Code, Error};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, NodeId};
 
 /// An event comes whenever so much has moved.
 const EVENT_EVERY_BYTES: u64 = 16 << 20;

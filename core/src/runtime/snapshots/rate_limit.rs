@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use super::super::system::System;
 use super::progress::{Progress, STALLED_AFTER};
-use crate::lock::Mutex;
-use crate::stream::Stream;
+use crate::os::lock::Mutex;
+use crate::os::stream::Stream;
 
 /// How much time in which less moved is made up for. Otherwise each wait that took a little too long would lower the rate.
 const SAVED_MAX: Duration = Duration::from_millis(100);

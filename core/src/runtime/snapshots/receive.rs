@@ -9,12 +9,12 @@ use super::super::api::node_handle::NodeHandle;
 use super::progress::{Direction, Progress};
 use super::rate_limit::LimitedStream;
 use super::reuse::save_old_state;
-use crate::error::{Code, Error, Result};
-use crate::message::PeerIdentity;
+use crate::os::stream::Stream;
 use crate::replica::{Event, SnapshotMeta};
 use crate::snapshot::{receive_snapshot, Begin, Manifest, SnapshotPoint};
-use crate::status::Member;
-use crate::stream::Stream;
+use crate::types::error::{Code, Error, Result};
+use crate::types::message::PeerIdentity;
+use crate::types::status::Member;
 
 /// The largest snapshot, in bytes, that is accepted from a peer. In practice the disk sets the limit.
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 50;

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use super::super::api::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue, Work};
 use super::MachineSnapshots;
-use crate::error::{Code, Error, Result};
-use crate::ids::Uuid;
 use crate::machine::lent::Lent;
 use crate::machine::{MachineResult, Reply, Request, SnapshotInfo, SnapshotReader};
 use crate::snapshot::{BlockReader, SnapshotPoint};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
 
 /// Counts the bytes that are read.
 struct Counted<R> {

@@ -13,11 +13,11 @@ use super::super::threads::background::catch_panic;
 use super::progress::Progress;
 use super::rate_limit::LimitedStream;
 use super::{prepare, MachineSnapshots};
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Uuid};
+use crate::os::stream::Stream;
 use crate::replica::SendSnapshot;
 use crate::snapshot::{send_snapshot, Begin, SnapshotPoint, Source};
-use crate::stream::Stream;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Uuid};
 use crate::wire::Intent;
 
 const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(5);

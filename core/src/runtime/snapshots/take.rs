@@ -6,13 +6,13 @@ use std::sync::Arc;
 use super::super::api::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue};
 use super::{prepare, save_failed, MachineSnapshots};
-use crate::error::{Code, Error, Result};
 use crate::machine::lent::{save_to, Lent};
 use crate::machine::{
     MachineError, MachineKind, MachineResult, Reply, Request, SnapshotSaver, SnapshotWriter,
 };
 use crate::replica::SnapshotTaken;
 use crate::snapshot::{Manifest, SnapshotPoint};
+use crate::types::error::{Code, Error, Result};
 
 impl MachineSnapshots {
     /// Takes a snapshot of the machine's state, which is that of `point`.

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::super::system::System;
-use crate::error::Result;
-use crate::lock::Mutex;
-use crate::storage::Storage;
+use crate::os::lock::Mutex;
+use crate::types::error::Result;
+use crate::types::storage::Storage;
 
 /// The calls that are running, oldest first: the method of each, and when it began.
 #[derive(Default)]

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::Shutdown;
 
-use crate::error::{Code, Error, Result};
-use crate::lock::Mutex;
-use crate::stream::Stream;
+use crate::os::lock::Mutex;
+use crate::os::stream::Stream;
+use crate::types::error::{Code, Error, Result};
 
 #[derive(Default)]
 pub(crate) struct BlockingConnections {

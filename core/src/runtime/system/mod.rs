@@ -13,15 +13,15 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
 use super::threads::spawn;
-use crate::error::Result;
-use crate::ids::{NodeId, Uuid};
-use crate::lock::Mutex;
-pub use crate::lock::Signal;
 use crate::log::Lsn;
-use crate::message::{Envelope, PeerIdentity};
+use crate::os::lock::Mutex;
+pub use crate::os::lock::Signal;
+use crate::os::stream::Stream;
 use crate::security::Security;
-use crate::stream::Stream;
 use crate::transport::{dial_blocking, Inbound, TransportStatus};
+use crate::types::error::Result;
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::{Envelope, PeerIdentity};
 use crate::wire::{Intent, PeerInfo};
 
 /// Time, threads, and blocking connections.

@@ -4,8 +4,8 @@ use std::time::SystemTime;
 
 use crate::deliberate::{is_on, Bug};
 use crate::directory::Secret;
-use crate::error::{Code, Error, Result};
-use crate::ids::Uuid;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
 
 /// The first sequence number of a boot has at most 40 bits, so that it takes few bytes. With that, the numbers of two boots with
 /// a million calls each overlap about once in a million.

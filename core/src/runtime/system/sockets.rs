@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use super::super::threads::spin::AdaptiveSpin;
 use super::{Network, Wake};
-use crate::error::{Code, Error, Result};
-use crate::ids::{NodeId, Uuid};
 use crate::log::Lsn;
-use crate::message::{Envelope, PeerIdentity};
 use crate::transport::{Inbound, Transport, TransportStatus};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::{Envelope, PeerIdentity};
 
 /// The token of the waker. The tokens of the transport follow it.
 const WAKER: mio::Token = mio::Token(0);
@@ -175,8 +175,8 @@ impl Wake for mio::Waker {
 #[allow(clippy::disallowed_methods)]
 mod tests {
     use super::*;
-    use crate::ids::Uuid;
     use crate::transport::TransportOptions;
+    use crate::types::ids::Uuid;
 
     fn sockets() -> (Sockets, mio::Waker) {
         let (poll, waker) = Sockets::poll().unwrap();

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use super::super::request_slots;
 use super::super::system::System;
-use crate::error::{Code, Error, Result};
-use crate::lock::{Condvar, Mutex, MutexGuard};
+use crate::os::lock::{Condvar, Mutex, MutexGuard};
+use crate::types::error::{Code, Error, Result};
 
 /// How many jobs of a kind may wait if peers ask for them.
 const WAITING_MAX: usize = 16;

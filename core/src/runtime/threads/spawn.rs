@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Once;
 use std::thread::{Builder, JoinHandle};
 
-use crate::error::{Code, Error, Result};
-use crate::logging::{log_origin, with_log_origin};
+use crate::diagnostics::logging::{log_origin, with_log_origin};
+use crate::types::error::{Code, Error, Result};
 
 thread_local! {
     static OURS: Cell<bool> = const { Cell::new(false) };

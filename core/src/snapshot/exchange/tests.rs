@@ -13,12 +13,12 @@ use std::time::Duration;
 use super::*;
 use crate::disk::{Disk, MemoryDisk};
 use crate::machine::{MachineError, MachineResult, PreparedSnapshot, SnapshotWriter};
+use crate::os::stream::Stream;
 use crate::snapshot::framed_stream::FramedStream;
 use crate::snapshot::{
     receive_snapshot, send_snapshot, BlockSizes, DirectoryStorage, Manifest, SnapshotStore, Source,
 };
-use crate::storage::Storage;
-use crate::stream::Stream;
+use crate::types::storage::Storage;
 use crate::wire::frame::HEADER_BYTES;
 
 const SMALL: BlockSizes =

@@ -10,11 +10,11 @@ use bytes::Bytes;
 
 use super::*;
 use crate::disk::MemoryDisk;
-use crate::error::Result;
-use crate::ids::{Index, Uuid};
-use crate::lock::Mutex;
+use crate::os::lock::Mutex;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotPoint};
-use crate::storage::Storage;
+use crate::types::error::Result;
+use crate::types::ids::{Index, Uuid};
+use crate::types::storage::Storage;
 
 const GROUP: u64 = 3;
 const SMALL: BlockSizes =

@@ -8,9 +8,9 @@ use bytes::Bytes;
 
 use super::*;
 use crate::disk::{Disk, FileSystem, MemoryDisk, OpenMode};
-use crate::ids::Term;
 use crate::log::{HardState, RecoveredGroup};
 use crate::snapshot::DirectoryStorage;
+use crate::types::ids::Term;
 
 const GROUP: GroupId = 3;
 /// Small, so that damage and crashes can be tried at every byte and step.

@@ -16,7 +16,7 @@ fn a_node_that_nobody_answers_for_is_unreachable() {
     assert_eq!(dial(&address, Duration::from_millis(50)).code, Code::Unreachable);
 }
 
-fn bind_error(change: impl FnOnce(&mut TransportOptions)) -> crate::error::Error {
+fn bind_error(change: impl FnOnce(&mut TransportOptions)) -> crate::types::error::Error {
     let mut options = TransportOptions::new("orchard", identity(1));
     change(&mut options);
     let poll = Poll::new().unwrap();

@@ -1,7 +1,7 @@
 //! Tests with remote ends that send garbage, flood the port or forge an identity.
 
 use super::*;
-use crate::chain::Chain;
+use crate::types::chain::Chain;
 
 /// Sends bytes to a node over a raw socket. Returns everything the node answers until it closes the
 /// connection.

@@ -5,10 +5,10 @@ use prost::Message as _;
 use raft::eraftpb::{Message, MessageType};
 
 use super::{in_range, Piece, ITEMS_PER_FRAME_MAX};
-use crate::error::Code;
-use crate::ids::Uuid;
-use crate::message::PeerMessage;
 use crate::options::MEMBER_TEXT_BYTES_MAX;
+use crate::types::error::Code;
+use crate::types::ids::Uuid;
+use crate::types::message::PeerMessage;
 use crate::wire::{sentence, WireError};
 
 /// The largest encoding of a small message in bytes, not counting a list of sequences.

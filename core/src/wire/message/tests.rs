@@ -1,5 +1,5 @@
 use super::*;
-use crate::error::Code;
+use crate::types::error::Code;
 use crate::wire::frame::{self, FrameKind, FrameReader};
 
 /// A small random number generator, so that a seed is enough to repeat a failing case.

@@ -1,4 +1,4 @@
-//! Tests the tests: breaks each rule of `core/src/deliberate.rs`, one at a time and in separate processes.
+//! Tests the tests: breaks each rule of `core/src/deliberate`, one at a time and in separate processes.
 //! The tests that `table.rs` lists for a rule must then fail, and they must pass when nothing is broken.
 //!
 //! `make test-deliberate-bugs BUGS="SkipTheSync ForgetTheVote"` tries only some of the bugs. With `--first`, only the first

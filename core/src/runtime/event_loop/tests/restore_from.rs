@@ -8,13 +8,13 @@ use bytes::Bytes;
 
 use super::*;
 use crate::backup::Backup;
-use crate::ids::Index;
-use crate::lock::Mutex;
 use crate::machine::{MachineKind, MachineResult, Opened, PreparedSnapshot};
+use crate::os::lock::Mutex;
+use crate::os::stream::Stream;
 use crate::runtime::system::Dial;
 use crate::snapshot::DirectoryStorage;
-use crate::storage::Storage;
-use crate::stream::Stream;
+use crate::types::ids::Index;
+use crate::types::storage::Storage;
 
 /// Runs each background job at once, so that every run changes the disk in the same order.
 #[derive(Default)]

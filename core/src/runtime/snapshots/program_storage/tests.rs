@@ -4,9 +4,9 @@ use std::sync::mpsc;
 
 use super::super::super::system::{Dial, OperatingSystem};
 use super::*;
-use crate::lock::Condvar;
-use crate::message::PeerIdentity;
-use crate::stream::Stream;
+use crate::os::lock::Condvar;
+use crate::os::stream::Stream;
+use crate::types::message::PeerIdentity;
 use crate::wire::PeerInfo;
 
 /// For tests in which calls hang.
@@ -215,7 +215,7 @@ fn the_objects_of_a_node_have_a_prefix_that_a_person_can_read() {
     let identity = Identity {
         cluster: "Orders.EU".to_string(),
         node_id: 7,
-        incarnation: crate::ids::Uuid([1; 16]),
+        incarnation: crate::types::ids::Uuid([1; 16]),
         boot_counter: 1,
         format_version: 1,
         openings: Vec::new(),

@@ -1,4 +1,4 @@
-// Generated from core/src/error.rs by `make generate`: edit that file.
+// Generated from core/src/types/error.rs by `make generate`: edit that file.
 
 package io.libraft;
 

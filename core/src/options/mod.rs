@@ -9,11 +9,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::address::{check, check_dialable};
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, NodeId};
+use self::address::{check, check_dialable};
 use crate::security::{join_cluster_keys, Credentials};
-use crate::storage::Storage;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, NodeId};
+use crate::types::storage::Storage;
+
+pub(crate) mod address;
 
 /// The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
 #[derive(Clone)]
@@ -436,7 +438,7 @@ fn invalid(message: impl Into<String>) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::NUMBER_LIMIT;
+    use crate::types::ids::NUMBER_LIMIT;
 
     #[test]
     fn a_length_of_time_that_is_over_at_once_is_refused_by_name() {

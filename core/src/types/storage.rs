@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::error::Result;
+use crate::types::error::Result;
 
 /// The longest object in bytes.
 pub const OBJECT_BYTES_MAX: usize = 16 << 20;

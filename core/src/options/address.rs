@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use crate::error::{Code, Error, Result};
-use crate::ids::ADDRESS_BYTES_MAX;
-use crate::printable::is_unprintable;
+use crate::diagnostics::printable::is_unprintable;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::ADDRESS_BYTES_MAX;
 
 /// Parses a numeric address. Returns `None` if the host is a name, which must be resolved.
 ///

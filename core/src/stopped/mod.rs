@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use crate::directory::{Access, Claim, Directory, Identity, Mark, Secret};
 use crate::disk::FileSystem;
-use crate::error::{Code, Error, Result};
-use crate::ids::{GroupId, Index, Term, Uuid};
 use crate::log::{Log, LogOptions, LogStatus, RecoveredGroup};
 use crate::replica::{is_tombstone, recover_alone, tombstone, HeldGroup};
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, Term, Uuid};
 
 mod inspection;
 

@@ -4,8 +4,8 @@
 //! Java from it. Add new fields at the end of their struct. Numbers may be added but never changed: C
 //! programs are compiled with them.
 
-use crate::error::{Error, Leader};
-use crate::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+use crate::types::error::{Error, Leader};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
 /// Whether a node serves, and why not. `raftctl health` gives the same answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 
-use crate::printable::printable;
+use crate::diagnostics::printable::printable;
 
 /// The first bytes, with the version of the format.
 const MAGIC: &[u8; 8] = b"lrfold\0\x01";

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// Identifies a node within its cluster. The user chooses it; it is never 0, and stays the same when the node
 /// is wiped.

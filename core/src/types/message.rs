@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
 
-use crate::error::Code;
-use crate::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+use crate::types::error::Code;
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
 /// The node at the other end of a connection, as its handshake has proved it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,6 +1,6 @@
 //! The steps of a membership change.
 
-use crate::ids::{NodeId, Uuid};
+use crate::types::ids::{NodeId, Uuid};
 
 /// What one step of a membership change does. The numbers are the same in every language.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@
 use std::fmt;
 use std::io;
 
-use crate::ids::NodeId;
+use crate::types::ids::NodeId;
 
 /// The cause of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

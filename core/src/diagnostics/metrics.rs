@@ -8,10 +8,10 @@ use std::fmt::{Display, Write as _};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::error::{Code, Error, Outcome};
-use crate::ids::NodeId;
-use crate::lock::Mutex;
-use crate::status::{GroupStatus, Member, MemberRole, NodeStatus, Role};
+use crate::os::lock::Mutex;
+use crate::types::error::{Code, Error, Outcome};
+use crate::types::ids::NodeId;
+use crate::types::status::{GroupStatus, Member, MemberRole, NodeStatus, Role};
 
 /// One call in so many is timed.
 pub const SAMPLED_EVERY: u64 = 64;

@@ -8,6 +8,8 @@
 //! The module `injected_faults` has another purpose: there a program asks for a fault, to see
 //! how the library reports it.
 
+pub(crate) mod injected_faults;
+
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident,)+) => {
         /// The rules that can be broken. `docs/testing.md` says which test notices each.

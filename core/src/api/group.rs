@@ -3,22 +3,22 @@
 use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
-use crate::address::check_dialable;
 use crate::backup::Backup;
-use crate::cancellation::Cancellation;
-use crate::change::Change;
-use crate::error::{Code, Error, Result};
-use crate::event::GroupEvent;
-use crate::ids::{GroupId, Index, NodeId};
-use crate::injected_faults;
-pub use crate::message::Completion;
+use crate::deliberate::injected_faults;
+use crate::options::address::check_dialable;
 use crate::replica::Event;
 use crate::runtime::{
     refuse_on_library_thread, BackupCall, Batch, Call, Command, GroupHandle, NodeHandle,
 };
 pub use crate::runtime::{BatchCompleter, Completer};
-use crate::status::{GroupStatus, Member};
-use crate::storage::Storage;
+use crate::types::cancellation::Cancellation;
+use crate::types::change::Change;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{GroupId, Index, NodeId};
+pub use crate::types::message::Completion;
+use crate::types::status::{GroupStatus, Member};
+use crate::types::storage::Storage;
 
 /// A group that was started on this node. All clones refer to the same group.
 ///

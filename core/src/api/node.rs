@@ -2,14 +2,14 @@
 
 use std::sync::{mpsc, Arc};
 
-use crate::error::{Code, Error, Result};
-use crate::group::Group;
-use crate::ids::{GroupId, NodeId};
+use crate::api::group::Group;
 use crate::machine::{RequestHandler, StateMachine};
 use crate::options::{GroupOptions, NodeOptions};
 use crate::runtime::{refuse_on_library_thread, NodeHandle, SteppedNode};
 use crate::security::Credentials;
-use crate::status::{Health, NodeStatus};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, NodeId};
+use crate::types::status::{Health, NodeStatus};
 
 /// An open node. All clones refer to the same node. When the last clone is dropped, the node begins to close;
 /// the drop does not block.

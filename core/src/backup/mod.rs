@@ -8,9 +8,9 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-use crate::error::Result;
-use crate::ids::{GroupId, Index, Term};
-use crate::storage::Storage;
+use crate::types::error::Result;
+use crate::types::ids::{GroupId, Index, Term};
+use crate::types::storage::Storage;
 
 mod archive;
 mod manifest;

@@ -2,9 +2,9 @@
 //!
 //! `make generate` reads this file and writes the events of C, C++, Python, Node.js and Java from it.
 
-use crate::error::Code;
-use crate::ids::{Index, NodeId, Term};
-use crate::status::Role;
+use crate::types::error::Code;
+use crate::types::ids::{Index, NodeId, Term};
+use crate::types::status::Role;
 
 /// Something that happened to a group on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]

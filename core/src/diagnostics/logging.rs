@@ -13,9 +13,9 @@ use std::sync::{Arc, OnceLock};
 use tracing_core::field::{Field, Visit};
 use tracing_core::{span, Event, Interest, Level, LevelFilter, Metadata, Subscriber};
 
-use crate::error::{Code, Error, Result};
-use crate::lock::RwLock;
-use crate::printable::printable;
+use crate::diagnostics::printable::printable;
+use crate::os::lock::RwLock;
+use crate::types::error::{Code, Error, Result};
 
 /// The longest message of a record.
 const RECORD_BYTES_MAX: usize = 8 << 10;

@@ -19,11 +19,12 @@ use std::io::Write;
 
 use bytes::Bytes;
 
-pub use crate::message::AppliedEntry;
+pub use crate::types::message::AppliedEntry;
 
-use crate::cancellation::Cancellation;
-use crate::ids::Index;
+use crate::types::cancellation::Cancellation;
+use crate::types::ids::Index;
 
+pub mod folder;
 pub(crate) mod lent;
 mod request;
 mod snapshot_reader;

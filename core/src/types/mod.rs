@@ -1,0 +1,11 @@
+//! The types that all parts share. They do no I/O, and import nothing from the other parts.
+
+pub mod cancellation;
+pub mod chain;
+pub mod change;
+pub mod error;
+pub mod event;
+pub mod ids;
+pub mod message;
+pub mod status;
+pub mod storage;
