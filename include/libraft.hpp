@@ -63,7 +63,7 @@
  * ERRORS
  *
  * A call that can fail returns a Result, which is a value or an Error. `value()` throws the error
- * as the class that is named after its code, such as libraft::NotLeaderError. A program that is
+ * as a class that says what to do next, such as libraft::UnavailableError. A program that is
  * compiled with -fno-exceptions uses the same calls, and asks the Result:
  *
  *   auto applied = group.propose("hello").get();

@@ -46,7 +46,7 @@ pub use backup::Backup;
 struct ComingFrom;
 
 pub use cancellation::Cancellation;
-pub use error::{Code, Error, Leader, Outcome, Result};
+pub use error::{Code, Error, ErrorKind, Leader, Outcome, Result};
 pub use event::GroupEvent;
 pub use group::{BatchCompleter, Completer, Completion, Group};
 pub use machine::StateMachine;

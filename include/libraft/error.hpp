@@ -13,8 +13,8 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// Why a call failed. It is returned in a Result; and Result::value throws it, as the class that
-/// is named after its code: NotLeaderError, TimeoutError... Copying it never throws.
+/// Why a call failed. It is returned in a Result. Result::value throws it as a subclass that says
+/// what to do next, such as UnavailableError: see error_kinds.hpp. Copying it never throws.
 class Error : public std::exception {
  public:
   /// An error of the program's own, such as a state machine returns: Outcome::rejected.
@@ -61,7 +61,7 @@ class Error : public std::exception {
   }
 
 #if LIBRAFT_EXCEPTIONS
-  /// Throws it, as the class that is named after its code.
+  /// Throws it as the subclass that its code and outcome select.
   [[noreturn]] void raise() const;
 #endif
 
@@ -87,6 +87,6 @@ class Error : public std::exception {
 
 LIBRAFT_NAMESPACE_END
 
-#include "code_errors.hpp"
+#include "error_kinds.hpp"
 
 #endif

@@ -378,8 +378,8 @@ TEST_CASE("whatever is thrown, it stays on this side of the boundary") {
       {[] { throw 42; }, "int: not a std::exception"},
       {[] { throw "a text"; }, "char const*: a text"},
       {[] { throw std::string("caf\xe9"); }, "caf?"},
-      {[] { throw libraft::BusyError(libraft::Error(Code::busy, "later")); },
-       "answered 203: libraft::BusyError: later"},
+      {[] { throw libraft::UnavailableError(libraft::Error(Code::busy, "later")); },
+       "answered 203: libraft::UnavailableError: later"},
   };
   for (const auto &[thrower, text] : throwers) {
     auto machine = std::make_shared<Memory>();

@@ -83,18 +83,23 @@ TEST_CASE("a batch holds its entries one behind the other") {
 }
 
 #if LIBRAFT_EXCEPTIONS
-TEST_CASE("the value of a failed call is its error, thrown as the class of its code") {
+TEST_CASE("the value of a failed call is its error, thrown as the class of its kind") {
   const libraft::Result<int> result = libraft::Error(libraft::Code::not_leader, "ask another");
   CHECK_THROWS_AS(result.value(), libraft::NotLeaderError);
   CHECK_THROWS_AS(*result, libraft::Error);
   CHECK_THROWS_WITH(result.value(), "ask another");
   const libraft::Result<void> nothing = libraft::Error(libraft::Code::timeout, "late");
-  CHECK_THROWS_AS(nothing.value(), libraft::TimeoutError);
+  CHECK_THROWS_AS(nothing.value(), libraft::UnavailableError);
+  // Without an error object, the outcome is unknown.
+  CHECK_THROWS_AS(libraft::Error::copy(nullptr, LIBRAFT_ERR_TIMEOUT).raise(),
+                  libraft::OutcomeUnknownError);
+  CHECK_THROWS_AS(libraft::Error::copy(nullptr, LIBRAFT_ERR_APPLY_FAILED).raise(),
+                  libraft::StateMachineError);
   const libraft::Error newer(static_cast<libraft::Code>(999), "of a newer library");
   CHECK_THROWS_AS(newer.raise(), libraft::Error);
 }
 
-TEST_CASE("every code of the library is thrown as a class of its own") {
+TEST_CASE("every code of the library is thrown as one of the subclasses") {
   int codes = 0;
   for (std::int32_t number = 1; number < 1000; ++number) {
     const std::string name = libraft_code_name(number);

@@ -1,13 +1,19 @@
 //! C++: the structs, enums and classes of `include/libraft/`, and their conversions from and to those of C.
 
-use crate::model::{Enum, Events, Field, Interface, Kind, Struct, Value};
-use crate::text::{constant_case, sentences, snake_case, wrap, Spelling, Text};
+use crate::model::{Enum, ErrorKind, Events, Field, Interface, Kind, Struct, Value};
+use crate::text::{constant_case, exception_text, sentences, snake_case, wrap, Spelling, Text};
 use crate::Written;
 
 pub fn files(interface: &Interface) -> Vec<Written> {
     vec![
         header("code", "error", &["cstdint", "string"], &["config"], &codes(interface)),
-        header("code_errors", "error", &["utility"], &["error"], &error_classes(&interface.codes)),
+        header(
+            "error_kinds",
+            "error",
+            &["utility"],
+            &["error"],
+            &error_classes(&interface.error_kinds),
+        ),
         header(
             "options",
             "options",
@@ -86,22 +92,26 @@ fn codes(interface: &Interface) -> String {
         + &plain_struct(interface.part("Leader"))
 }
 
-/// One exception class for each code, and `Error::raise`, which throws the class of an error's
-/// code.
-fn error_classes(codes: &Enum) -> String {
+/// One exception class for each kind of error, and `Error::raise`, which selects the class.
+fn error_classes(kinds: &[ErrorKind]) -> String {
     let mut out = String::new();
-    for code in &codes.values {
-        let class = format!("{}Error", code.name);
-        out += &comment(&spelled(&code.text), "");
+    for kind in kinds {
+        let class = format!("{}Error", kind.name);
+        out += &comment(&exception_text(kind, &Cpp), "");
         out += &format!(
             "class {class} final : public Error {{\n public:\n  \
              explicit {class}(Error error) : Error(std::move(error)) {{}}\n}};\n\n"
         );
     }
     out += "#if LIBRAFT_EXCEPTIONS\n[[noreturn]] inline void Error::raise() const {\n  switch (code()) {\n";
-    for code in &codes.values {
-        let name = snake_case(&code.name);
-        out += &format!("    case Code::{name}:\n      throw {}Error(*this);\n", code.name);
+    for kind in kinds {
+        for code in &kind.codes {
+            out += &format!("    case {}:\n", Cpp.code(code));
+        }
+        if kind.depends_on_outcome {
+            out += "      if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);\n";
+        }
+        out += &format!("      throw {}Error(*this);\n", kind.name);
     }
     out + "    case Code::ok:\n      break;\n  }\n  throw *this;\n}\n#endif\n\n"
 }

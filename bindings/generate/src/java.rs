@@ -3,8 +3,10 @@
 //!
 //! The files are formatted as `google-java-format --aosp` would do it.
 
-use crate::model::{Enum, EnumValue, Events, Field, Interface, Kind, Struct};
-use crate::text::{camel_case, constant_case, sentences, wrap, wrap_hanging, Spelling, Text};
+use crate::model::{Enum, EnumValue, ErrorKind, Events, Field, Interface, Kind, Struct};
+use crate::text::{
+    camel_case, constant_case, exception_text, sentences, wrap, wrap_hanging, Spelling, Text,
+};
 use crate::Written;
 
 mod native;
@@ -31,9 +33,9 @@ pub fn files(interface: &Interface) -> Vec<Written> {
     let outcomes: Vec<&EnumValue> =
         interface.outcomes.values.iter().filter(|value| value.name != "Applied").collect();
     files.push(file("Outcome", "error", &enumeration(&interface.outcomes, outcomes)));
-    files.push(file("ErrorCode", "error", &codes(&interface.codes)));
-    for code in &interface.codes.values {
-        files.push(file(&exception(&code.name), "error", &exception_class(code)));
+    files.push(file("ErrorCode", "error", &codes(interface)));
+    for kind in &interface.error_kinds {
+        files.push(file(&format!("{}Exception", kind.name), "error", &exception_class(kind)));
     }
     files.push(file("GroupListener", "event", &listener(&interface.events)));
     files.push(file("EventReader", "event", &event_reader(&interface.events)));
@@ -53,7 +55,6 @@ fn file(class: &str, from: &str, body: &str) -> Written {
         ("java.util", "Optional"),
         ("java.util", "OptionalLong"),
         ("java.util", "UUID"),
-        ("java.util.function", "Function"),
     ];
     let is_word = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     let imports: String = packages
@@ -77,25 +78,12 @@ impl Spelling for Java {
         format!("{{@code {}}}", camel_case(name.strip_suffix("_ms").unwrap_or(name)))
     }
     fn code(&self, name: &str) -> String {
-        format!("{{@link {}}}", exception(name))
+        format!("{{@link ErrorCode#{}}}", constant_case(name))
     }
 }
 
 fn spelled(text: &Text) -> String {
     text.spelled(&Java)
-}
-
-/// The name of a code's exception. Three codes get other names, so that programs do not confuse
-/// them with `java.util.concurrent.TimeoutException`, `java.io.SyncFailedException` and
-/// `java.io.IOException`.
-fn exception(code: &str) -> String {
-    let name = match code {
-        "Timeout" => "TimedOut",
-        "SyncFailed" => "MachineSyncFailed",
-        "Io" => "DiskIo",
-        other => other,
-    };
-    format!("{name}Exception")
 }
 
 fn name(field: &Field) -> String {
@@ -193,31 +181,40 @@ fn enumeration<'a>(of: &Enum, values: impl IntoIterator<Item = &'a EnumValue>) -
     )
 }
 
-fn codes(codes: &Enum) -> String {
-    let text = "Each has an exception of its own. The numbers are the same in every language, and never change.";
-    let mut out = comment(&sentences(&[&spelled(&codes.text), text]), &[], "");
+fn codes(interface: &Interface) -> String {
+    let text = "The numbers are the same in every language, and never change.";
+    let mut out = comment(&sentences(&[&spelled(&interface.codes.text), text]), &[], "");
     out += "public enum ErrorCode {\n";
-    let constants: Vec<String> = codes
-        .values
-        .iter()
-        .map(|code| {
-            let (name, exception) = (constant_case(&code.name), exception(&code.name));
-            let text = comment(&spelled(&code.text), &[], "    ");
-            format!("{text}    {name}({}, {exception}::new)", code.number)
-        })
-        .collect();
-    out += &constants.join(",\n");
-    out + CODE_METHODS
+    let constant = |code: &EnumValue| {
+        let text = comment(&spelled(&code.text), &[], "    ");
+        format!("{text}    {}({})", constant_case(&code.name), code.number)
+    };
+    out += &interface.codes.values.iter().map(constant).collect::<Vec<_>>().join(",\n");
+    out += CODE_METHODS;
+    for kind in &interface.error_kinds {
+        let codes: Vec<String> = kind.codes.iter().map(|code| constant_case(code)).collect();
+        let labels = format!("case {} ->", codes.join(", "));
+        out += &wrap_hanging(&labels, [&" ".repeat(12), &" ".repeat(20)], WIDTH);
+        let indent = " ".repeat(20);
+        let new = format!("new {}Exception(details);\n", kind.name);
+        out += &match kind.depends_on_outcome {
+            true => format!(
+                "{indent}unknown\n{indent}        ? new OutcomeUnknownException(details)\n\
+                 {indent}        : {new}"
+            ),
+            false => format!("{indent}{new}"),
+        };
+    }
+    out + "        };\n    }\n}\n"
 }
 
+/// The methods of `ErrorCode`, up to the cases of the last one.
 const CODE_METHODS: &str = ";
 
     private final int number;
-    private final Function<ErrorDetails, LibraftException> exception;
 
-    ErrorCode(int number, Function<ErrorDetails, LibraftException> exception) {
+    ErrorCode(int number) {
         this.number = number;
-        this.exception = exception;
     }
 
     /**
@@ -239,35 +236,19 @@ const CODE_METHODS: &str = ";
     }
 
     LibraftException exception(ErrorDetails details) {
-        return exception.apply(details);
-    }
-}
+        boolean unknown = details.outcome() == Outcome.UNKNOWN;
+        return switch (this) {
 ";
 
-fn exception_class(code: &EnumValue) -> String {
-    let class = exception(&code.name);
-    let constructor = if code.name == "NoSpace" { NO_SPACE_CONSTRUCTOR } else { "" };
-    let tags = [format!("@see ErrorCode#{}", constant_case(&code.name))];
-    comment(&spelled(&code.text), &tags, "")
+fn exception_class(kind: &ErrorKind) -> String {
+    let class = format!("{}Exception", kind.name);
+    comment(&exception_text(kind, &Java), &[], "")
         + &format!(
             "public final class {class} extends LibraftException {{\n\
              \x20   private static final long serialVersionUID = 1L;\n\n\
-             \x20   {class}(ErrorDetails details) {{\n        super(details);\n    }}\n{constructor}}}\n"
+             \x20   {class}(ErrorDetails details) {{\n        super(details);\n    }}\n}}\n"
         )
 }
-
-/// Storages of the program throw this exception, so that the library frees space.
-const NO_SPACE_CONSTRUCTOR: &str = "
-    /**
-     * For a {@link Storage} that has no space. The library then removes what it can spare, and puts the
-     * object again.
-     *
-     * @param message what is full
-     */
-    public NoSpaceException(String message) {
-        super(new ErrorDetails(ErrorCode.NO_SPACE, Outcome.REJECTED, false, message, null, null));
-    }
-";
 
 /// One method for each kind of event.
 fn listener(events: &Events) -> String {

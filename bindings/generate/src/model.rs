@@ -14,6 +14,7 @@ pub struct Interface {
     pub enums: Vec<Enum>,
     pub codes: Enum,
     pub outcomes: Enum,
+    pub error_kinds: Vec<ErrorKind>,
     pub events: Events,
 }
 
@@ -88,6 +89,17 @@ pub struct EnumValue {
     pub name: String,
     pub number: i32,
     pub text: Text,
+}
+
+/// A variant of the core's `ErrorKind`. It becomes an exception class.
+pub struct ErrorKind {
+    /// In CamelCase, without a suffix: `NotLeader`.
+    pub name: String,
+    pub text: Text,
+    /// The codes of this kind, in CamelCase.
+    pub codes: Vec<String>,
+    /// Whether these codes have the kind `OutcomeUnknown` if the call may have taken effect.
+    pub depends_on_outcome: bool,
 }
 
 pub struct Events {

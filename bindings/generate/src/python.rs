@@ -2,9 +2,9 @@
 //! to and from them in `bindings/python/src/interface/`, and the stub, which describes the native
 //! half to editors.
 
-use crate::model::{Enum, Events, Field, Interface, Kind, Struct, Value};
+use crate::model::{Enum, ErrorKind, Events, Field, Interface, Kind, Struct, Value};
 use crate::read::Result;
-use crate::text::{constant_case, sentences, snake_case, wrap, Spelling, Text};
+use crate::text::{constant_case, exception_text, sentences, snake_case, wrap, Spelling, Text};
 use crate::Written;
 
 mod native;
@@ -16,18 +16,7 @@ pub use stub::stub;
 const WIDTH: usize = 100;
 
 /// The builtin base classes of exceptions. Programs can catch errors by these classes too.
-const BUILTINS: &[(&str, &str)] = &[
-    ("InvalidArgument", "ValueError"),
-    ("InvalidUtf8", "ValueError"),
-    ("EmptyProposal", "ValueError"),
-    ("TooLarge", "ValueError"),
-    ("Timeout", "builtins.TimeoutError"),
-    ("Io", "OSError"),
-    ("NoSpace", "OSError"),
-    ("PermissionDenied", "PermissionError"),
-    ("AddressInUse", "OSError"),
-    ("AddressInvalid", "ValueError"),
-];
+const BUILTINS: &[(&str, &str)] = &[("Usage", "ValueError"), ("Operational", "OSError")];
 
 pub fn files(interface: &Interface) -> Vec<Written> {
     let python = |name: &str, from: &str, content: String| Written {
@@ -39,7 +28,7 @@ pub fn files(interface: &Interface) -> Vec<Written> {
     };
     let mut files = vec![
         python("codes", "error", codes(interface)),
-        python("exceptions", "error", exceptions(&interface.codes)),
+        python("exceptions", "error", exceptions(&interface.error_kinds)),
         python("status", "status", statuses(interface)),
         python("events", "event", events(&interface.events)),
     ];
@@ -54,7 +43,7 @@ impl Spelling for Python {
         format!("`{name}`")
     }
     fn code(&self, name: &str) -> String {
-        format!("{name}Error")
+        format!("Code.{}", constant_case(name))
     }
 }
 
@@ -159,34 +148,21 @@ fn annotation(kind: Kind) -> &'static str {
     }
 }
 
-fn exceptions(codes: &Enum) -> String {
-    let mut names = Vec::new();
-    let mut classes = String::new();
-    let mut class = |name: String, bases: String, text: &str, code: &str| {
-        classes += &format!("\n\nclass {name}({bases}):\n{}", docstring(text, "    "));
-        if !code.is_empty() {
-            classes += &format!("\n    code = Code.{code}\n");
-        }
-        names.push(name);
+fn exceptions(kinds: &[ErrorKind]) -> String {
+    let mut out = "\"\"\"The exceptions, by what the caller does next.\"\"\"\n\n\
+        from libraft.errors import Error\n"
+        .to_string();
+    let mut class = |name: &str, bases: &str, text: &str| {
+        out += &format!("\n\nclass {name}Error({bases}):\n{}", docstring(text, "    "));
     };
-    for code in &codes.values {
-        let builtin = BUILTINS.iter().find(|(name, _)| *name == code.name);
+    for kind in kinds {
+        let builtin = BUILTINS.iter().find(|(name, _)| *name == kind.name);
         let bases = builtin.map_or("Error".to_string(), |(_, builtin)| format!("Error, {builtin}"));
-        let name = Python.code(&code.name);
-        class(name.clone(), bases, &spelled(&code.text), &constant_case(&code.name));
-        if code.name == "InvalidArgument" {
-            let bases = format!("{name}, TypeError");
-            let text = "An argument is of the wrong type, or missing.";
-            class("ArgumentTypeError".to_string(), bases, text, "");
-        }
+        class(&kind.name, &bases, &exception_text(kind, &Python));
     }
-    names.sort();
-    let names: String = names.iter().map(|name| format!("    \"{name}\",\n")).collect();
-    format!(
-        "\"\"\"The exceptions: one for each code.\"\"\"\n\nimport builtins\n\n\
-         from libraft.codes import Code\nfrom libraft.errors import Error\n\n\
-         __all__ = [\n{names}]\n{classes}"
-    )
+    let text = "A UsageError for an argument that has the wrong type, or is missing.";
+    class("ArgumentType", "UsageError, TypeError", text);
+    out
 }
 
 fn statuses(interface: &Interface) -> String {

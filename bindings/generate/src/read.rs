@@ -6,9 +6,11 @@ use std::path::Path;
 
 use syn::parse::{Parse, ParseStream};
 use syn::punctuated::Punctuated;
-use syn::{Attribute, Expr, Fields, File, Ident, ImplItem, Item, Lit, Token, Type};
+use syn::{Attribute, Expr, Fields, File, Ident, ImplItem, Item, Lit, Pat, Token, Type};
 
-use crate::model::{Enum, EnumValue, EventKind, Events, Field, Interface, Kind, Struct, Value};
+use crate::model::{
+    Enum, EnumValue, ErrorKind, EventKind, Events, Field, Interface, Kind, Struct, Value,
+};
 use crate::text::Text;
 
 /// The error text says what is wrong with the source, for the person who changed it.
@@ -31,6 +33,7 @@ pub fn read(root: &Path) -> Result<Interface> {
         enums: vec![status.enumeration("Role")?, status.enumeration("MemberRole")?],
         codes: error.enumeration("Code")?,
         outcomes: error.enumeration("Outcome")?,
+        error_kinds: error.error_kinds()?,
         events: event.events()?,
     })
 }
@@ -139,6 +142,48 @@ impl Source {
         let number = variant.discriminant.as_ref().and_then(|(_, number)| self.number(number));
         let number = number.and_then(|number| i32::try_from(number).ok());
         number.ok_or_else(|| self.missing(&format!("{place} needs a number: C sees it")))
+    }
+
+    /// The variants of `ErrorKind`, each with the codes that `Code::kind` maps to it.
+    fn error_kinds(&self) -> Result<Vec<ErrorKind>> {
+        let arms = self.match_arms("Code", "kind");
+        let arms = arms.ok_or_else(|| self.missing("Code::kind must be a single `match`"))?;
+        let failures = self.constant_array("FAILURE_KINDS");
+        let failures = failures.ok_or_else(|| self.missing("there is no FAILURE_KINDS"))?;
+        let kinds = self.enumeration("ErrorKind")?.values.into_iter().map(|kind| {
+            let own = arms.iter().filter(|arm| is_variant(&arm.body, &kind.name));
+            let is_failure = failures.iter().any(|failure| is_variant(failure, &kind.name));
+            ErrorKind {
+                codes: own.flat_map(|arm| variants(&arm.pat)).collect(),
+                depends_on_outcome: !is_failure && kind.name != "OutcomeUnknown",
+                name: kind.name,
+                text: kind.text,
+            }
+        });
+        let kinds: Vec<ErrorKind> = kinds.collect();
+        for code in self.enumeration("Code")?.values {
+            if !kinds.iter().any(|kind| kind.codes.contains(&code.name)) {
+                return Err(self.missing(&format!("Code::kind does not name {}", code.name)));
+            }
+        }
+        Ok(kinds)
+    }
+
+    /// The arms of a method whose body is a `match`.
+    fn match_arms(&self, owner: &str, method: &str) -> Option<&[syn::Arm]> {
+        let mut members = self.file.items.iter().flat_map(|item| match item {
+            Item::Impl(block) if is_type(&block.self_ty, owner) => block.items.as_slice(),
+            _ => &[],
+        });
+        members.find_map(|member| match member {
+            ImplItem::Fn(found) if found.sig.ident == method => {
+                match found.block.stmts.as_slice() {
+                    [syn::Stmt::Expr(Expr::Match(body), _)] => Some(body.arms.as_slice()),
+                    _ => None,
+                }
+            }
+            _ => None,
+        })
     }
 
     fn events(&self) -> Result<Events> {
@@ -422,6 +467,28 @@ fn literal_text(expression: &Expr) -> Option<String> {
             _ => None,
         },
         _ => None,
+    }
+}
+
+/// Whether an expression is the variant `name` of an enum, with or without braces around it.
+fn is_variant(expression: &Expr, name: &str) -> bool {
+    match expression {
+        Expr::Path(path) => path.path.segments.last().is_some_and(|last| last.ident == name),
+        Expr::Block(block) => {
+            matches!(&block.block.stmts[..], [syn::Stmt::Expr(inner, _)] if is_variant(inner, name))
+        }
+        _ => false,
+    }
+}
+
+/// The variants that a pattern such as `Code::Busy | Code::Timeout` names.
+fn variants(pattern: &Pat) -> Vec<String> {
+    match pattern {
+        Pat::Or(alternatives) => alternatives.cases.iter().flat_map(variants).collect(),
+        Pat::Path(path) => {
+            Vec::from_iter(path.path.segments.last().map(|last| last.ident.to_string()))
+        }
+        _ => Vec::new(),
     }
 }
 

@@ -3,7 +3,7 @@
 //! A doc comment of the core may name options, fields and callbacks in backticks, and codes as links:
 //! ``[`Code::Busy`]``. Each language spells both in its own way.
 
-use crate::model::Interface;
+use crate::model::{ErrorKind, Interface};
 
 /// The text of a doc comment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +60,18 @@ impl Text {
         }
         line
     }
+}
+
+/// The documentation of an exception class: what to do, and the codes that it may have.
+pub fn exception_text(kind: &ErrorKind, spelling: &dyn Spelling) -> String {
+    let codes: Vec<String> = kind.codes.iter().map(|code| spelling.code(code)).collect();
+    let others = match kind.name.as_str() {
+        "OutcomeUnknown" => {
+            format!(", or that of another cause, such as {}", spelling.code("Timeout"))
+        }
+        _ => String::new(),
+    };
+    format!("{} Codes: {}{others}.", kind.text.spelled(spelling), codes.join(", "))
 }
 
 /// The callbacks and methods that error messages name, besides the options.

@@ -17,8 +17,8 @@ use crate::storage::storage;
 /// Blocks while the archive is read; other threads continue.
 ///
 /// Raises:
-///     CorruptedError: The backup is damaged; the message names the object.
-///     InvalidArgumentError: Several clusters have backups of such a group in the archive.
+///     OperationalError: The backup is damaged (Code.CORRUPTED); the message names the object.
+///     UsageError: Several clusters have backups of such a group in the archive.
 ///     Error: The archive failed.
 #[pyfunction]
 #[pyo3(

@@ -4,7 +4,7 @@ use libraft::machine::MachineError;
 use libraft::{Code, Error};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::PyDict;
+use pyo3::types::{IntoPyDict, PyDict};
 
 use crate::interface;
 
@@ -18,10 +18,11 @@ pub fn to_exception(py: Python<'_>, error: &Error) -> PyErr {
 
 /// The exception object for an error of the core, not raised yet.
 pub fn new_exception<'py>(py: Python<'py>, error: &Error) -> PyResult<Bound<'py, PyAny>> {
-    // The class is named after the code: NotLeaderError.
-    let class = py.import("libraft.exceptions")?.getattr(format!("{:?}Error", error.code))?;
+    // The class is named after the kind: NotLeaderError.
+    let class = py.import("libraft.exceptions")?.getattr(format!("{:?}Error", error.kind()))?;
     let leader = error.leader.as_ref().map(|leader| interface::leader(py, leader)).transpose()?;
     let details = PyDict::new(py);
+    details.set_item("code", code(py, error.code)?)?;
     details.set_item("outcome", interface::outcome(py, error.outcome)?)?;
     details.set_item("retriable", error.retriable())?;
     details.set_item("leader", leader)?;
@@ -39,7 +40,11 @@ pub fn code(py: Python<'_>, code: Code) -> PyResult<Bound<'_, PyAny>> {
 pub fn wrong_type(py: Python<'_>, message: &str) -> PyErr {
     static NEW: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     let new = NEW.import(py, "libraft.exceptions", "ArgumentTypeError");
-    match new.and_then(|new| new.call1((message,))) {
+    let exception = new.and_then(|new| {
+        let details = [("code", code(py, Code::InvalidArgument)?)].into_py_dict(py)?;
+        new.call((message,), Some(&details))
+    });
+    match exception {
         Ok(exception) => PyErr::from_value(exception),
         Err(failure) => failure,
     }

@@ -66,8 +66,9 @@ impl NativeFuture {
     /// Returns the call's result, or raises its error. Blocks until the call is done; other threads
     /// continue.
     ///
-    /// Raises TimeoutError after `timeout` seconds; the call continues. Raises WouldDeadlockError
-    /// in a callback of a state machine, because the call may be waiting for that callback.
+    /// Raises TimeoutError after `timeout` seconds; the call continues. Fails with
+    /// Code.WOULD_DEADLOCK in a callback of a state machine, because the call may be waiting for
+    /// that callback.
     #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=None)")]
     pub fn result<'py>(
         &self,
@@ -135,7 +136,7 @@ impl NativeFuture {
         }
     }
 
-    /// Raises ForkedError in a forked child, where waiting for a lock might never end.
+    /// Fails with Code.FORKED in a forked child, where waiting for a lock might never end.
     #[staticmethod]
     fn _check_process(py: Python<'_>) -> PyResult<()> {
         interpreter::check_process().or_raise(py)

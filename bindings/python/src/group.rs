@@ -73,8 +73,8 @@ impl Group {
 
     /// Waits until the group has a leader and this node has applied what was committed before.
     ///
-    /// Returns a Future of None. It raises the group's failure if it has one, or TimeoutError after
-    /// `timeout` seconds.
+    /// Returns a Future of None. It raises the group's failure if it has one, or UnavailableError
+    /// after `timeout` seconds.
     #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=30.0)")]
     fn wait_ready(&self, py: Python<'_>, timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Future> {
         let timeout = timeout_of(timeout)?;
@@ -102,13 +102,11 @@ impl Group {
     /// A change of leadership delays a proposal, but does not make it fail.
     ///
     /// Raises:
-    ///     BusyError: Too much is pending. Wait for completions, or for `wait_for_room`.
-    ///     TimeoutError: It took longer than `proposal_timeout_ms`. The outcome may be unknown.
-    ///     OutcomeLostError: This node received a snapshot in place of the entry. The outcome is
-    ///         unknown.
-    ///     UnreachableError: It could not be sent to the leader, and later proposals were. It had
-    ///         no effect: propose it again.
-    ///     TooLargeError: The entry exceeds `proposal_bytes_max`.
+    ///     UnavailableError: It had no effect: propose it again. Code.BUSY means that too much is
+    ///         pending: first wait for completions, or for `wait_for_room`.
+    ///     OutcomeUnknownError: It may have been applied. For example, it took longer than
+    ///         `proposal_timeout_ms`, or this node received a snapshot in place of the entry.
+    ///     UsageError: The entry is empty, or exceeds `proposal_bytes_max`.
     fn propose(&self, py: Python<'_>, data: &Bound<'_, PyAny>) -> PyResult<Future> {
         let data = bytes(data, "a proposal")?;
         self.start(py, Value::Completion, |group, completer| {
@@ -120,7 +118,7 @@ impl Group {
     ///
     /// Either all entries are accepted or none. Returns a Future of a list with a Completion or an
     /// Error for each entry. Check each one: some entries of an accepted batch may still fail, for
-    /// example with BusyError when the leader has too much to do.
+    /// example with Code.BUSY when the leader has too much to do.
     ///
     /// The call itself raises the same errors as `propose`.
     fn propose_batch(&self, py: Python<'_>, entries: &Bound<'_, PyAny>) -> PyResult<Future> {
@@ -135,14 +133,14 @@ impl Group {
         Ok(Future(call))
     }
 
-    /// Waits after BusyError or NoSpaceError until it is worth proposing again.
+    /// Waits after Code.BUSY or Code.NO_SPACE until it is worth proposing again.
     ///
     /// Returns a Future of None. When it is done, there is room for the proposal that was refused
     /// last, and at least half of the limits on pending proposals is free. Nothing is reserved:
     /// others may propose first. A follower waits longer after each refusal by its leader.
     ///
-    /// The Future raises the group's failure if it has one, TimeoutError after `timeout` seconds,
-    /// or BusyError if 1,024 calls are waiting for room already.
+    /// The Future raises the group's failure if it has one. It raises UnavailableError after
+    /// `timeout` seconds, or if 1,024 calls are waiting for room already.
     #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=30.0)")]
     fn wait_for_room(
         &self,
@@ -174,10 +172,11 @@ impl Group {
     /// Returns a Future of the index from which on the new membership is in force.
     ///
     /// Raises:
-    ///     TimeoutError: Some members do not answer or have not caught up; the message names them.
     ///     NotLeaderError: Another node leads; `leader` says which, if it is known.
-    ///     MembershipBusyError: Another change is in progress.
-    ///     MembershipInvalidError: The change is impossible.
+    ///     UnavailableError: Another change is in progress (Code.MEMBERSHIP_BUSY), or the members
+    ///         that the message names do not answer or have not caught up (Code.TIMEOUT).
+    ///     OutcomeUnknownError: The change was proposed, and may still take effect.
+    ///     UsageError: The change is impossible.
     fn change_membership(&self, py: Python<'_>, changes: &Bound<'_, PyAny>) -> PyResult<Future> {
         let steps = steps(changes)?;
         self.start(py, index_of, |group, completer| group.change_membership(steps, completer))
@@ -208,8 +207,8 @@ impl Group {
     /// does no harm to the group, and the next one goes on from what the archive has.
     ///
     /// Raises:
-    ///     SaveFailedError: `save_snapshot` or `prepare_snapshot` failed.
-    ///     FormingError: This node has no state of the group yet.
+    ///     StateMachineError: `save_snapshot` or `prepare_snapshot` failed.
+    ///     UnavailableError: This node has no state of the group yet.
     ///     Error: The archive failed.
     fn backup(&self, py: Python<'_>, archive: &Bound<'_, PyAny>) -> PyResult<Future> {
         interpreter::check_process().or_raise(py)?;

@@ -54,11 +54,10 @@ impl Node {
     #[doc = open_options!()]
     ///
     /// Raises:
-    ///     InvalidArgumentError: An option is missing or wrong; the message says which.
-    ///     DirectoryInUseError: The data directory is open already, here or in another process.
-    ///     AddressInUseError: The address to listen on is in use.
-    ///     Error: The data directory cannot be used: see WrongIdentityError, CorruptedError,
-    ///         NewerFormatError, PermissionDeniedError, NoSpaceError and IoError.
+    ///     UsageError: An option is missing or wrong; the message says which.
+    ///     OperationalError: The address to listen on is in use, or the data directory cannot be
+    ///         used: it is open already, belongs to another node, is damaged or is not writable.
+    ///     UnavailableError: The disk is full.
     #[classmethod]
     #[pyo3(signature = (**options), text_signature = None)]
     fn open(
@@ -83,8 +82,7 @@ impl Node {
     #[doc = start_group_options!()]
     ///
     /// Raises:
-    ///     InvalidArgumentError: An option is wrong; the message says which.
-    ///     GroupExistsError: The group runs on this node already.
+    ///     UsageError: An option is wrong, or the group runs on this node already.
     ///     ClosedError: The node is closed.
     #[pyo3(signature = (group_id, machine, **options), text_signature = None)]
     fn start_group(
@@ -114,10 +112,9 @@ impl Node {
     /// Returns a Future of None, which is done when the deletion is durable.
     ///
     /// Raises:
-    ///     GroupNotFoundError: This node has no data of the group.
-    ///     GroupExistsError: The group runs on this node.
-    ///     MembershipInvalidError: The group has formed, so its other members may rely on the data
-    ///         of this node.
+    ///     UsageError: This node has no data of the group (Code.GROUP_NOT_FOUND), or the group runs
+    ///         here (Code.GROUP_EXISTS), or it has formed, so that its other members may rely on
+    ///         the data of this node (Code.MEMBERSHIP_INVALID).
     fn forget_group(&self, py: Python<'_>, group_id: &Bound<'_, PyAny>) -> PyResult<Future> {
         let group_id = number(group_id, "`group_id`")?;
         interpreter::check_process().or_raise(py)?;
@@ -177,7 +174,7 @@ impl Node {
     ///     credentials: A `ClusterKey` or a `Certificate`.
     ///
     /// Raises:
-    ///     InvalidArgumentError: The credentials cannot work, or the node was opened without any.
+    ///     UsageError: The credentials cannot work, or the node was opened without any.
     ///         Then nothing changes.
     fn set_credentials(&self, py: Python<'_>, credentials: &Bound<'_, PyAny>) -> PyResult<()> {
         let parts = credentials.call_method0("_parts").map_err(|_| {
@@ -211,7 +208,7 @@ impl Node {
     ///
     /// Blocks until running callbacks have returned; other threads continue. In a callback, or in a
     /// coroutine on the event loop that callbacks run on, this begins to close the node and raises
-    /// WouldDeadlockError: use `aclose` there.
+    /// UsageError: use `aclose` there.
     ///
     /// If a failed callback has stopped a group and no call has raised the failure, this raises it.
     /// The node is closed all the same.

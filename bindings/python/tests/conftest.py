@@ -42,6 +42,16 @@ class Counter(libraft.StateMachine):
         self.destroyed += 1
 
 
+@contextlib.contextmanager
+def fails(
+    code: libraft.Code, match: str | None = None
+) -> Iterator[pytest.ExceptionInfo[libraft.Error]]:
+    """Like `pytest.raises`, for an error with this code."""
+    with pytest.raises(libraft.Error, match=match) as caught:
+        yield caught
+    assert caught.value.code == code, caught.value
+
+
 @pytest.fixture
 def open_node(tmp_path: Path) -> Iterator[OpenNode]:
     """Opens nodes below the test's folder, and closes them after the test."""

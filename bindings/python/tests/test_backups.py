@@ -5,7 +5,7 @@ import dataclasses
 
 import libraft
 import pytest
-from conftest import ALONE, TIMEOUT_S, Counter, OpenNode
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails
 from test_storages import Large, Memory
 
 
@@ -48,7 +48,7 @@ def test_a_damaged_backup_is_found_out(large: libraft.Group) -> None:
     backed_up(large, archive, 1)
     (block,) = archive.blocks()
     archive.objects[block] = archive.objects[block][:-1] + b"?"
-    with pytest.raises(libraft.CorruptedError, match=f"{block} in Memory is damaged"):
+    with fails(libraft.Code.CORRUPTED, match=f"{block} in Memory is damaged"):
         libraft.find_backup(archive, 1, verify=True)
 
 

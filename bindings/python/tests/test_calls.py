@@ -9,7 +9,7 @@ import time
 
 import libraft
 import pytest
-from conftest import TIMEOUT_S, Counter
+from conftest import TIMEOUT_S, Counter, fails
 
 
 def test_a_proposal_completes_with_index_term_and_what_apply_returned(group: libraft.Group) -> None:
@@ -40,7 +40,7 @@ def test_a_batch_completes_once_with_a_result_for_each_entry_in_order(group: lib
 
 def test_entries_of_a_batch_that_fail_are_errors_in_its_list(group: libraft.Group) -> None:
     results = group.propose_batch([b"good", b"raise"]).result()
-    assert all(isinstance(result, libraft.ApplyFailedError) for result in results)
+    assert all(isinstance(result, libraft.StateMachineError) for result in results)
 
 
 def test_futures_can_be_awaited_more_than_once_and_by_many(group: libraft.Group) -> None:
@@ -134,7 +134,7 @@ def test_result_takes_a_timeout_and_the_call_goes_on(
     assert future.result(TIMEOUT_S).result == struct.pack("<Q", 1)
     assert future.exception() is None
     assert future.done()
-    with pytest.raises(libraft.InvalidArgumentError):
+    with fails(libraft.Code.INVALID_ARGUMENT):
         future.result(float("nan"))
     with pytest.raises(libraft.ArgumentTypeError):
         future.result("soon")  # type: ignore[arg-type]
@@ -190,7 +190,7 @@ def test_too_much_pending_is_refused_at_once_and_accepted_later(
     held = threading.Event()
     counter.before_apply = lambda: held.wait(TIMEOUT_S)
     futures = [group.propose(b"x") for _ in range(2)]
-    with pytest.raises(libraft.BusyError) as caught:
+    with fails(libraft.Code.BUSY) as caught:
         group.propose(b"y")
     assert caught.value.retriable
     assert caught.value.outcome == libraft.Outcome.REJECTED
@@ -214,14 +214,15 @@ def test_a_blocking_wait_inside_a_callback_is_refused(
 
     counter.before_apply = wait_inside
     group.propose(b"x").result()
-    assert isinstance(inside[0], libraft.WouldDeadlockError)
+    assert isinstance(inside[0], libraft.UsageError)
+    assert inside[0].code == libraft.Code.WOULD_DEADLOCK
 
 
 def test_errors_are_raised_anew_for_each_who_asks(group: libraft.Group) -> None:
     future = group.propose(b"raise")
-    with pytest.raises(libraft.ApplyFailedError) as first:
+    with fails(libraft.Code.APPLY_FAILED) as first:
         future.result()
-    with pytest.raises(libraft.ApplyFailedError) as second:
+    with fails(libraft.Code.APPLY_FAILED) as second:
         future.result()
     assert first.value is not second.value
-    assert isinstance(future.exception(), libraft.ApplyFailedError)
+    assert isinstance(future.exception(), libraft.StateMachineError)

@@ -1,22 +1,35 @@
 """Errors: their classes, their codes, and their builtin base classes."""
 
 import ast
-import builtins
+import pickle
 import re
 from pathlib import Path
 
 import libraft
 import pytest
+from conftest import fails
 
 TOP = Path(__file__).resolve().parents[3]
 
 
-def test_every_code_has_its_class() -> None:
-    for code in libraft.Code:
-        found = getattr(libraft, code.name.title().replace("_", "") + "Error")
-        assert issubclass(found, libraft.Error)
-        assert found.code == code
-        assert found.__doc__
+def test_the_classes_say_what_to_do_next() -> None:
+    assert {found.__name__ for found in libraft.Error.__subclasses__()} == {
+        "UsageError",
+        "UnavailableError",
+        "NotLeaderError",
+        "OutcomeUnknownError",
+        "ClosedError",
+        "StateMachineError",
+        "OperationalError",
+        "InternalError",
+    }
+
+
+@pytest.mark.parametrize("kind", libraft.Error.__subclasses__())
+def test_an_error_can_be_pickled(kind: type[libraft.Error]) -> None:
+    error = kind("late", code=libraft.Code.TIMEOUT, outcome=libraft.Outcome.UNKNOWN)
+    copy = pickle.loads(pickle.dumps(error))
+    assert (type(copy), str(copy), vars(copy)) == (kind, "late", vars(error))
 
 
 def without_text(file: Path) -> list[str]:
@@ -40,10 +53,9 @@ def test_every_field_and_value_has_documentation(name: str) -> None:
 
 
 def test_they_are_what_python_calls_such_errors() -> None:
-    assert issubclass(libraft.TimeoutError, builtins.TimeoutError)
-    assert issubclass(libraft.InvalidArgumentError, ValueError)
+    assert issubclass(libraft.UsageError, ValueError)
     assert issubclass(libraft.ArgumentTypeError, TypeError)
-    assert issubclass(libraft.PermissionDeniedError, PermissionError)
+    assert issubclass(libraft.OperationalError, OSError)
     assert str(libraft.Outcome.UNKNOWN) == "unknown"
 
 
@@ -89,17 +101,17 @@ def test_batches_of_the_wrong_type_are_refused(group: libraft.Group, entries: ob
 
 
 def test_sizes_that_cannot_be_are_refused(group: libraft.Group) -> None:
-    with pytest.raises(libraft.EmptyProposalError):
+    with fails(libraft.Code.EMPTY_PROPOSAL):
         group.propose(b"")
-    with pytest.raises(libraft.EmptyProposalError):
+    with fails(libraft.Code.EMPTY_PROPOSAL):
         group.propose_batch([])
-    with pytest.raises(libraft.EmptyProposalError):
+    with fails(libraft.Code.EMPTY_PROPOSAL):
         group.propose_batch([b"good", b""])
-    with pytest.raises(libraft.TooLargeError, match="proposal_bytes_max"):
+    with fails(libraft.Code.TOO_LARGE, match="proposal_bytes_max"):
         group.propose(bytes((8 << 20) + 1))
-    with pytest.raises(libraft.InvalidArgumentError, match="`to` must be between 0 and"):
+    with fails(libraft.Code.INVALID_ARGUMENT, match="`to` must be between 0 and"):
         group.transfer_leadership(1 << 64)
-    with pytest.raises(libraft.UnknownMemberError):
+    with fails(libraft.Code.UNKNOWN_MEMBER):
         group.transfer_leadership(9).result()
 
 

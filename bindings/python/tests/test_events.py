@@ -53,7 +53,7 @@ def test_a_failure_is_an_event(group: libraft.Group) -> None:
     events = group.events()
     group.propose(b"raise").exception()
     until(events, lambda event: event.kind == EventKind.FAILED)
-    assert isinstance(group.status().failure, libraft.ApplyFailedError)
+    assert isinstance(group.status().failure, libraft.StateMachineError)
 
 
 def test_any_number_may_listen_and_one_that_stops_is_no_burden(group: libraft.Group) -> None:

@@ -178,7 +178,7 @@ def load():
     while True:
         try:
             group.propose(b"x").result()
-        except libraft.ClosedError:
+        except (libraft.ClosedError, libraft.OutcomeUnknownError):
             entered.wait(0.001)
 for _ in range(4):
     threading.Thread(target=load, daemon=True).start()
@@ -222,8 +222,8 @@ if child == 0:
     def refused(call):
         try:
             call()
-        except libraft.ForkedError:
-            return True
+        except libraft.UsageError as error:
+            return error.code == libraft.Code.FORKED
         return False
     calls = [
         lambda: group.propose(b"y"), lambda: group.propose_batch([b"y"]), group.read_index,

@@ -11,7 +11,7 @@ from typing import Any
 
 import libraft
 import pytest
-from conftest import ALONE, TIMEOUT_S, Counter, OpenNode
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails
 
 
 class Shared(libraft.ConcurrentStateMachine["list[bytes]"]):
@@ -162,7 +162,7 @@ def test_an_on_disk_machine_says_how_far_it_is_and_is_not_shown_the_rest_again(
 def test_an_on_disk_machine_beyond_the_log_is_refused(open_node: OpenNode, tmp_path: Path) -> None:
     (tmp_path / "state").write_bytes(b"1000 1000")
     group = open_node().start_group(1, Filed(tmp_path / "state"), initial_members=ALONE)
-    with pytest.raises(libraft.MachineAheadError):
+    with fails(libraft.Code.MACHINE_AHEAD):
         group.wait_ready(TIMEOUT_S).result()
 
 
@@ -180,14 +180,14 @@ def test_coroutines_run_on_the_event_loop_that_started_the_group(open_node: Open
         group = node.start_group(1, again)
         await group.wait_ready(TIMEOUT_S)
         assert again.count == 1
-        with pytest.raises(libraft.ApplyFailedError, match="as it was asked to"):
+        with fails(libraft.Code.APPLY_FAILED, match="as it was asked to"):
             await group.propose(b"raise")
 
     asyncio.run(program())
 
 
 def test_coroutines_without_an_event_loop_are_refused(open_node: OpenNode) -> None:
-    with pytest.raises(libraft.InvalidArgumentError, match="call start_group from a coroutine"):
+    with fails(libraft.Code.INVALID_ARGUMENT, match="call start_group from a coroutine"):
         open_node().start_group(1, Coroutines(), initial_members=ALONE)
 
 
@@ -195,10 +195,10 @@ def test_blocking_the_loop_that_callbacks_run_on_is_refused(open_node: OpenNode)
     async def program() -> None:
         node = open_node()
         group = node.start_group(1, Coroutines(), initial_members=ALONE)
-        with pytest.raises(libraft.WouldDeadlockError):
+        with fails(libraft.Code.WOULD_DEADLOCK):
             group.wait_ready(TIMEOUT_S).result()
         await group.wait_ready(TIMEOUT_S)
-        with pytest.raises(libraft.WouldDeadlockError):
+        with fails(libraft.Code.WOULD_DEADLOCK):
             node.close()
         await node.aclose()
 
@@ -226,7 +226,7 @@ def test_a_coroutine_that_outlives_its_group_keeps_its_machine(open_node: OpenNo
         pending = group.propose(b"x")
         await asyncio.wait_for(entered.wait(), TIMEOUT_S)
         await node.aclose()
-        with pytest.raises(libraft.ClosedError):
+        with fails(libraft.Code.CLOSED):
             await pending
         held.set()
         while len(destroyed) < 2:
@@ -258,30 +258,30 @@ def test_a_loop_that_ends_fails_what_it_was_to_await(open_node: OpenNode) -> Non
         await asyncio.wait_for(entered.wait(), TIMEOUT_S)
 
     asyncio.run(program())
-    with pytest.raises(libraft.ApplyFailedError, match="CancelledError"):
+    with fails(libraft.Code.APPLY_FAILED, match="CancelledError"):
         futures[0].result(TIMEOUT_S)
-    with pytest.raises(libraft.ApplyFailedError):
+    with fails(libraft.Code.APPLY_FAILED):
         groups[0].propose(b"y")
 
 
 def test_what_apply_raises_is_what_everybody_sees_with_its_stack_trace(
     group: libraft.Group, counter: Counter
 ) -> None:
-    with pytest.raises(libraft.ApplyFailedError) as caught:
+    with fails(libraft.Code.APPLY_FAILED) as caught:
         group.propose(b"raise").result()
     message = caught.value.message
     assert "ValueError: as it was asked to" in message.splitlines()[0]
     assert "Traceback (most recent call last):" in message
     assert 'raise ValueError("as it was asked to")' in message
     failure = group.status().failure
-    assert isinstance(failure, libraft.ApplyFailedError)
+    assert isinstance(failure, libraft.StateMachineError)
     assert failure.message == message
     for later in (
         lambda: group.propose(b"x"),
         lambda: group.read_index(),
         lambda: group.wait_ready(),
     ):
-        with pytest.raises(libraft.ApplyFailedError) as again:
+        with fails(libraft.Code.APPLY_FAILED) as again:
             later().result(TIMEOUT_S)
         assert again.value.message == message
     assert group.status().role == libraft.Role.STOPPED
@@ -311,7 +311,7 @@ def test_results_that_make_no_sense_fail_the_group(
     group: libraft.Group, counter: Counter, returned: Any, complaint: str
 ) -> None:
     counter.apply = results_of(returned)  # type: ignore[assignment, method-assign]
-    with pytest.raises(libraft.ApplyFailedError, match=complaint) as caught:
+    with fails(libraft.Code.APPLY_FAILED, match=complaint) as caught:
         group.propose(b"x").result()
     # There is no stack trace, because no code of the program raised.
     assert len(caught.value.message.splitlines()) == 1
@@ -338,7 +338,7 @@ def test_an_awaitable_from_a_plain_callback_needs_a_loop_as_well(
         return later()
 
     counter.apply = apply  # type: ignore[assignment, method-assign]
-    with pytest.raises(libraft.ApplyFailedError, match="there is no event loop to await it on"):
+    with fails(libraft.Code.APPLY_FAILED, match="there is no event loop to await it on"):
         group.propose(b"x").result()
 
 
@@ -348,7 +348,7 @@ def test_a_failed_save_fails_the_snapshot_only(group: libraft.Group, counter: Co
         raise OSError("the save does not go well")
 
     counter.save_snapshot = save  # type: ignore[method-assign]
-    with pytest.raises(libraft.SaveFailedError, match="the save does not go well"):
+    with fails(libraft.Code.SAVE_FAILED, match="the save does not go well"):
         group.take_snapshot().result()
     group.propose(b"x").result()
     del counter.save_snapshot
@@ -359,7 +359,7 @@ def test_a_state_that_is_returned_instead_of_written_fails_the_snapshot(
     group: libraft.Group, counter: Counter
 ) -> None:
     counter.save_snapshot = lambda writer: b"the state"  # type: ignore[method-assign, assignment]
-    with pytest.raises(libraft.SaveFailedError, match=r"pass it to writer\.write\(\)"):
+    with fails(libraft.Code.SAVE_FAILED, match=r"pass it to writer\.write\(\)"):
         group.take_snapshot().result()
 
 
@@ -374,7 +374,7 @@ def test_a_failed_restore_stops_the_group(open_node: OpenNode) -> None:
             raise RuntimeError("it is gone")
 
     group = open_node().start_group(1, Forgetful())
-    with pytest.raises(libraft.RestoreFailedError, match="it is gone"):
+    with fails(libraft.Code.RESTORE_FAILED, match="it is gone"):
         group.wait_ready(TIMEOUT_S).result()
 
 
@@ -386,7 +386,7 @@ def test_exceptions_of_every_kind_end_in_the_error(
         raise how("out of here")
 
     counter.before_apply = leave
-    with pytest.raises(libraft.ApplyFailedError, match=how.__name__):
+    with fails(libraft.Code.APPLY_FAILED, match=how.__name__):
         group.propose(b"x").result()
 
 
@@ -411,7 +411,7 @@ def test_a_machine_is_destroyed_when_its_group_cannot_start(
     machine = Counter()
     node = open_node(2)
     node.close()
-    with pytest.raises(libraft.ClosedError):
+    with fails(libraft.Code.CLOSED):
         node.start_group(1, machine, initial_members={2: "127.0.0.1:0"})
     assert machine.destroyed == 1
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import libraft
 import pytest
-from conftest import TIMEOUT_S, Counter, OpenNode
+from conftest import TIMEOUT_S, Counter, OpenNode, fails
 from libraft import Change
 
 KEY = libraft.generate_cluster_key()
@@ -76,7 +76,7 @@ def test_leadership_moves_where_it_is_asked_to(trio: dict[int, Member]) -> None:
             trio[leader].group.transfer_leadership(to).result()
             wait_for(lambda to=to: leader_of(trio) == to)  # type: ignore[misc]
     follower = trio[2].group
-    with pytest.raises(libraft.NotLeaderError) as caught:
+    with fails(libraft.Code.NOT_LEADER) as caught:
         follower.transfer_leadership(3).result()
     assert caught.value.leader is not None
     assert caught.value.leader.node_id == 1
@@ -98,11 +98,11 @@ def test_members_come_and_go(trio: dict[int, Member], open_node: OpenNode) -> No
     gone = next(node_id for node_id in trio if trio[node_id].group is not leader)
     leader.change_membership([Change.demote(4), Change.remove(gone)]).result()
     assert gone not in {member.node_id for member in leader.members()}
-    with pytest.raises(libraft.UnknownMemberError):
+    with fails(libraft.Code.UNKNOWN_MEMBER):
         leader.change_membership([Change.promote(9)]).result()
-    with pytest.raises(libraft.AddressInvalidError):
+    with fails(libraft.Code.ADDRESS_INVALID):
         leader.change_membership([Change.add_voter(5, "")]).result()
-    with pytest.raises(libraft.MembershipInvalidError):
+    with fails(libraft.Code.MEMBERSHIP_INVALID):
         leader.change_membership([Change.remove(m.node_id) for m in leader.members()]).result()
     with pytest.raises(libraft.ArgumentTypeError, match="must be a libraft.Change, not tuple"):
         leader.change_membership([("promote", 4)])  # type: ignore[list-item]
@@ -140,7 +140,7 @@ def test_the_cluster_key_is_changed_while_the_cluster_works(trio: dict[int, Memb
     assert KEY not in repr(libraft.ClusterKey(KEY))
     node = trio[1].node
     assert node.status().certificate_expires_seconds == 0
-    with pytest.raises(libraft.InvalidArgumentError, match="no-such.pem"):
+    with fails(libraft.Code.INVALID_ARGUMENT, match="no-such.pem"):
         node.set_credentials(libraft.Certificate("no-such.pem", "no-such.pem", "no-such.pem"))
     with pytest.raises(libraft.ArgumentTypeError, match="a ClusterKey or a Certificate, not str"):
         node.set_credentials(new)  # type: ignore[arg-type]
@@ -165,7 +165,7 @@ def test_a_certificate_is_given_as_paths_or_as_contents(
     assert node.status().certificate_expires_seconds > 0
     node.set_credentials(libraft.Certificate(**parts))
     parts["private_key"] = b"\x30\x82 in DER."
-    with pytest.raises(libraft.InvalidArgumentError, match="`private_key` is not the content"):
+    with fails(libraft.Code.INVALID_ARGUMENT, match="`private_key` is not the content"):
         node.set_credentials(libraft.Certificate(**parts))
     with pytest.raises(libraft.ArgumentTypeError, match="bytes or os.PathLike, not int"):
         open_node(2, certificate=7)
@@ -194,7 +194,7 @@ def test_wrong_cluster_keys_are_refused_and_not_shown(open_node: OpenNode) -> No
         ({"cluster_keys": {KEY}}, "must be a list of str, not set"),
     ]
     for options, message in wrong:
-        with pytest.raises(libraft.InvalidArgumentError, match=message) as raised:
+        with fails(libraft.Code.INVALID_ARGUMENT, match=message) as raised:
             open_node(1, **options)
         assert KEY[14:22] not in str(raised.value)
 
@@ -206,7 +206,6 @@ def test_without_a_majority_a_proposal_ends_with_a_timeout_of_unknown_outcome(
     leader = leader_of(members)
     (other,) = set(members) - {leader}
     members[other].node.close()
-    with pytest.raises(TimeoutError) as caught:
+    with pytest.raises(libraft.OutcomeUnknownError) as caught:
         members[leader].group.propose(b"x").result(TIMEOUT_S)
-    assert isinstance(caught.value, libraft.Error)
     assert caught.value.code == libraft.Code.TIMEOUT

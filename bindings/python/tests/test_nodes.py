@@ -14,7 +14,7 @@ from typing import Any
 
 import libraft
 import pytest
-from conftest import ALONE, TIMEOUT_S, Counter, OpenNode
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails
 
 
 def wait_until_free(open_node: OpenNode) -> libraft.Node:
@@ -23,7 +23,8 @@ def wait_until_free(open_node: OpenNode) -> libraft.Node:
     while True:
         try:
             return open_node()
-        except libraft.DirectoryInUseError:
+        except libraft.OperationalError as error:
+            assert error.code == libraft.Code.DIRECTORY_IN_USE
             assert time.monotonic() < deadline
             time.sleep(0.01)
 
@@ -66,7 +67,7 @@ def test_a_closed_node_refuses_calls_and_closes_again(open_node: OpenNode) -> No
         lambda: group.wait_ready(),
         lambda: node.start_group(2, Counter(), initial_members=ALONE),
     ):
-        with pytest.raises(libraft.ClosedError):
+        with fails(libraft.Code.CLOSED):
             call().result()  # type: ignore[union-attr]
     assert group.stop().result() is None
     open_node().close()
@@ -93,7 +94,8 @@ def test_closing_completes_what_is_pending(open_node: OpenNode) -> None:
     closing = node.aclose()
     for future in futures:
         error = future.exception(TIMEOUT_S)
-        assert isinstance(error, libraft.ClosedError)
+        assert isinstance(error, libraft.ClosedError | libraft.OutcomeUnknownError)
+        assert error.code == libraft.Code.CLOSED
         assert error.outcome == libraft.Outcome.UNKNOWN
     assert not closing.done()
     held.set()
@@ -117,18 +119,18 @@ def failed(open_node: OpenNode, node_id: int) -> tuple[libraft.Node, libraft.Gro
 
 def test_the_first_close_raises_what_had_stopped_a_group(open_node: OpenNode) -> None:
     node, _ = failed(open_node, 1)
-    with pytest.raises(libraft.ApplyFailedError, match="as it was asked to"):
+    with fails(libraft.Code.APPLY_FAILED, match="as it was asked to"):
         node.close()
     node.close()
-    with pytest.raises(libraft.ApplyFailedError), failed(open_node, 2)[0]:
+    with fails(libraft.Code.APPLY_FAILED), failed(open_node, 2)[0]:
         pass
     with pytest.raises(ZeroDivisionError), failed(open_node, 3)[0]:
         1 / 0  # noqa: B018
 
     async def program() -> None:
-        with pytest.raises(libraft.ApplyFailedError):
+        with fails(libraft.Code.APPLY_FAILED):
             await failed(open_node, 4)[0].aclose()
-        with pytest.raises(libraft.ApplyFailedError):
+        with fails(libraft.Code.APPLY_FAILED):
             async with failed(open_node, 5)[0]:
                 pass
         with pytest.raises(ZeroDivisionError):
@@ -155,7 +157,7 @@ def test_close_does_not_raise_again_what_a_call_has_raised(
     open_node: OpenNode, ask: Callable[[libraft.Group], object]
 ) -> None:
     node, group = failed(open_node, 1)
-    with pytest.raises(libraft.ApplyFailedError):
+    with fails(libraft.Code.APPLY_FAILED):
         ask(group)
     node.close()
 
@@ -181,7 +183,7 @@ def test_close_raises_what_was_waited_for_and_never_looked_at(open_node: OpenNod
     group = node.start_group(1, Counter(), initial_members=ALONE)
     group.wait_ready(TIMEOUT_S).result()
     concurrent.futures.wait([group.propose(b"raise")])
-    with pytest.raises(libraft.ApplyFailedError):
+    with fails(libraft.Code.APPLY_FAILED):
         node.close()
 
 
@@ -190,10 +192,10 @@ def test_close_raises_the_failure_that_nobody_knows_of_beside_one_that_is_known(
 ) -> None:
     node, group = failed(open_node, 1)
     other = node.start_group(2, Counter(), initial_members=ALONE)
-    with pytest.raises(libraft.ApplyFailedError):
+    with fails(libraft.Code.APPLY_FAILED):
         other.propose_batch([b"raise"]).result(TIMEOUT_S)
         other.wait_ready(TIMEOUT_S).result()
-    with pytest.raises(libraft.ApplyFailedError):
+    with fails(libraft.Code.APPLY_FAILED):
         node.close()
     assert group.group_id == 1
 
@@ -232,7 +234,8 @@ def test_close_in_a_callback_begins_to_close_and_says_that_it_would_wait_for_its
     machine.before_apply = close_inside
     group.propose(b"x").exception(TIMEOUT_S)
     wait_until_free(open_node).close()
-    assert isinstance(inside[0], libraft.WouldDeadlockError)
+    assert isinstance(inside[0], libraft.UsageError)
+    assert inside[0].code == libraft.Code.WOULD_DEADLOCK
     assert machine.destroyed == 1
 
 
@@ -255,25 +258,25 @@ def test_a_directory_has_one_node_at_a_time_and_one_identity(
     open_node: OpenNode, tmp_path: Path
 ) -> None:
     node = open_node()
-    with pytest.raises(libraft.DirectoryInUseError, match="node-1"):
+    with fails(libraft.Code.DIRECTORY_IN_USE, match="node-1"):
         open_node()
     node.close()
-    with pytest.raises(libraft.WrongIdentityError):
+    with fails(libraft.Code.WRONG_IDENTITY):
         open_node(2, directory=tmp_path / "node-1")
-    with pytest.raises(libraft.WrongIdentityError):
+    with fails(libraft.Code.WRONG_IDENTITY):
         open_node(cluster="another")
     open_node().close()
 
 
 def test_addresses_that_cannot_be_are_refused(open_node: OpenNode) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        with pytest.raises(libraft.AddressInUseError):
+        with fails(libraft.Code.ADDRESS_IN_USE):
             open_node(listen_address=f"127.0.0.1:{taken.getsockname()[1]}")
-    with pytest.raises(libraft.AddressInvalidError):
+    with fails(libraft.Code.ADDRESS_INVALID):
         open_node(listen_address="nowhere")
-    with pytest.raises(libraft.InsecureAddressError):
+    with fails(libraft.Code.INSECURE_ADDRESS):
         open_node(listen_address="0.0.0.0:0")
-    with pytest.raises(libraft.AddressInvalidError, match="advertised_address"):
+    with fails(libraft.Code.ADDRESS_INVALID, match="advertised_address"):
         open_node(listen_address="0.0.0.0:0", insecure_transport=True)
     with open_node(
         listen_address="0.0.0.0:0", insecure_transport=True, advertised_address="127.0.0.1:7000"
@@ -298,18 +301,18 @@ OPTIONS: dict[str, Any] = {"cluster": "tests", "node_id": 1}
     ("options", "error", "complaint"),
     [
         ({"cluster": None}, libraft.ArgumentTypeError, "`cluster` must be a str, not NoneType"),
-        ({"cluster": "\ud800"}, libraft.InvalidUtf8Error, "lone surrogate"),
-        ({"cluster": ""}, libraft.InvalidArgumentError, "cluster"),
-        ({"node_id": 0}, libraft.InvalidArgumentError, "`node_id` is 0, but must be from"),
-        ({"node_id": -1}, libraft.InvalidArgumentError, "`node_id` must be between 0 and"),
-        ({"node_id": 1 << 64}, libraft.InvalidArgumentError, "`node_id` must be between 0 and"),
+        ({"cluster": "\ud800"}, libraft.UsageError, "lone surrogate"),
+        ({"cluster": ""}, libraft.UsageError, "cluster"),
+        ({"node_id": 0}, libraft.UsageError, "`node_id` is 0, but must be from"),
+        ({"node_id": -1}, libraft.UsageError, "`node_id` must be between 0 and"),
+        ({"node_id": 1 << 64}, libraft.UsageError, "`node_id` must be between 0 and"),
         ({"node_id": "one"}, libraft.ArgumentTypeError, "`node_id` must be an int, not str"),
         ({"directory": 5}, libraft.ArgumentTypeError, "`directory` must be a str or os.PathLike"),
         ({"directory": None}, libraft.ArgumentTypeError, "`directory` must be a str or"),
-        ({"tick_ms": 0}, libraft.InvalidArgumentError, "`tick_ms` is 0 ms, but must be from"),
+        ({"tick_ms": 0}, libraft.UsageError, "`tick_ms` is 0 ms, but must be from"),
         ({"tick_ms": 1.5}, libraft.ArgumentTypeError, "`tick_ms` must be an int, not float"),
         ({"insecure_transport": "yes"}, libraft.ArgumentTypeError, "must be a bool, not str"),
-        ({"speed": 1}, libraft.InvalidArgumentError, "Node.open has no option `speed`"),
+        ({"speed": 1}, libraft.UsageError, "Node.open has no option `speed`"),
     ],
 )
 def test_options_that_make_no_sense_are_refused(
@@ -338,7 +341,7 @@ def test_group_options_that_make_no_sense_are_refused(
     open_node: OpenNode, options: dict[str, Any], complaint: str
 ) -> None:
     machine = Counter()
-    with pytest.raises(libraft.InvalidArgumentError, match=complaint):
+    with fails(libraft.Code.INVALID_ARGUMENT, match=complaint):
         open_node().start_group(1, machine, **options)
 
 
@@ -350,13 +353,13 @@ def test_initial_members_may_be_any_mapping(open_node: OpenNode) -> None:
 def test_a_group_runs_once_and_can_be_started_again(open_node: OpenNode) -> None:
     node = open_node()
     group = node.start_group(1, Counter(), initial_members=ALONE)
-    with pytest.raises(libraft.GroupExistsError):
+    with fails(libraft.Code.GROUP_EXISTS):
         node.start_group(1, Counter(), initial_members=ALONE)
     group.wait_ready(TIMEOUT_S).result()
     group.propose(b"x").result()
     group.stop().result()
     group.stop().result()
-    with pytest.raises(libraft.StoppedError):
+    with fails(libraft.Code.STOPPED):
         group.propose(b"y")
     again = Counter()
     node.start_group(1, again).wait_ready(TIMEOUT_S).result()

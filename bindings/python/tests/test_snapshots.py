@@ -11,7 +11,7 @@ from typing import Any
 
 import libraft
 import pytest
-from conftest import ALONE, TIMEOUT_S, OpenNode
+from conftest import ALONE, TIMEOUT_S, OpenNode, fails
 
 LARGE = b"0123456789abcdef" * (5 << 16)  # 5 MiB: several chunks
 
@@ -131,7 +131,7 @@ def test_a_writer_takes_bytes_only(open_node: OpenNode) -> None:
     blob.save = lambda writer: writer.write("text")
     group = open_node().start_group(1, blob, initial_members=ALONE)
     group.wait_ready(TIMEOUT_S).result()
-    with pytest.raises(libraft.SaveFailedError, match="encode the text first"):
+    with fails(libraft.Code.SAVE_FAILED, match="encode the text first"):
         group.take_snapshot().result()
 
 
@@ -174,7 +174,7 @@ def test_a_folder_with_a_link_is_refused_by_name(open_node: OpenNode, tmp_path: 
     blob.save = lambda writer: writer.write_folder(tmp_path / "folder")
     group = open_node().start_group(1, blob, initial_members=ALONE)
     group.wait_ready(TIMEOUT_S).result()
-    with pytest.raises(libraft.SaveFailedError, match="folder/link is neither a file nor a folder"):
+    with fails(libraft.Code.SAVE_FAILED, match="folder/link is neither a file nor a folder"):
         group.take_snapshot().result()
 
 
@@ -247,7 +247,7 @@ def test_a_transfer_that_has_begun_follows_a_new_limit(open_node: OpenNode, side
 
 
 def test_a_limit_is_a_number_of_bytes(open_node: OpenNode) -> None:
-    with pytest.raises(libraft.InvalidArgumentError, match="`send_bytes_per_second` must be"):
+    with fails(libraft.Code.INVALID_ARGUMENT, match="`send_bytes_per_second` must be"):
         open_node().limit_snapshots(send_bytes_per_second=-1, receive_bytes_per_second=0)
 
 

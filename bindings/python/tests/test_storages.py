@@ -9,7 +9,7 @@ from typing import Any
 
 import libraft
 import pytest
-from conftest import ALONE, TIMEOUT_S, Counter, OpenNode
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails
 
 STATE = random.Random(1).randbytes(3 << 20)
 
@@ -124,14 +124,14 @@ def test_an_exception_fails_the_snapshot_with_its_text_and_the_group_goes_on(
 @pytest.mark.parametrize(
     ("exception", "expected"),
     [
-        (libraft.NoSpaceError("the quota is used up"), libraft.NoSpaceError),
-        (OSError(28, "No space left on device"), libraft.NoSpaceError),
-        (PermissionError(13, "Permission denied"), libraft.PermissionDeniedError),
-        (SystemExit("the storage wants to end the program"), libraft.IoError),
+        (libraft.Error("the quota is used up", code=libraft.Code.NO_SPACE), libraft.Code.NO_SPACE),
+        (OSError(28, "No space left on device"), libraft.Code.NO_SPACE),
+        (PermissionError(13, "Permission denied"), libraft.Code.PERMISSION_DENIED),
+        (SystemExit("the storage wants to end the program"), libraft.Code.IO),
     ],
 )
 def test_an_exception_becomes_the_error_that_fits(
-    open_node: OpenNode, exception: BaseException, expected: type[libraft.Error]
+    open_node: OpenNode, exception: BaseException, expected: libraft.Code
 ) -> None:
     def fail(method: str) -> None:
         if method == "put":
@@ -141,7 +141,7 @@ def test_an_exception_becomes_the_error_that_fits(
     group = start(open_node(snapshot_storage=storage), Large(), initial_members=ALONE)
     group.propose(b"x").result()
     storage.before = fail
-    with pytest.raises(expected, match=str(exception.args[-1])):
+    with fails(expected, match=str(exception.args[-1])):
         group.take_snapshot().result()
 
 
@@ -197,8 +197,8 @@ def test_a_coroutine_is_refused_when_the_node_is_opened(open_node: OpenNode, met
         pass
 
     setattr(Asynchronous, method, coroutine)
-    with pytest.raises(
-        libraft.InvalidArgumentError, match=f"Asynchronous.{method} is asynchronous, but a storage"
+    with fails(
+        libraft.Code.INVALID_ARGUMENT, match=f"Asynchronous.{method} is asynchronous, but a storage"
     ):
         open_node(snapshot_storage=Asynchronous())
 
@@ -229,8 +229,8 @@ def test_with_a_list_that_is_none_a_group_serves_without_snapshots(
     storage.list = lambda prefix: names  # type: ignore[method-assign]
     group = start(open_node(snapshot_storage=storage), Large(), initial_members=ALONE)
     group.propose(b"x").result()
-    with pytest.raises(
-        libraft.BusyError, match="has not said yet which snapshots it has: .*Memory.list failed"
+    with fails(
+        libraft.Code.BUSY, match="has not said yet which snapshots it has: .*Memory.list failed"
     ):
         group.take_snapshot().result()
 

@@ -1,9 +1,9 @@
 //! Errors: the source of the errors of every language.
 //!
-//! A [`Code`] names the cause of an error; an [`Outcome`] says whether the failed call had an effect. `make
-//! generate` writes the codes, exceptions and texts of C, C++, Python, Node.js and Java from the enums below.
-//! The numbers are part of the ABI: they are written out, grouped by hundreds, and never change their
-//! meaning.
+//! A [`Code`] names the cause of an error, an [`Outcome`] says whether the failed call had an
+//! effect, and an [`ErrorKind`] says what to do next. `make generate` writes the codes and
+//! exceptions of the other languages from the enums below. The numbers of the codes are part of the
+//! ABI: they are written out, grouped by hundreds, and never change their meaning.
 
 use std::fmt;
 use std::io;
@@ -152,6 +152,41 @@ pub enum Outcome {
     Unknown = 2,
 }
 
+/// What the caller does about an error. Python, Java and C++ have one exception class for each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// The call is invalid, and would fail again. It had no effect. Correct the program or its
+    /// options.
+    Usage = 1,
+    /// The group cannot serve the call at present. It had no effect. Retry it later; after
+    /// [`Code::Busy`] or [`Code::NoSpace`], call `wait_for_room` first.
+    Unavailable = 2,
+    /// Only the leader can serve the call. It had no effect. Send it to the node that `leader`
+    /// names, or retry it later if the leader is not known.
+    NotLeader = 3,
+    /// The call may have taken effect, or may still do so. Check the state before you repeat it,
+    /// unless it is idempotent.
+    OutcomeUnknown = 4,
+    /// The node is closed, or the group was stopped or removed on this node. The call had no
+    /// effect. Use another member.
+    Closed = 5,
+    /// The program's state machine failed. Correct it, and restart the group if it has stopped.
+    /// `outcome` says whether the call may have taken effect.
+    StateMachine = 6,
+    /// A disk, a data directory, a storage or the network needs an operator. The message says what
+    /// to do, and `outcome` whether the call may have taken effect.
+    Operational = 7,
+    /// The library has a defect. Please report it. `outcome` says whether the call may have taken
+    /// effect.
+    Internal = 8,
+}
+
+/// The kinds that need a repair, whatever the outcome of the call. An error of any other kind
+/// becomes [`ErrorKind::OutcomeUnknown`] if the call may have taken effect.
+const FAILURE_KINDS: &[ErrorKind] =
+    &[ErrorKind::StateMachine, ErrorKind::Operational, ErrorKind::Internal];
+
 /// The leader of a group, as far as this node knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leader {
@@ -253,7 +288,16 @@ impl Error {
 
     /// Whether the same call may succeed if it is made again, without the risk of applying anything twice.
     pub fn retriable(&self) -> bool {
-        self.outcome == Outcome::Rejected && self.code.passes_with_time()
+        matches!(self.kind(), ErrorKind::Unavailable | ErrorKind::NotLeader)
+    }
+
+    /// What to do about this error. It follows from the code and the outcome.
+    pub fn kind(&self) -> ErrorKind {
+        let kind = self.code.kind();
+        if self.outcome == Outcome::Unknown && !FAILURE_KINDS.contains(&kind) {
+            return ErrorKind::OutcomeUnknown;
+        }
+        kind
     }
 }
 
@@ -319,20 +363,53 @@ impl Code {
         Code::ALL.iter().copied().find(|code| code.number() == number)
     }
 
-    /// Whether the same call may succeed later.
-    fn passes_with_time(self) -> bool {
-        matches!(
-            self,
-            Code::NotLeader
-                | Code::NoLeader
-                | Code::Busy
-                | Code::Timeout
-                | Code::Overwritten
-                | Code::Forming
-                | Code::MembershipBusy
-                | Code::NoSpace
-                | Code::Unreachable
-        )
+    /// The kind of an error with this code, if the call had no effect.
+    fn kind(self) -> ErrorKind {
+        match self {
+            Code::InvalidArgument
+            | Code::InvalidHandle
+            | Code::InvalidSize
+            | Code::InvalidUtf8
+            | Code::EmptyProposal
+            | Code::TooLarge
+            | Code::WouldDeadlock
+            | Code::Forked
+            | Code::InsecureAddress
+            | Code::Unsupported
+            | Code::GroupNotFound
+            | Code::GroupExists
+            | Code::MembershipInvalid
+            | Code::UnknownMember
+            | Code::InitialMembersConflict
+            | Code::NotFound
+            | Code::AddressInvalid => ErrorKind::Usage,
+            Code::NoLeader
+            | Code::Busy
+            | Code::Timeout
+            | Code::Forming
+            | Code::MembershipBusy
+            | Code::NoSpace
+            | Code::Unreachable => ErrorKind::Unavailable,
+            Code::NotLeader | Code::Overwritten => ErrorKind::NotLeader,
+            Code::OutcomeLost => ErrorKind::OutcomeUnknown,
+            Code::Removed | Code::Closed | Code::Stopped => ErrorKind::Closed,
+            Code::ApplyFailed
+            | Code::OpenFailed
+            | Code::MachineAhead
+            | Code::SaveFailed
+            | Code::RestoreFailed
+            | Code::SyncFailed => ErrorKind::StateMachine,
+            Code::Io
+            | Code::Corrupted
+            | Code::DirectoryInUse
+            | Code::WrongIdentity
+            | Code::NewerFormat
+            | Code::PermissionDenied
+            | Code::StorageFailed
+            | Code::AddressInUse
+            | Code::HandshakeRefused => ErrorKind::Operational,
+            Code::Panicked | Code::Internal => ErrorKind::Internal,
+        }
     }
 }
 
@@ -416,6 +493,20 @@ mod tests {
                 Error::from_io("write", "/data/identity", &io::Error::from_raw_os_error(number));
             assert_eq!(error.code, code);
             assert!(error.message.contains("cannot write /data/identity"), "{}", error.message);
+        }
+    }
+
+    #[test]
+    fn an_unknown_outcome_decides_the_kind_unless_something_needs_a_repair() {
+        for (code, rejected, unknown) in [
+            (Code::Timeout, ErrorKind::Unavailable, ErrorKind::OutcomeUnknown),
+            (Code::NotLeader, ErrorKind::NotLeader, ErrorKind::OutcomeUnknown),
+            (Code::Stopped, ErrorKind::Closed, ErrorKind::OutcomeUnknown),
+            (Code::ApplyFailed, ErrorKind::StateMachine, ErrorKind::StateMachine),
+            (Code::StorageFailed, ErrorKind::Operational, ErrorKind::Operational),
+        ] {
+            assert_eq!(Error::rejected(code, "").kind(), rejected);
+            assert_eq!(Error::unknown(code, "").kind(), unknown);
         }
     }
 

@@ -14,7 +14,6 @@ import time as _time
 
 # This import must come first: it raises a clear error on unsupported interpreters.
 from libraft import _support as _support  # isort: skip
-from libraft import exceptions
 from libraft._libraft import (
     Completion,
     Entry,
@@ -31,7 +30,17 @@ from libraft.codes import Code, Leader, Outcome
 from libraft.credentials import Certificate, ClusterKey
 from libraft.errors import Error
 from libraft.events import Event, EventKind
-from libraft.exceptions import *  # noqa: F403 - one for each code
+from libraft.exceptions import (
+    ArgumentTypeError,
+    ClosedError,
+    InternalError,
+    NotLeaderError,
+    OperationalError,
+    OutcomeUnknownError,
+    StateMachineError,
+    UnavailableError,
+    UsageError,
+)
 from libraft.futures import Future
 from libraft.futures import finish as _finish_callbacks
 from libraft.health import Health
@@ -44,9 +53,11 @@ from libraft.storage import DirectoryStorage, Storage
 
 __version__ = version()
 __all__ = [
+    "ArgumentTypeError",
     "Backup",
     "Certificate",
     "Change",
+    "ClosedError",
     "ClusterKey",
     "Code",
     "Completion",
@@ -61,25 +72,31 @@ __all__ = [
     "Group",
     "GroupStatus",
     "Health",
+    "InternalError",
     "Leader",
     "Member",
     "MemberRole",
     "Node",
     "NodeStatus",
+    "NotLeaderError",
     "OnDiskStateMachine",
+    "OperationalError",
     "Outcome",
+    "OutcomeUnknownError",
     "Role",
     "SnapshotInfo",
     "SnapshotReader",
     "SnapshotWriter",
     "StateMachine",
+    "StateMachineError",
     "Storage",
+    "UnavailableError",
+    "UsageError",
     "find_backup",
     "generate_cluster_key",
     "remove_backup",
     "version",
 ]
-__all__ += exceptions.__all__
 
 # How long callbacks that are running may take when the program ends.
 _GRACE_AT_EXIT_S = 3.0

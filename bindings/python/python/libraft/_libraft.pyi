@@ -66,8 +66,8 @@ def find_backup(
     Blocks while the archive is read; other threads continue.
 
     Raises:
-        CorruptedError: The backup is damaged; the message names the object.
-        InvalidArgumentError: Several clusters have backups of such a group in the archive.
+        OperationalError: The backup is damaged (Code.CORRUPTED); the message names the object.
+        UsageError: Several clusters have backups of such a group in the archive.
         Error: The archive failed.
     """
 
@@ -107,8 +107,9 @@ class NativeFuture(Generic[_T]):
 
         Blocks until the call is done; other threads continue.
 
-        Raises TimeoutError after `timeout` seconds; the call continues. Raises WouldDeadlockError
-        in a callback of a state machine, because the call may be waiting for that callback.
+        Raises TimeoutError after `timeout` seconds; the call continues. Fails with
+        Code.WOULD_DEADLOCK in a callback of a state machine, because the call may be waiting for
+        that callback.
         """
 
     def exception(self, timeout: float | None = None) -> Error | None:
@@ -128,7 +129,7 @@ class NativeFuture(Generic[_T]):
 
     @staticmethod
     def _check_process() -> None:
-        """Raises ForkedError in a forked child, where waiting for a lock might never end."""
+        """Fails with Code.FORKED in a forked child, where waiting for a lock might never end."""
 
 @final
 class CompletionQueue:
@@ -254,7 +255,8 @@ class Node:
                 and uses the segment again. By default 8; from 2 to 4,096.
             free_bytes_min: How much free space the log leaves on its disk. On a small disk it
                 leaves an eighth of the disk, but at least 36 MiB. Proposals that would use this
-                space fail with NoSpaceError. The disk must have at least 64 MiB. By default 64 MiB.
+                space fail with Code.NO_SPACE. The disk must have at least 64 MiB. By default 64
+                MiB.
             insecure_transport: Allows the node to listen on an address that is not loopback
                 without `cluster_key` or `certificate`. Then connections are neither encrypted nor
                 authenticated: anybody who can reach the port can read and change the data. By
@@ -289,11 +291,10 @@ class Node:
                 them.
 
         Raises:
-            InvalidArgumentError: An option is missing or wrong; the message says which.
-            DirectoryInUseError: The data directory is open already, here or in another process.
-            AddressInUseError: The address to listen on is in use.
-            Error: The data directory cannot be used: see WrongIdentityError, CorruptedError,
-                NewerFormatError, PermissionDeniedError, NoSpaceError and IoError.
+            UsageError: An option is missing or wrong; the message says which.
+            OperationalError: The address to listen on is in use, or the data directory cannot be
+                used: it is open already, belongs to another node, is damaged or is not writable.
+            UnavailableError: The disk is full.
         """
 
     def start_group(
@@ -346,12 +347,12 @@ class Node:
             proposal_bytes_max: The largest size of a proposal. By default 8 MiB; from 1 byte to
                 32 MiB.
             pending_bytes_max: How many bytes of this node's proposals may be pending. Above
-                that, calls fail with BusyError. By default 256 MiB; from 1 byte to 1 TiB.
+                that, calls fail with Code.BUSY. By default 256 MiB; from 1 byte to 1 TiB.
             pending_count_max: How many calls of this node may be pending: proposals, reads and
-                others. Above that, calls fail with BusyError. By default 1,048,576; from 1 to
+                others. Above that, calls fail with Code.BUSY. By default 1,048,576; from 1 to
                 4,294,967,296.
             unapplied_bytes_max: How many bytes of committed entries the leader's state machine
-                may still have to apply. Above that, the leader refuses proposals with BusyError. By
+                may still have to apply. Above that, the leader refuses proposals with Code.BUSY. By
                 default 256 MiB.
             inflight_bytes_max: How many bytes of entries the leader may send to a member before
                 the member acknowledges them. By default 16 MiB; from 64 KiB to 1 TiB.
@@ -367,16 +368,16 @@ class Node:
                 that a follower that lags a little needs no snapshot. They take no more than
                 `snapshot_log_bytes`. By default 10,000.
             proposal_timeout_ms: How long a proposal or a read may be pending before it fails
-                with TimeoutError. A membership change has as much time, which does not run while
+                with Code.TIMEOUT. A membership change has as much time, which does not run while
                 new voters catch up. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the transfer of a snapshot to another member
                 may go without progress. After that, it is begun again, and goes on where it
                 stopped. A transfer that makes progress may take any time. By default 10 min; from 1
                 ms to 365 days.
             snapshot_restore_timeout_ms: How long `restore_snapshot` may go on without reading
-                from the snapshot. After that, the group stops on this node with RestoreFailedError.
-                A restore that goes on reading may take any time. By default 10 min; from 1 ms to
-                365 days.
+                from the snapshot. After that, the group stops on this node with
+                Code.RESTORE_FAILED. A restore that goes on reading may take any time. By default 10
+                min; from 1 ms to 365 days.
             priority: The leader hands leadership to the member with the highest priority, as
                 soon as that member is healthy and has caught up. By default 0.
             restore_from: A new group begins with the state of a backup in this archive. Give
@@ -416,8 +417,7 @@ class Node:
                 old for the version in force is refused. By default 0; from 0 to 4,294,967,295.
 
         Raises:
-            InvalidArgumentError: An option is wrong; the message says which.
-            GroupExistsError: The group runs on this node already.
+            UsageError: An option is wrong, or the group runs on this node already.
             ClosedError: The node is closed.
         """
 
@@ -429,10 +429,9 @@ class Node:
         Returns a Future of None, which is done when the deletion is durable.
 
         Raises:
-            GroupNotFoundError: This node has no data of the group.
-            GroupExistsError: The group runs on this node.
-            MembershipInvalidError: The group has formed, so its other members may rely on the data
-                of this node.
+            UsageError: This node has no data of the group (Code.GROUP_NOT_FOUND), or the group runs
+                here (Code.GROUP_EXISTS), or it has formed, so that its other members may rely on
+                the data of this node (Code.MEMBERSHIP_INVALID).
         """
 
     def limit_snapshots(self, *, send_bytes_per_second: int, receive_bytes_per_second: int) -> None:
@@ -467,7 +466,7 @@ class Node:
             credentials: A `ClusterKey` or a `Certificate`.
 
         Raises:
-            InvalidArgumentError: The credentials cannot work, or the node was opened without any.
+            UsageError: The credentials cannot work, or the node was opened without any.
                 Then nothing changes.
         """
 
@@ -483,7 +482,7 @@ class Node:
 
         Blocks until running callbacks have returned; other threads continue. In a callback, or in a
         coroutine on the event loop that callbacks run on, this begins to close the node and raises
-        WouldDeadlockError: use `aclose` there.
+        UsageError: use `aclose` there.
 
         If a failed callback has stopped a group and no call has raised the failure, this raises it.
         The node is closed all the same.
@@ -530,8 +529,8 @@ class Group:
     def wait_ready(self, timeout: float = 30.0) -> Future[None]:
         """Waits until the group has a leader and this node has applied what was committed before.
 
-        Returns a Future of None. It raises the group's failure if it has one, or TimeoutError after
-        `timeout` seconds.
+        Returns a Future of None. It raises the group's failure if it has one, or UnavailableError
+        after `timeout` seconds.
         """
 
     def propose(self, data: ReadableBuffer) -> Future[Completion]:
@@ -553,13 +552,11 @@ class Group:
         A change of leadership delays a proposal, but does not make it fail.
 
         Raises:
-            BusyError: Too much is pending. Wait for completions, or for `wait_for_room`.
-            TimeoutError: It took longer than `proposal_timeout_ms`. The outcome may be unknown.
-            OutcomeLostError: This node received a snapshot in place of the entry. The outcome is
-                unknown.
-            UnreachableError: It could not be sent to the leader, and later proposals were. It had
-                no effect: propose it again.
-            TooLargeError: The entry exceeds `proposal_bytes_max`.
+            UnavailableError: It had no effect: propose it again. Code.BUSY means that too much is
+                pending: first wait for completions, or for `wait_for_room`.
+            OutcomeUnknownError: It may have been applied. For example, it took longer than
+                `proposal_timeout_ms`, or this node received a snapshot in place of the entry.
+            UsageError: The entry is empty, or exceeds `proposal_bytes_max`.
         """
 
     def propose_batch(self, entries: Iterable[ReadableBuffer]) -> Future[list[Completion | Error]]:
@@ -567,20 +564,20 @@ class Group:
 
         Either all entries are accepted or none. Returns a Future of a list with a Completion or an
         Error for each entry. Check each one: some entries of an accepted batch may still fail, for
-        example with BusyError when the leader has too much to do.
+        example with Code.BUSY when the leader has too much to do.
 
         The call itself raises the same errors as `propose`.
         """
 
     def wait_for_room(self, timeout: float = 30.0) -> Future[None]:
-        """Waits after BusyError or NoSpaceError until it is worth proposing again.
+        """Waits after Code.BUSY or Code.NO_SPACE until it is worth proposing again.
 
         Returns a Future of None. When it is done, there is room for the proposal that was refused
         last, and at least half of the limits on pending proposals is free. Nothing is reserved:
         others may propose first. A follower waits longer after each refusal by its leader.
 
-        The Future raises the group's failure if it has one, TimeoutError after `timeout` seconds,
-        or BusyError if 1,024 calls are waiting for room already.
+        The Future raises the group's failure if it has one. It raises UnavailableError after
+        `timeout` seconds, or if 1,024 calls are waiting for room already.
         """
 
     def read_index(self) -> Future[int]:
@@ -602,10 +599,11 @@ class Group:
         Returns a Future of the index from which on the new membership is in force.
 
         Raises:
-            TimeoutError: Some members do not answer or have not caught up; the message names them.
             NotLeaderError: Another node leads; `leader` says which, if it is known.
-            MembershipBusyError: Another change is in progress.
-            MembershipInvalidError: The change is impossible.
+            UnavailableError: Another change is in progress (Code.MEMBERSHIP_BUSY), or the members
+                that the message names do not answer or have not caught up (Code.TIMEOUT).
+            OutcomeUnknownError: The change was proposed, and may still take effect.
+            UsageError: The change is impossible.
         """
 
     def transfer_leadership(self, to: int) -> Future[None]:
@@ -627,8 +625,8 @@ class Group:
         does no harm to the group, and the next one goes on from what the archive has.
 
         Raises:
-            SaveFailedError: `save_snapshot` or `prepare_snapshot` failed.
-            FormingError: This node has no state of the group yet.
+            StateMachineError: `save_snapshot` or `prepare_snapshot` failed.
+            UnavailableError: This node has no state of the group yet.
             Error: The archive failed.
         """
 

@@ -1,6 +1,8 @@
 """The base class of all errors."""
 
+import functools
 import traceback
+from typing import Any
 
 from libraft.codes import Code, Leader, Outcome
 
@@ -8,21 +10,21 @@ from libraft.codes import Code, Leader, Outcome
 class Error(Exception):
     """A failed call.
 
-    Each code has a subclass of its own: NotLeaderError has the code Code.NOT_LEADER.
+    The subclass says what to do next, and `code` names the cause.
     """
-
-    code: Code = Code.INTERNAL
-    """The cause."""
 
     def __init__(
         self,
         message: str,
         *,
+        code: Code,
         outcome: Outcome = Outcome.REJECTED,
         retriable: bool = False,
         leader: Leader | None = None,
     ) -> None:
         super().__init__(message)
+        self.code = code
+        """The cause."""
         self.message = message
         """What happened, to what, and what to do about it. Written for people: do not parse it."""
         self.outcome = outcome
@@ -31,6 +33,10 @@ class Error(Exception):
         """Whether the same call can succeed later and cannot apply anything twice."""
         self.leader = leader
         """The leader, when the error is about leadership and the leader is known."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, pickle and copy would call the class without its keyword arguments.
+        return functools.partial(type(self), code=self.code), self.args, self.__dict__
 
 
 def describe(error: BaseException) -> str:

@@ -19,8 +19,8 @@ class Storage(abc.ABC):
 
     - Methods may be called on several threads at once, and may block. They cannot be coroutines.
     - An exception fails the snapshot that needed the object, whose error has the text of the
-      exception. Raise NoSpaceError if there is no space: the library then removes what it can
-      spare, and tries again.
+      exception. Raise an OSError with `errno.ENOSPC` if there is no space: the library then
+      removes what it can spare, and tries again.
     - A storage that fails, blocks or loses objects costs snapshots, but nothing else: the library
       checks every object that it gets.
     """
@@ -35,7 +35,7 @@ class Storage(abc.ABC):
 
     @abc.abstractmethod
     def get(self, name: str) -> bytes | None:
-        """Returns an object. Returns None, or raises NotFoundError, if there is no such object."""
+        """Returns an object. Returns None if there is no such object."""
 
     @abc.abstractmethod
     def remove(self, name: str) -> None:
@@ -71,7 +71,7 @@ class DirectoryStorage(Storage):
         self._native = NativeStorage.open_directory(path)
 
     def put(self, name: str, data: bytes) -> None:
-        """Stores an object. Raises NoSpaceError if the disk is full."""
+        """Stores an object. Fails with Code.NO_SPACE if the disk is full."""
         self._native.put(name, data)
 
     def get(self, name: str) -> bytes | None:

@@ -57,7 +57,8 @@ macro_rules! open_options {
         and uses the segment again. By default 8; from 2 to 4,096.
     free_bytes_min: How much free space the log leaves on its disk. On a small disk it
         leaves an eighth of the disk, but at least 36 MiB. Proposals that would use this
-        space fail with NoSpaceError. The disk must have at least 64 MiB. By default 64 MiB.
+        space fail with Code.NO_SPACE. The disk must have at least 64 MiB. By default 64
+        MiB.
     insecure_transport: Allows the node to listen on an address that is not loopback
         without `cluster_key` or `certificate`. Then connections are neither encrypted nor
         authenticated: anybody who can reach the port can read and change the data. By
@@ -169,12 +170,12 @@ macro_rules! start_group_options {
     proposal_bytes_max: The largest size of a proposal. By default 8 MiB; from 1 byte to
         32 MiB.
     pending_bytes_max: How many bytes of this node's proposals may be pending. Above
-        that, calls fail with BusyError. By default 256 MiB; from 1 byte to 1 TiB.
+        that, calls fail with Code.BUSY. By default 256 MiB; from 1 byte to 1 TiB.
     pending_count_max: How many calls of this node may be pending: proposals, reads and
-        others. Above that, calls fail with BusyError. By default 1,048,576; from 1 to
+        others. Above that, calls fail with Code.BUSY. By default 1,048,576; from 1 to
         4,294,967,296.
     unapplied_bytes_max: How many bytes of committed entries the leader's state machine
-        may still have to apply. Above that, the leader refuses proposals with BusyError. By
+        may still have to apply. Above that, the leader refuses proposals with Code.BUSY. By
         default 256 MiB.
     inflight_bytes_max: How many bytes of entries the leader may send to a member before
         the member acknowledges them. By default 16 MiB; from 64 KiB to 1 TiB.
@@ -190,16 +191,16 @@ macro_rules! start_group_options {
         that a follower that lags a little needs no snapshot. They take no more than
         `snapshot_log_bytes`. By default 10,000.
     proposal_timeout_ms: How long a proposal or a read may be pending before it fails
-        with TimeoutError. A membership change has as much time, which does not run while
+        with Code.TIMEOUT. A membership change has as much time, which does not run while
         new voters catch up. By default 10 s; from 1 ms to 1 day.
     snapshot_transfer_timeout_ms: How long the transfer of a snapshot to another member
         may go without progress. After that, it is begun again, and goes on where it
         stopped. A transfer that makes progress may take any time. By default 10 min; from 1
         ms to 365 days.
     snapshot_restore_timeout_ms: How long `restore_snapshot` may go on without reading
-        from the snapshot. After that, the group stops on this node with RestoreFailedError.
-        A restore that goes on reading may take any time. By default 10 min; from 1 ms to
-        365 days.
+        from the snapshot. After that, the group stops on this node with
+        Code.RESTORE_FAILED. A restore that goes on reading may take any time. By default 10
+        min; from 1 ms to 365 days.
     priority: The leader hands leadership to the member with the highest priority, as
         soon as that member is healthy and has caught up. By default 0.
     restore_from: A new group begins with the state of a backup in this archive. Give

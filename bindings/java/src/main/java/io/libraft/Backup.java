@@ -24,7 +24,7 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
      *     backups, pass the index of the last one until there is none.
      * @param verify whether to read all of the backup, and to check each part of it
      * @return the backup, or empty if there is none
-     * @throws LibraftException a {@link CorruptedException} that names what is damaged or missing,
+     * @throws LibraftException {@link ErrorCode#CORRUPTED}, which names what is damaged or missing,
      *     or the error of the archive
      */
     public static Optional<Backup> find(

@@ -3,9 +3,9 @@
 package io.libraft;
 
 /**
- * The node is closed, or was closed while the call was pending.
- *
- * @see ErrorCode#CLOSED
+ * The node is closed, or the group was stopped or removed on this node. The call had no effect. Use
+ * another member. Codes: {@link ErrorCode#REMOVED}, {@link ErrorCode#CLOSED}, {@link
+ * ErrorCode#STOPPED}.
  */
 public final class ClosedException extends LibraftException {
     private static final long serialVersionUID = 1L;

@@ -2,169 +2,162 @@
 
 package io.libraft;
 
-import java.util.function.Function;
-
-/**
- * The cause of an error. Each has an exception of its own. The numbers are the same in every
- * language, and never change.
- */
+/** The cause of an error. The numbers are the same in every language, and never change. */
 public enum ErrorCode {
     /** An argument is missing, out of range, or contradicts another. */
-    INVALID_ARGUMENT(101, InvalidArgumentException::new),
+    INVALID_ARGUMENT(101),
     /** A handle was freed, was never valid, or is of another kind. Only C has handles. */
-    INVALID_HANDLE(102, InvalidHandleException::new),
+    INVALID_HANDLE(102),
     /**
      * The size in a struct is invalid, or the struct uses fields that this version of the library
      * does not know. Only C has such structs.
      */
-    INVALID_SIZE(103, InvalidSizeException::new),
+    INVALID_SIZE(103),
     /** A string is not valid UTF-8. */
-    INVALID_UTF8(104, InvalidUtf8Exception::new),
+    INVALID_UTF8(104),
     /** A proposal is empty. It needs at least one byte. */
-    EMPTY_PROPOSAL(105, EmptyProposalException::new),
+    EMPTY_PROPOSAL(105),
     /** A proposal, or the result that the state machine returned for it, is larger than allowed. */
-    TOO_LARGE(106, TooLargeException::new),
+    TOO_LARGE(106),
     /**
      * A call that blocks was made in a callback, or on another thread of the library. It would wait
      * for itself.
      */
-    WOULD_DEADLOCK(107, WouldDeadlockException::new),
+    WOULD_DEADLOCK(107),
     /**
      * This process was forked from one that had opened a node. It cannot use that node, nor open
      * another one. Fork before you open a node, or call exec in the child.
      */
-    FORKED(108, ForkedException::new),
+    FORKED(108),
     /**
      * The address to listen on is not loopback, and connections are neither encrypted nor
      * authenticated. Set {@code insecureTransport} to allow this.
      */
-    INSECURE_ADDRESS(109, InsecureAddressException::new),
+    INSECURE_ADDRESS(109),
     /** This kind of state machine, or this build of the library, does not support the operation. */
-    UNSUPPORTED(110, UnsupportedException::new),
+    UNSUPPORTED(110),
     /**
      * Only the leader can do this, and this replica is not the leader. The error names the leader
      * if it is known.
      */
-    NOT_LEADER(201, NotLeaderException::new),
+    NOT_LEADER(201),
     /**
      * The group has no leader at present. A majority of its voters must run and reach each other to
      * elect one.
      */
-    NO_LEADER(202, NoLeaderException::new),
+    NO_LEADER(202),
     /**
      * Too much is pending, uncommitted or not applied yet. Wait for completions, then try again.
      */
-    BUSY(203, BusyException::new),
+    BUSY(203),
     /**
      * The call took longer than its timeout. A proposal may still be applied later: the outcome
      * says whether that is possible.
      */
-    TIMEOUT(204, TimedOutException::new),
+    TIMEOUT(204),
     /**
      * A new leader took over before the membership change was committed, so the change was not
      * made. Ask the new leader to make it.
      */
-    OVERWRITTEN(205, OverwrittenException::new),
+    OVERWRITTEN(205),
     /**
      * This replica cannot know what became of the proposal, because it received a snapshot instead
      * of the entries. The proposal may have been applied.
      */
-    OUTCOME_LOST(206, OutcomeLostException::new),
+    OUTCOME_LOST(206),
     /**
      * The group is still forming: some of its initial members have not connected to each other yet.
      */
-    FORMING(207, FormingException::new),
+    FORMING(207),
     /** There is no such group on this node. */
-    GROUP_NOT_FOUND(301, GroupNotFoundException::new),
+    GROUP_NOT_FOUND(301),
     /** The group already runs on this node. */
-    GROUP_EXISTS(302, GroupExistsException::new),
+    GROUP_EXISTS(302),
     /**
      * The membership change is impossible. For example, it would leave no voter, or add a member
      * twice.
      */
-    MEMBERSHIP_INVALID(303, MembershipInvalidException::new),
+    MEMBERSHIP_INVALID(303),
     /** Another membership change is still in progress. */
-    MEMBERSHIP_BUSY(304, MembershipBusyException::new),
+    MEMBERSHIP_BUSY(304),
     /** The node is not a member of the group. */
-    UNKNOWN_MEMBER(305, UnknownMemberException::new),
+    UNKNOWN_MEMBER(305),
     /**
      * The initial members do not include this node, or they contradict what the data directory
      * holds. Or they name only this node, and the group has other members, or is asked to add one.
      */
-    INITIAL_MEMBERS_CONFLICT(306, InitialMembersConflictException::new),
+    INITIAL_MEMBERS_CONFLICT(306),
     /**
      * This replica was removed from the group. If its node is added again, the replica resumes by
      * itself.
      */
-    REMOVED(307, RemovedException::new),
+    REMOVED(307),
     /** A file could not be read or written. */
-    IO(401, DiskIoException::new),
+    IO(401),
     /** The disk is full. Service resumes by itself when there is space again. */
-    NO_SPACE(402, NoSpaceException::new),
+    NO_SPACE(402),
     /** A file is damaged. The message names the file and the place. */
-    CORRUPTED(403, CorruptedException::new),
+    CORRUPTED(403),
     /** Another process, or another node of this process, has the data directory open. */
-    DIRECTORY_IN_USE(404, DirectoryInUseException::new),
+    DIRECTORY_IN_USE(404),
     /** The data directory belongs to another cluster or to another node. */
-    WRONG_IDENTITY(405, WrongIdentityException::new),
+    WRONG_IDENTITY(405),
     /** The data directory was written by a newer version of libraft. */
-    NEWER_FORMAT(406, NewerFormatException::new),
+    NEWER_FORMAT(406),
     /** This user may not read or write the data directory. */
-    PERMISSION_DENIED(407, PermissionDeniedException::new),
+    PERMISSION_DENIED(407),
     /**
      * Data could not be written durably. The node no longer votes or acknowledges entries: close
      * it, and check the disk.
      */
-    STORAGE_FAILED(408, StorageFailedException::new),
+    STORAGE_FAILED(408),
     /** The storage has no object of this name, or the archive no such backup. */
-    NOT_FOUND(409, NotFoundException::new),
+    NOT_FOUND(409),
     /**
      * {@code apply} failed, and the group stopped on this node. Every member applies the same
      * entry, so {@code apply} fails on all of them, and again after a restart. Check a command
      * before you propose it, and let {@code apply} return errors as results.
      */
-    APPLY_FAILED(501, ApplyFailedException::new),
+    APPLY_FAILED(501),
     /** {@code open} of the state machine failed, so the group did not start on this node. */
-    OPEN_FAILED(502, OpenFailedException::new),
+    OPEN_FAILED(502),
     /** The state machine has applied entries that this node's log does not hold. */
-    MACHINE_AHEAD(503, MachineAheadException::new),
+    MACHINE_AHEAD(503),
     /**
      * {@code prepareSnapshot} or {@code saveSnapshot} failed, so there is no new snapshot. The
      * group continues.
      */
-    SAVE_FAILED(504, SaveFailedException::new),
+    SAVE_FAILED(504),
     /** {@code restoreSnapshot} failed, or took too long. The group stopped on this node. */
-    RESTORE_FAILED(505, RestoreFailedException::new),
+    RESTORE_FAILED(505),
     /** {@code sync} of the state machine failed, and the group stopped on this node. */
-    SYNC_FAILED(506, MachineSyncFailedException::new),
+    SYNC_FAILED(506),
     /** The address to listen on is in use. */
-    ADDRESS_IN_USE(601, AddressInUseException::new),
+    ADDRESS_IN_USE(601),
     /** An address has the wrong form, or its host name cannot be resolved. */
-    ADDRESS_INVALID(602, AddressInvalidException::new),
+    ADDRESS_INVALID(602),
     /** Another node could not be reached. The call had no effect. */
-    UNREACHABLE(603, UnreachableException::new),
+    UNREACHABLE(603),
     /** A connection was refused because the nodes do not belong together. The message says why. */
-    HANDSHAKE_REFUSED(604, HandshakeRefusedException::new),
+    HANDSHAKE_REFUSED(604),
     /** The node is closed, or was closed while the call was pending. */
-    CLOSED(701, ClosedException::new),
+    CLOSED(701),
     /** The group is stopped, or was stopped while the call was pending. */
-    STOPPED(702, StoppedException::new),
+    STOPPED(702),
     /**
      * The library panicked, which is a defect. The call failed, or the group is out of service.
      * Please report it.
      */
-    PANICKED(901, PanickedException::new),
+    PANICKED(901),
     /**
      * The library detected a state that should be impossible, which is a defect. Please report it.
      */
-    INTERNAL(902, InternalException::new);
+    INTERNAL(902);
 
     private final int number;
-    private final Function<ErrorDetails, LibraftException> exception;
 
-    ErrorCode(int number, Function<ErrorDetails, LibraftException> exception) {
+    ErrorCode(int number) {
         this.number = number;
-        this.exception = exception;
     }
 
     /**
@@ -186,6 +179,37 @@ public enum ErrorCode {
     }
 
     LibraftException exception(ErrorDetails details) {
-        return exception.apply(details);
+        boolean unknown = details.outcome() == Outcome.UNKNOWN;
+        return switch (this) {
+            case INVALID_ARGUMENT, INVALID_HANDLE, INVALID_SIZE, INVALID_UTF8, EMPTY_PROPOSAL,
+                    TOO_LARGE, WOULD_DEADLOCK, FORKED, INSECURE_ADDRESS, UNSUPPORTED,
+                    GROUP_NOT_FOUND, GROUP_EXISTS, MEMBERSHIP_INVALID, UNKNOWN_MEMBER,
+                    INITIAL_MEMBERS_CONFLICT, NOT_FOUND, ADDRESS_INVALID ->
+                    unknown
+                            ? new OutcomeUnknownException(details)
+                            : new UsageException(details);
+            case NO_LEADER, BUSY, TIMEOUT, FORMING, MEMBERSHIP_BUSY, NO_SPACE, UNREACHABLE ->
+                    unknown
+                            ? new OutcomeUnknownException(details)
+                            : new UnavailableException(details);
+            case NOT_LEADER, OVERWRITTEN ->
+                    unknown
+                            ? new OutcomeUnknownException(details)
+                            : new NotLeaderException(details);
+            case OUTCOME_LOST ->
+                    new OutcomeUnknownException(details);
+            case REMOVED, CLOSED, STOPPED ->
+                    unknown
+                            ? new OutcomeUnknownException(details)
+                            : new ClosedException(details);
+            case APPLY_FAILED, OPEN_FAILED, MACHINE_AHEAD, SAVE_FAILED, RESTORE_FAILED, SYNC_FAILED
+                    ->
+                    new StateMachineException(details);
+            case IO, CORRUPTED, DIRECTORY_IN_USE, WRONG_IDENTITY, NEWER_FORMAT, PERMISSION_DENIED,
+                    STORAGE_FAILED, ADDRESS_IN_USE, HANDSHAKE_REFUSED ->
+                    new OperationalException(details);
+            case PANICKED, INTERNAL ->
+                    new InternalException(details);
+        };
     }
 }

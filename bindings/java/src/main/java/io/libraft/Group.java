@@ -61,7 +61,7 @@ public final class Group {
      * committed before. From then on, linearizable reads succeed.
      *
      * @param timeout the longest time to wait, in whole milliseconds
-     * @throws LibraftException a {@link TimedOutException}, or the error that stopped the group
+     * @throws LibraftException {@link ErrorCode#TIMEOUT}, or the error that stopped the group
      */
     public void waitReady(Duration timeout) {
         long timeoutMs = LibraftException.millis(timeout, "timeout");
@@ -79,14 +79,14 @@ public final class Group {
     }
 
     /**
-     * Waits until it is worth proposing again after a {@link BusyException} or a {@link
-     * NoSpaceException}. There is then room for the proposal that was refused last, and at least
+     * Waits until it is worth proposing again after {@link ErrorCode#BUSY} or {@link
+     * ErrorCode#NO_SPACE}. There is then room for the proposal that was refused last, and at least
      * half of the limits on pending proposals is free. Nothing is reserved: others may propose
      * first. A follower waits longer after each refusal by its leader.
      *
      * @param timeout the longest time to wait, in whole milliseconds
-     * @return completes when there is room; fails with a {@link TimedOutException}, with the error
-     *     that stopped the group, or with a {@link BusyException} if 1,024 calls are waiting for
+     * @return completes when there is room; fails with {@link ErrorCode#TIMEOUT}, with the error
+     *     that stopped the group, or with {@link ErrorCode#BUSY} if 1,024 calls are waiting for
      *     room already
      */
     public CompletableFuture<Void> waitForRoom(Duration timeout) {
@@ -116,12 +116,11 @@ public final class Group {
      *
      * <p><b>Errors.</b> If the outcome of an error is {@link Outcome#REJECTED}, the proposal had no
      * effect: propose it again if the error is {@linkplain LibraftException#retriable retriable}. A
-     * change of leadership delays a proposal, but does not make it fail. A {@link
-     * TimedOutException} or an {@link OutcomeLostException} may have the outcome {@link
-     * Outcome#UNKNOWN}: the entry may have been applied, so check the state machine before you
-     * propose it again. A {@link BusyException} means that too much is pending: wait for
-     * completions, or for {@linkplain #waitForRoom room}. An {@link UnreachableException} means
-     * that the proposal could not be sent to the leader, and later ones were; it is retriable.
+     * change of leadership delays a proposal, but does not make it fail. After an {@link
+     * OutcomeUnknownException} the entry may have been applied, so check the state machine before
+     * you propose it again. {@link ErrorCode#BUSY} means that too much is pending: wait for
+     * completions, or for {@linkplain #waitForRoom room}. {@link ErrorCode#UNREACHABLE} means that
+     * the proposal could not be sent to the leader, and later ones were; it is retriable.
      *
      * <p><b>Check a command before you propose it.</b> An entry that makes {@code apply} fail stops
      * the group on <em>every</em> member, and again after each restart, because all members apply
@@ -163,8 +162,8 @@ public final class Group {
 
     /**
      * Proposes several entries, which are either all accepted or all refused. Once they are
-     * accepted, each entry completes by itself. Some may still fail, for example with a {@link
-     * BusyException} when the leader has too much to do, so check each result. {@link
+     * accepted, each entry completes by itself. Some may still fail, for example with {@link
+     * ErrorCode#BUSY} when the leader has too much to do, so check each result. {@link
      * #propose(byte[])} explains the errors.
      *
      * @param batch the payloads, each at least one byte; they are copied
@@ -278,9 +277,9 @@ public final class Group {
      * has. {@link Backup#find} finds and checks backups.
      *
      * @param archive where to write; may have backups of many groups
-     * @return completes with the backup when it is durable; fails with a {@link FormingException}
-     *     if this replica has no state yet, with a {@link SaveFailedException}, or with the error
-     *     of the archive
+     * @return completes with the backup when it is durable; fails with {@link ErrorCode#FORMING} if
+     *     this replica has no state yet, with {@link ErrorCode#SAVE_FAILED}, or with the error of
+     *     the archive
      */
     public CompletableFuture<Backup> backup(Storage archive) {
         return call(1, Backup::read, token -> handle.backup(token, StorageBridge.of(archive)));
@@ -330,10 +329,10 @@ public final class Group {
 
     /**
      * Stops the group on this node, and returns when the state machine was destroyed. Pending calls
-     * fail with a {@link StoppedException}. The data stays, so the group can be started again.
+     * fail with {@link ErrorCode#STOPPED}. The data stays, so the group can be started again.
      * Stopping a stopped group does nothing.
      *
-     * @throws LibraftException a {@link WouldDeadlockException} in a callback; the group has then
+     * @throws LibraftException {@link ErrorCode#WOULD_DEADLOCK} in a callback; the group has then
      *     only begun to stop
      */
     public void stop() {

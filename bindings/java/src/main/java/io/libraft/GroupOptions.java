@@ -54,7 +54,7 @@ public final class GroupOptions {
 
     /**
      * How many bytes of this node's proposals may be pending. Above that, calls fail with {@link
-     * BusyException}.
+     * ErrorCode#BUSY}.
      *
      * @param pendingBytesMax By default 256 MiB; from 1 byte to 1 TiB.
      * @return this
@@ -66,7 +66,7 @@ public final class GroupOptions {
 
     /**
      * How many calls of this node may be pending: proposals, reads and others. Above that, calls
-     * fail with {@link BusyException}.
+     * fail with {@link ErrorCode#BUSY}.
      *
      * @param pendingCountMax By default 1,048,576; from 1 to 4,294,967,296.
      * @return this
@@ -78,7 +78,7 @@ public final class GroupOptions {
 
     /**
      * How many bytes of committed entries the leader's state machine may still have to apply. Above
-     * that, the leader refuses proposals with {@link BusyException}.
+     * that, the leader refuses proposals with {@link ErrorCode#BUSY}.
      *
      * @param unappliedBytesMax By default 256 MiB.
      * @return this
@@ -149,7 +149,7 @@ public final class GroupOptions {
     }
 
     /**
-     * How long a proposal or a read may be pending before it fails with {@link TimedOutException}.
+     * How long a proposal or a read may be pending before it fails with {@link ErrorCode#TIMEOUT}.
      * A membership change has as much time, which does not run while new voters catch up.
      *
      * @param proposalTimeout By default 10 s; from 1 ms to 1 day.
@@ -175,8 +175,8 @@ public final class GroupOptions {
 
     /**
      * How long {@code restoreSnapshot} may go on without reading from the snapshot. After that, the
-     * group stops on this node with {@link RestoreFailedException}. A restore that goes on reading
-     * may take any time.
+     * group stops on this node with {@link ErrorCode#RESTORE_FAILED}. A restore that goes on
+     * reading may take any time.
      *
      * @param snapshotRestoreTimeout By default 10 min; from 1 ms to 365 days.
      * @return this

@@ -3,9 +3,8 @@
 package io.libraft;
 
 /**
- * The library detected a state that should be impossible, which is a defect. Please report it.
- *
- * @see ErrorCode#INTERNAL
+ * The library has a defect. Please report it. {@code outcome} says whether the call may have taken
+ * effect. Codes: {@link ErrorCode#PANICKED}, {@link ErrorCode#INTERNAL}.
  */
 public final class InternalException extends LibraftException {
     private static final long serialVersionUID = 1L;

@@ -4,8 +4,7 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * A failed call: the cause, and what became of the call. Every {@link ErrorCode} has a subclass, so
- * that {@code catch (NotLeaderException e)} works.
+ * A failed call: the subclass says what to do next, and {@link #code} names the cause.
  *
  * <p>Methods that return a {@code CompletableFuture} never throw. Instead, their futures fail, with
  * this exception as the cause of the {@code ExecutionException} or {@code CompletionException}. All
@@ -110,7 +109,7 @@ public abstract class LibraftException extends RuntimeException {
     }
 
     static LibraftException rejected(ErrorCode code, String message) {
-        boolean retriable = code == ErrorCode.BUSY;
+        boolean retriable = code == ErrorCode.BUSY || code == ErrorCode.NO_SPACE;
         return code.exception(
                 new ErrorDetails(code, Outcome.REJECTED, retriable, message, null, null));
     }

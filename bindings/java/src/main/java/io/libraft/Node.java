@@ -17,8 +17,8 @@ import java.util.function.IntFunction;
  *
  * <p><b>Threads.</b> Every method may be called from any thread. {@code open}, {@link #close},
  * {@link Group#waitReady} and {@link Group#stop} block, and interrupts do not end them. No other
- * method blocks. In a callback of a state machine, the blocking methods throw a {@link
- * WouldDeadlockException}; {@code close} and {@code stop} begin all the same.
+ * method blocks. In a callback of a state machine, the blocking methods fail with {@link
+ * ErrorCode#WOULD_DEADLOCK}; {@code close} and {@code stop} begin all the same.
  */
 public final class Node implements AutoCloseable {
     private final NativeNode handle;
@@ -125,9 +125,9 @@ public final class Node implements AutoCloseable {
      * with other initial members. Stop the group first.
      *
      * @param groupId its id
-     * @return completes when the deletion is durable; fails with a {@link GroupNotFoundException},
-     *     with a {@link GroupExistsException} if the group runs, or with a {@link
-     *     MembershipInvalidException} if the group has formed, because its other members may rely
+     * @return completes when the deletion is durable; fails with {@link ErrorCode#GROUP_NOT_FOUND},
+     *     with {@link ErrorCode#GROUP_EXISTS} if the group runs, or with {@link
+     *     ErrorCode#MEMBERSHIP_INVALID} if the group has formed, because its other members may rely
      *     on this node's data
      */
     public CompletableFuture<Void> forgetGroup(long groupId) {
@@ -176,7 +176,7 @@ public final class Node implements AutoCloseable {
      * without an election.
      *
      * @param credentials the new credentials
-     * @throws InvalidArgumentException if the credentials cannot work, or if the node was opened
+     * @throws UsageException if the credentials cannot work, or if the node was opened
      *     without any; then nothing changes
      */
     public void setCredentials(Credentials credentials) {
@@ -195,14 +195,14 @@ public final class Node implements AutoCloseable {
 
     /**
      * Stops all groups, and releases the data directory, which can be opened again when this
-     * returns. Pending calls fail with a {@link ClosedException}. Waits for running callbacks, and
+     * returns. Pending calls fail with {@link ErrorCode#CLOSED}. Waits for running callbacks, and
      * until all futures are completed, unless an executor completes them. Closing a closed node
      * does nothing.
      *
      * @throws LibraftException the failure of a callback that stopped one of the groups, unless a
-     *     call has reported it; or a {@link StorageFailedException} or {@link DiskIoException} if
-     *     the last data could not be written. The node is closed all the same. In a callback this
-     *     throws a {@link WouldDeadlockException}; the node has then only begun to close.
+     *     call has reported it; or {@link ErrorCode#STORAGE_FAILED} or {@link ErrorCode#IO} if the
+     *     last data could not be written. The node is closed all the same. In a callback this fails
+     *     with {@link ErrorCode#WOULD_DEADLOCK}; the node has then only begun to close.
      */
     @Override
     public void close() {

@@ -141,7 +141,7 @@ public final class NodeOptions {
     /**
      * How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
      * disk, but at least 36 MiB. Proposals that would use this space fail with {@link
-     * NoSpaceException}. The disk must have at least 64 MiB.
+     * ErrorCode#NO_SPACE}. The disk must have at least 64 MiB.
      *
      * @param freeBytesMin By default 64 MiB.
      * @return this

@@ -3,10 +3,9 @@
 package io.libraft;
 
 /**
- * Only the leader can do this, and this replica is not the leader. The error names the leader if it
- * is known.
- *
- * @see ErrorCode#NOT_LEADER
+ * Only the leader can serve the call. It had no effect. Send it to the node that {@code leader}
+ * names, or retry it later if the leader is not known. Codes: {@link ErrorCode#NOT_LEADER}, {@link
+ * ErrorCode#OVERWRITTEN}.
  */
 public final class NotLeaderException extends LibraftException {
     private static final long serialVersionUID = 1L;

@@ -12,7 +12,7 @@ import java.util.concurrent.CompletionStage;
  *
  * <p><b>Threads.</b> The library calls from its own threads, one call at a time, in order. A
  * callback may block; only its own group waits. If a callback makes a blocking call of libraft,
- * that call throws a {@link WouldDeadlockException}.
+ * that call fails with {@link ErrorCode#WOULD_DEADLOCK}.
  *
  * <p><b>Later answers.</b> Each callback has an {@code ...Async} form, which by default calls the
  * plain one. To answer later, from any thread, override the {@code ...Async} form instead. The next

@@ -18,8 +18,8 @@ import java.util.Optional;
  * Backup#remove}.
  *
  * <p><b>Exceptions.</b> If a method throws, the snapshot that needed it fails, with the stack trace
- * in the message, and the library tries again later. Throw {@link NoSpaceException} if there is no
- * space: the library then removes what it can spare.
+ * in the message, and the library tries again later. Throw the result of {@link #noSpace} if there
+ * is no space: the library then removes what it can spare.
  *
  * <p><b>Damage.</b> The library checks every object that it reads, and asks another member for what
  * is lost or damaged. A group with a single member has nobody to ask: it does not start until the
@@ -91,5 +91,16 @@ public interface Storage {
      */
     static Storage directory(Path directory) {
         return new DirectoryStorage(directory);
+    }
+
+    /**
+     * Creates the exception that a storage throws when it is full. The library then removes what it
+     * can spare, and puts the object again.
+     *
+     * @param message what is full
+     * @return an exception with the code {@link ErrorCode#NO_SPACE}
+     */
+    static LibraftException noSpace(String message) {
+        return LibraftException.rejected(ErrorCode.NO_SPACE, message);
     }
 }

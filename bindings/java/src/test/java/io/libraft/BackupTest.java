@@ -1,7 +1,8 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import org.junit.jupiter.api.Test;
@@ -62,8 +63,8 @@ class BackupTest {
         String block = archive.list("backup-blocks/").get(0);
         archive.put(block, OneNode.bytes("something else"));
         assertTrue(Backup.find(archive, 1, 0, false).isPresent());
-        CorruptedException error =
-                assertThrows(CorruptedException.class, () -> Backup.find(archive, 1, 0, true));
+        LibraftException error =
+                assertFails(ErrorCode.CORRUPTED, () -> Backup.find(archive, 1, 0, true));
         assertTrue(error.message().contains(block), error.message());
     }
 
@@ -78,15 +79,15 @@ class BackupTest {
                 };
         try (OneNode one = new OneNode(new Ledger()).ready()) {
             one.propose("a");
-            DiskIoException error =
-                    assertThrows(
-                            DiskIoException.class, () -> OneNode.await(one.group.backup(archive)));
+            LibraftException error =
+                    assertFails(
+                            ErrorCode.IO, () -> OneNode.await(one.group.backup(archive)));
             assertTrue(error.message().contains("no network"), error.message());
             assertEquals("2", one.propose("b"));
-            assertThrows(
-                    InvalidArgumentException.class, () -> OneNode.await(one.group.backup(null)));
+            assertFails(
+                    ErrorCode.INVALID_ARGUMENT, () -> OneNode.await(one.group.backup(null)));
         }
-        assertThrows(InvalidArgumentException.class, () -> Backup.find(archive, -1, 0, false));
-        assertThrows(InvalidArgumentException.class, () -> Backup.remove(null, 1, 1));
+        assertFails(ErrorCode.INVALID_ARGUMENT, () -> Backup.find(archive, -1, 0, false));
+        assertFails(ErrorCode.INVALID_ARGUMENT, () -> Backup.remove(null, 1, 1));
     }
 }

@@ -1,5 +1,7 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -105,9 +107,9 @@ class ClusterTest {
     void whoIsNotLeaderSaysWhoIs() {
         int leader = leader();
         int other = (leader + 1) % 3;
-        NotLeaderException error =
-                assertThrows(
-                        NotLeaderException.class,
+        LibraftException error =
+                assertFails(
+                        ErrorCode.NOT_LEADER,
                         () -> OneNode.await(groups.get(other).transferLeadership(other + 1)));
         assertEquals(leader + 1, error.leader().orElseThrow().nodeId());
         assertEquals(address(leader), error.leader().orElseThrow().address());
@@ -202,7 +204,7 @@ class ClusterTest {
         groups.get(3).waitReady(OneNode.TIMEOUT);
         assertEquals(20, ledgers.get(3).entries.size());
         assertTrue(System.nanoTime() - begin > TimeUnit.SECONDS.toNanos(1), "there is no limit");
-        assertThrows(InvalidArgumentException.class, () -> nodes.get(0).limitSnapshots(-1, 0));
+        assertFails(ErrorCode.INVALID_ARGUMENT, () -> nodes.get(0).limitSnapshots(-1, 0));
     }
 
     @Test
@@ -235,8 +237,8 @@ class ClusterTest {
             }
         }
         Credentials missing = Credentials.certificate("no-such.pem", "no-such.pem", "no-such.pem");
-        assertThrows(
-                InvalidArgumentException.class, () -> nodes.get(0).setCredentials(missing));
+        assertFails(
+                ErrorCode.INVALID_ARGUMENT, () -> nodes.get(0).setCredentials(missing));
     }
 
     @Test
@@ -244,11 +246,11 @@ class ClusterTest {
         NodeOptions options = new NodeOptions("test", 5, OneNode.folder());
         options.clusterKeys(List.of(KEY, "a password"));
         String bad =
-                assertThrows(InvalidArgumentException.class, () -> Node.open(options)).message();
+                assertFails(ErrorCode.INVALID_ARGUMENT, () -> Node.open(options)).message();
         assertTrue(bad.startsWith("key 2 of 2 in `clusterKeys`"), bad);
         options.clusterKeys(List.of(KEY, Libraft.generateClusterKey()));
         List<String> withNull = java.util.Arrays.asList(KEY, null);
-        assertThrows(InvalidArgumentException.class, () -> options.clusterKeys(withNull));
+        assertFails(ErrorCode.INVALID_ARGUMENT, () -> options.clusterKeys(withNull));
         try (Node node = Node.open(options)) {
             // A node with plain connections would refuse this.
             node.setCredentials(Credentials.clusterKey(KEY));
@@ -261,8 +263,8 @@ class ClusterTest {
 
     @Test
     void impossibleChangesAreRefused() {
-        assertThrows(
-                MembershipInvalidException.class,
+        assertFails(
+                ErrorCode.MEMBERSHIP_INVALID,
                 () ->
                         atLeader(
                                 group ->
@@ -270,8 +272,8 @@ class ClusterTest {
                                                 Change.remove(1),
                                                 Change.remove(2),
                                                 Change.remove(3))));
-        assertThrows(
-                UnknownMemberException.class,
+        assertFails(
+                ErrorCode.UNKNOWN_MEMBER,
                 () -> atLeader(group -> group.changeMembership(Change.promote(9))));
         LibraftException error =
                 assertThrows(

@@ -1,5 +1,7 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -54,21 +56,21 @@ class ErrorTest {
                     () -> OneNode.await(one.group.changeMembership((Change) null)));
             refused("empty", () -> OneNode.await(one.group.changeMembership()));
             refused("`toNodeId` is -1", () -> OneNode.await(one.group.transferLeadership(-1)));
-            assertThrows(
-                    EmptyProposalException.class,
+            assertFails(
+                    ErrorCode.EMPTY_PROPOSAL,
                     () -> OneNode.await(one.group.propose(new byte[0])));
-            assertThrows(
-                    EmptyProposalException.class,
+            assertFails(
+                    ErrorCode.EMPTY_PROPOSAL,
                     () -> OneNode.await(one.group.proposeBatch(List.of())));
-            assertThrows(
-                    UnknownMemberException.class,
+            assertFails(
+                    ErrorCode.UNKNOWN_MEMBER,
                     () -> OneNode.await(one.group.transferLeadership(7)));
             assertEquals("1", one.propose("all is well"));
         }
     }
 
     private static void refused(String what, org.junit.jupiter.api.function.Executable call) {
-        InvalidArgumentException error = assertThrows(InvalidArgumentException.class, call);
+        LibraftException error = assertFails(ErrorCode.INVALID_ARGUMENT, call);
         assertTrue(error.message().contains(what), error.message());
         assertEquals(Outcome.REJECTED, error.outcome());
     }
@@ -82,16 +84,31 @@ class ErrorTest {
             refused("`proposalBytesMax`", () -> one.node.startGroup(small, new Ledger()));
         }
         NodeOptions open = OneNode.options(OneNode.folder()).listenAddress("0.0.0.0:0");
-        InsecureAddressException error =
-                assertThrows(InsecureAddressException.class, () -> Node.open(open));
+        LibraftException error =
+                assertFails(ErrorCode.INSECURE_ADDRESS, () -> Node.open(open));
         assertTrue(error.message().contains("`insecureTransport`"), error.message());
     }
 
     @Test
+    void theClassFollowsFromTheCodeAndTheOutcome() {
+        assertInstanceOf(UnavailableException.class, error(ErrorCode.TIMEOUT, Outcome.REJECTED));
+        assertInstanceOf(OutcomeUnknownException.class, error(ErrorCode.TIMEOUT, Outcome.UNKNOWN));
+        assertInstanceOf(ClosedException.class, error(ErrorCode.STOPPED, Outcome.REJECTED));
+        assertInstanceOf(OutcomeUnknownException.class, error(ErrorCode.STOPPED, Outcome.UNKNOWN));
+        assertInstanceOf(
+                StateMachineException.class, error(ErrorCode.APPLY_FAILED, Outcome.UNKNOWN));
+        assertEquals(ErrorCode.NO_SPACE, Storage.noSpace("the quota is used up").code());
+    }
+
+    private static LibraftException error(ErrorCode code, Outcome outcome) {
+        return code.exception(new ErrorDetails(code, outcome, false, "", null, null));
+    }
+
+    @Test
     void halfACharacterIsNotUtf8() {
-        InvalidUtf8Exception error =
-                assertThrows(
-                        InvalidUtf8Exception.class,
+        LibraftException error =
+                assertFails(
+                        ErrorCode.INVALID_UTF8,
                         () -> new NodeOptions("a\ud800b", 1, Path.of("x")));
         assertTrue(error.message().startsWith("`cluster` "), error.message());
     }
@@ -113,9 +130,9 @@ class ErrorTest {
                         new Ledger(),
                         OneNode.groupOptions().proposalBytesMax(10));
         try (one) {
-            TooLargeException error =
-                    assertThrows(
-                            TooLargeException.class, () -> one.ready().propose("eleven bytes"));
+            LibraftException error =
+                    assertFails(
+                            ErrorCode.TOO_LARGE, () -> one.ready().propose("eleven bytes"));
             assertTrue(error.message().contains("10"), error.message());
             assertEquals("1", one.propose("ten bytes!"));
         }
@@ -144,8 +161,8 @@ class ErrorTest {
             CompletableFuture<?> second = one.group.propose(OneNode.bytes("b"));
             attached.countDown();
             try {
-                BusyException busy =
-                        assertThrows(BusyException.class, () -> proposeUntilRefused(one.group));
+                LibraftException busy =
+                        assertFails(ErrorCode.BUSY, () -> proposeUntilRefused(one.group));
                 assertTrue(busy.retriable());
             } finally {
                 goOn.countDown();
@@ -184,7 +201,8 @@ class ErrorTest {
             ExecutionException thrown =
                     assertThrows(
                             ExecutionException.class, () -> one.group.propose(new byte[0]).get());
-            assertInstanceOf(EmptyProposalException.class, thrown.getCause());
+            UsageException cause = assertInstanceOf(UsageException.class, thrown.getCause());
+            assertEquals(ErrorCode.EMPTY_PROPOSAL, cause.code());
         }
     }
 
@@ -195,10 +213,10 @@ class ErrorTest {
                         .initialMember(2, "127.0.0.1:1")
                         .proposalTimeout(Duration.ofMillis(200));
         try (OneNode one = new OneNode(OneNode.folder(), new Ledger(), options)) {
-            TimedOutException error = assertThrows(TimedOutException.class, () -> one.propose("a"));
-            assertEquals(ErrorCode.TIMEOUT, error.code());
-            assertThrows(
-                    TimedOutException.class, () -> one.group.waitReady(Duration.ofMillis(100)));
+            LibraftException error = assertFails(ErrorCode.TIMEOUT, () -> one.propose("a"));
+            assertInstanceOf(UnavailableException.class, error);
+            assertFails(
+                    ErrorCode.TIMEOUT, () -> one.group.waitReady(Duration.ofMillis(100)));
         }
     }
 }

@@ -1,5 +1,7 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -81,9 +83,9 @@ class FolderTest {
                 };
         try (OneNode one = new OneNode(machine).ready()) {
             one.propose("a");
-            SaveFailedException error =
-                    assertThrows(
-                            SaveFailedException.class,
+            LibraftException error =
+                    assertFails(
+                            ErrorCode.SAVE_FAILED,
                             () -> OneNode.await(one.group.takeSnapshot()));
             assertTrue(error.message().contains(missing.toString()), error.message());
         }

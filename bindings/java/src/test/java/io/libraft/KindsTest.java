@@ -1,7 +1,8 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import org.junit.jupiter.api.Test;
@@ -85,9 +86,9 @@ class KindsTest {
                 };
         try (OneNode one = new OneNode(machine).ready()) {
             one.propose("a");
-            SaveFailedException error =
-                    assertThrows(
-                            SaveFailedException.class,
+            LibraftException error =
+                    assertFails(
+                            ErrorCode.SAVE_FAILED,
                             () -> OneNode.await(one.group.takeSnapshot()));
             assertEquals("no view", error.getCause().getMessage());
             assertEquals("2", one.propose("b"));
@@ -159,7 +160,7 @@ class KindsTest {
         Path file = directory.resolveSibling(directory.getFileName() + ".state");
         Files.write(file, List.of("1000"));
         try (OneNode one = new OneNode(directory, new OnDisk(file))) {
-            assertThrows(MachineAheadException.class, one::ready);
+            assertFails(ErrorCode.MACHINE_AHEAD, one::ready);
         }
     }
 
@@ -169,7 +170,7 @@ class KindsTest {
         Path file = directory.resolveSibling(directory.getFileName() + ".state");
         Files.write(file, List.of("no number"));
         try (OneNode one = new OneNode(directory, new OnDisk(file))) {
-            OpenFailedException error = assertThrows(OpenFailedException.class, one::ready);
+            LibraftException error = assertFails(ErrorCode.OPEN_FAILED, one::ready);
             assertEquals(NumberFormatException.class, error.getCause().getClass());
         }
     }

@@ -1,5 +1,7 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -126,14 +128,14 @@ class MachineTest {
                             }
                         });
         one.ready().propose("good");
-        ApplyFailedException pending =
-                assertThrows(ApplyFailedException.class, () -> one.propose("bad"));
-        ApplyFailedException later =
-                assertThrows(ApplyFailedException.class, () -> one.propose("good"));
+        LibraftException pending =
+                assertFails(ErrorCode.APPLY_FAILED, () -> one.propose("bad"));
+        LibraftException later =
+                assertFails(ErrorCode.APPLY_FAILED, () -> one.propose("good"));
         LibraftException status = one.group.status().failure().orElseThrow();
-        ApplyFailedException ready =
-                assertThrows(
-                        ApplyFailedException.class, () -> one.group.waitReady(OneNode.TIMEOUT));
+        LibraftException ready =
+                assertFails(
+                        ErrorCode.APPLY_FAILED, () -> one.group.waitReady(OneNode.TIMEOUT));
         for (LibraftException error : List.of(pending, later, status, ready)) {
             assertSame(planned, error.getCause());
             assertTrue(error.message().contains("planned failure"), error.message());
@@ -205,7 +207,7 @@ class MachineTest {
 
     private static LibraftException failure(Ledger machine) throws Exception {
         try (OneNode one = new OneNode(machine)) {
-            return assertThrows(ApplyFailedException.class, () -> one.propose("a"));
+            return assertFails(ErrorCode.APPLY_FAILED, () -> one.propose("a"));
         }
     }
 
@@ -262,7 +264,7 @@ class MachineTest {
                             try {
                                 call.run();
                                 thrown.set(new AssertionError("a call that blocks was allowed"));
-                            } catch (WouldDeadlockException e) {
+                            } catch (UsageException e) {
                                 thrown.compareAndSet(null, e);
                             }
                         }
@@ -274,7 +276,8 @@ class MachineTest {
         assertTrue(
                 ledger.destroyed.await(
                         OneNode.TIMEOUT.toSeconds(), java.util.concurrent.TimeUnit.SECONDS));
-        assertInstanceOf(WouldDeadlockException.class, thrown.get());
+        UsageException refused = assertInstanceOf(UsageException.class, thrown.get());
+        assertEquals(ErrorCode.WOULD_DEADLOCK, refused.code());
         self.get().close();
         new OneNode(self.get().directory, new Ledger()).ready().close();
     }
@@ -369,9 +372,9 @@ class MachineTest {
                         });
         try (one) {
             one.ready().propose("a");
-            SaveFailedException error =
-                    assertThrows(
-                            SaveFailedException.class,
+            LibraftException error =
+                    assertFails(
+                            ErrorCode.SAVE_FAILED,
                             () -> OneNode.await(one.group.takeSnapshot()));
             assertSame(planned, error.getCause());
             assertEquals("2", one.propose("b"));
@@ -433,7 +436,7 @@ class MachineTest {
                                 throw planned;
                             }
                         });
-        RestoreFailedException error = assertThrows(RestoreFailedException.class, again::ready);
+        LibraftException error = assertFails(ErrorCode.RESTORE_FAILED, again::ready);
         assertSame(planned, error.getCause());
         assertNotNull(error.message());
         again.close();
@@ -458,7 +461,7 @@ class MachineTest {
         while (again.group.status().failure().isEmpty()) {
             assertTrue(System.nanoTime() < deadline, "apply is never called");
         }
-        assertSame(planned, assertThrows(ApplyFailedException.class, again::close).getCause());
+        assertSame(planned, assertFails(ErrorCode.APPLY_FAILED, again::close).getCause());
         again.close(); // the second close does not throw
     }
 }

@@ -59,7 +59,7 @@ class NamesTest {
         PACKAGES.forEach(name -> program.append("import ").append(name).append(".*;\n"));
         program.append("class Program {\n");
         List<String> names = publicClasses();
-        assertTrue(names.contains("Node") && names.contains("TimedOutException"), names.toString());
+        assertTrue(names.contains("Node") && names.contains("UsageException"), names.toString());
         names.forEach(
                 name ->
                         program.append("  Class<?> a")

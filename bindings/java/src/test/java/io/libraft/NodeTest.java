@@ -1,9 +1,10 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import org.junit.jupiter.api.Test;
@@ -34,8 +35,8 @@ class NodeTest {
         try (OneNode one = new OneNode(new Ledger())) {
             OneNode.await(one.group.waitReadyAsync(OneNode.TIMEOUT));
             assertEquals(Role.LEADER, one.group.status().role());
-            assertThrows(
-                    InvalidArgumentException.class,
+            assertFails(
+                    ErrorCode.INVALID_ARGUMENT,
                     () -> OneNode.await(one.group.waitReadyAsync(null)));
         }
     }
@@ -60,9 +61,9 @@ class NodeTest {
     @Test
     void aDirectoryIsOfOneNodeAtATime() throws Exception {
         try (OneNode one = new OneNode(new Ledger()).ready()) {
-            DirectoryInUseException refused =
-                    assertThrows(
-                            DirectoryInUseException.class,
+            LibraftException refused =
+                    assertFails(
+                            ErrorCode.DIRECTORY_IN_USE,
                             () -> Node.open(OneNode.options(one.directory)));
             assertEquals(ErrorCode.DIRECTORY_IN_USE, refused.code());
             assertTrue(refused.message().contains(one.directory.toString()), refused.message());
@@ -76,12 +77,12 @@ class NodeTest {
         one.close();
         one.close();
         OneNode.await(one.node.closeAsync());
-        assertThrows(ClosedException.class, () -> one.propose("late"));
-        assertThrows(ClosedException.class, () -> OneNode.await(one.group.readIndex()));
-        assertThrows(
-                ClosedException.class,
+        assertFails(ErrorCode.CLOSED, () -> one.propose("late"));
+        assertFails(ErrorCode.CLOSED, () -> OneNode.await(one.group.readIndex()));
+        assertFails(
+                ErrorCode.CLOSED,
                 () -> one.node.startGroup(new GroupOptions(2), new Ledger()));
-        assertThrows(ClosedException.class, () -> one.group.waitReady(OneNode.TIMEOUT));
+        assertFails(ErrorCode.CLOSED, () -> one.group.waitReady(OneNode.TIMEOUT));
         one.group.stop();
         OneNode.await(one.group.stopAsync());
     }
@@ -103,7 +104,7 @@ class NodeTest {
         CompletableFuture<Completion> pending = one.group.propose(OneNode.bytes("a"));
         inside.await();
         CompletableFuture<Void> closed = one.node.closeAsync();
-        ClosedException told = assertThrows(ClosedException.class, () -> OneNode.await(pending));
+        LibraftException told = assertFails(ErrorCode.CLOSED, () -> OneNode.await(pending));
         assertEquals(Outcome.UNKNOWN, told.outcome());
         assertFalse(told.retriable());
         assertFalse(closed.isDone(), "the callback runs on");
@@ -138,7 +139,8 @@ class NodeTest {
         while (again == null) {
             try {
                 again = new OneNode(directory, new Ledger());
-            } catch (DirectoryInUseException e) {
+            } catch (OperationalException e) {
+                assertEquals(ErrorCode.DIRECTORY_IN_USE, e.code());
                 assertTrue(System.nanoTime() < deadline, "the directory is never released");
             }
         }
@@ -156,14 +158,14 @@ class NodeTest {
             one.propose("a");
             one.group.stop();
             assertEquals(0, ledger.destroyed.getCount());
-            assertThrows(StoppedException.class, () -> one.propose("late"));
+            assertFails(ErrorCode.STOPPED, () -> one.propose("late"));
             assertTrue(one.node.group(1).isEmpty());
             Ledger next = new Ledger();
             one.group = one.node.startGroup(OneNode.groupOptions(), next);
             one.ready();
             assertEquals("2", one.propose("b"));
-            assertThrows(
-                    GroupExistsException.class,
+            assertFails(
+                    ErrorCode.GROUP_EXISTS,
                     () -> one.node.startGroup(OneNode.groupOptions(), new Ledger()));
             OneNode.await(one.group.stopAsync());
             assertEquals(0, next.destroyed.getCount());
@@ -174,12 +176,12 @@ class NodeTest {
     void aMachineIsDestroyedOnceAlsoIfItsGroupCannotStart() throws Exception {
         try (OneNode one = new OneNode(new Ledger()).ready()) {
             Ledger refused = new Ledger();
-            assertThrows(
-                    InvalidArgumentException.class,
+            assertFails(
+                    ErrorCode.INVALID_ARGUMENT,
                     () -> one.node.startGroup(new GroupOptions(0), refused));
             assertEquals(0, refused.destroyed.getCount());
             Ledger unnamed = new Ledger();
-            assertThrows(InvalidArgumentException.class, () -> one.node.startGroup(null, unnamed));
+            assertFails(ErrorCode.INVALID_ARGUMENT, () -> one.node.startGroup(null, unnamed));
             assertEquals(0, unnamed.destroyed.getCount());
         }
     }

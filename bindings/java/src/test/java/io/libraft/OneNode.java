@@ -1,5 +1,10 @@
 package io.libraft;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import org.junit.jupiter.api.function.Executable;
+
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -77,6 +82,13 @@ final class OneNode implements AutoCloseable {
             }
             throw e;
         }
+    }
+
+    /** Asserts that the call throws an error with this code, and returns the error. */
+    static LibraftException assertFails(ErrorCode code, Executable call) {
+        LibraftException error = assertThrows(LibraftException.class, call);
+        assertEquals(code, error.code(), error.message());
+        return error;
     }
 
     @Override

@@ -1,5 +1,7 @@
 package io.libraft;
 
+import static io.libraft.OneNode.assertFails;
+
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -262,8 +264,8 @@ class StorageTest {
         assertEquals(Optional.empty(), storage.get("blocks/two"));
         assertEquals(List.of("blocks/one"), storage.list("blocks/"));
         assertThrows(LibraftException.class, () -> storage.put("../outside", data));
-        assertThrows(InvalidArgumentException.class, () -> storage.put(null, data));
-        assertThrows(InvalidArgumentException.class, () -> Storage.directory(null));
+        assertFails(ErrorCode.INVALID_ARGUMENT, () -> storage.put(null, data));
+        assertFails(ErrorCode.INVALID_ARGUMENT, () -> Storage.directory(null));
 
         // An error of the storage inside is not wrapped.
         MemoryStorage outer =

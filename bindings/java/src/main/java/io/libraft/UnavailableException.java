@@ -1,0 +1,18 @@
+// Generated from core/src/types/error.rs by `make generate`: edit that file.
+
+package io.libraft;
+
+/**
+ * The group cannot serve the call at present. It had no effect. Retry it later; after {@link
+ * ErrorCode#BUSY} or {@link ErrorCode#NO_SPACE}, call {@code waitForRoom} first. Codes: {@link
+ * ErrorCode#NO_LEADER}, {@link ErrorCode#BUSY}, {@link ErrorCode#TIMEOUT}, {@link
+ * ErrorCode#FORMING}, {@link ErrorCode#MEMBERSHIP_BUSY}, {@link ErrorCode#NO_SPACE}, {@link
+ * ErrorCode#UNREACHABLE}.
+ */
+public final class UnavailableException extends LibraftException {
+    private static final long serialVersionUID = 1L;
+
+    UnavailableException(ErrorDetails details) {
+        super(details);
+    }
+}

@@ -1,0 +1,21 @@
+// Generated from core/src/types/error.rs by `make generate`: edit that file.
+
+package io.libraft;
+
+/**
+ * The call is invalid, and would fail again. It had no effect. Correct the program or its options.
+ * Codes: {@link ErrorCode#INVALID_ARGUMENT}, {@link ErrorCode#INVALID_HANDLE}, {@link
+ * ErrorCode#INVALID_SIZE}, {@link ErrorCode#INVALID_UTF8}, {@link ErrorCode#EMPTY_PROPOSAL}, {@link
+ * ErrorCode#TOO_LARGE}, {@link ErrorCode#WOULD_DEADLOCK}, {@link ErrorCode#FORKED}, {@link
+ * ErrorCode#INSECURE_ADDRESS}, {@link ErrorCode#UNSUPPORTED}, {@link ErrorCode#GROUP_NOT_FOUND},
+ * {@link ErrorCode#GROUP_EXISTS}, {@link ErrorCode#MEMBERSHIP_INVALID}, {@link
+ * ErrorCode#UNKNOWN_MEMBER}, {@link ErrorCode#INITIAL_MEMBERS_CONFLICT}, {@link
+ * ErrorCode#NOT_FOUND}, {@link ErrorCode#ADDRESS_INVALID}.
+ */
+public final class UsageException extends LibraftException {
+    private static final long serialVersionUID = 1L;
+
+    UsageException(ErrorDetails details) {
+        super(details);
+    }
+}
