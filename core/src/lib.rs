@@ -8,7 +8,6 @@
 
 mod api;
 pub mod backup;
-pub mod control;
 #[cfg(feature = "deliberate-bugs")]
 pub mod deliberate;
 #[cfg(not(feature = "deliberate-bugs"))]
@@ -29,7 +28,7 @@ pub mod transport;
 mod types;
 pub mod wire;
 
-pub use api::{group, node};
+pub use api::{control, group, node};
 #[doc(hidden)] // raftctl uses it too.
 pub use diagnostics::printable;
 pub use diagnostics::{logging, metrics};

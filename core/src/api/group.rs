@@ -7,9 +7,7 @@ use crate::backup::Backup;
 use crate::deliberate::injected_faults;
 use crate::options::address::check_dialable;
 use crate::replica::Event;
-use crate::runtime::{
-    refuse_on_library_thread, BackupCall, Batch, Call, Command, GroupHandle, NodeHandle,
-};
+use crate::runtime::{refuse_on_library_thread, Batch, Call, Command, GroupHandle, NodeHandle};
 pub use crate::runtime::{BatchCompleter, Completer};
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
@@ -249,7 +247,7 @@ impl Group {
     ) -> Result<()> {
         self.check_in_service()?;
         self.handle.reserve(1, 0)?;
-        BackupCall::begin(self.node.clone(), self.handle.clone(), archive, done);
+        self.node.back_up(self.handle.clone(), archive, done);
         Ok(())
     }
 

@@ -28,7 +28,7 @@ impl Node {
     /// `PermissionDenied`, `NoSpace`, `Io`; `AddressInUse`, `AddressInvalid`, `InsecureAddress`; `Forked` if
     /// this process was forked from one that had opened a node.
     pub fn open(options: NodeOptions) -> Result<Node> {
-        let handle = crate::runtime::open(options, crate::control::serve)?;
+        let handle = crate::runtime::open(options, crate::api::control::serve)?;
         Ok(Node::of_handle(handle))
     }
 
@@ -70,8 +70,7 @@ impl Node {
         if !handle.recovered_groups.contains(&options.group_id) {
             check_named(handle.identity.node_id, &options)?;
         }
-        crate::runtime::start_group(handle, options, machine)
-            .map(|group| Group::new(handle.clone(), group))
+        handle.start_group(options, machine).map(|group| Group::new(handle.clone(), group))
     }
 
     /// The group with this id, if it runs on this node.
@@ -84,8 +83,7 @@ impl Node {
     /// Transfers that have begun follow at once. 0 means no limit.
     pub fn limit_snapshots(&self, send_bytes_per_second: u64, receive_bytes_per_second: u64) {
         let handle = &self.inner.handle;
-        handle.snapshot_send_limit.set(send_bytes_per_second);
-        handle.snapshot_receive_limit.set(receive_bytes_per_second);
+        handle.limit_transfers(send_bytes_per_second, receive_bytes_per_second);
     }
 
     /// Replaces the cluster key, or the certificate, while the node runs. Nodes that are no longer accepted are

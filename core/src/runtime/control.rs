@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use socket2::SockRef;
 
-use super::api::node_handle::NodeHandle;
+use super::background::{Background, Jobs};
+use super::system::System;
 use crate::directory::control_socket;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
@@ -18,7 +19,7 @@ use crate::types::error::Error;
 use crate::types::message::PeerIdentity;
 
 /// Answers what is asked over a connection. It is called on a thread of its own.
-pub(crate) type Serve = fn(&Arc<NodeHandle>, Box<dyn Stream>, Origin);
+type Serve = Arc<dyn Fn(Box<dyn Stream>, Origin) + Send + Sync>;
 
 /// Where a question comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,10 +51,12 @@ impl fmt::Display for Origin {
 /// How long to wait when the system has no descriptors for another connection.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 
-#[derive(Default)]
-pub(in crate::runtime) struct Control {
+pub(super) struct Control {
     serve: OnceLock<Serve>,
     socket: Mutex<Socket>,
+    jobs: Arc<Jobs>,
+    jobs_of_peers: Arc<Jobs>,
+    system: Arc<dyn System>,
 }
 
 #[derive(Default)]
@@ -63,10 +66,20 @@ struct Socket {
 }
 
 impl Control {
+    pub(super) fn new(background: &Background, system: Arc<dyn System>) -> Control {
+        Control {
+            serve: OnceLock::new(),
+            socket: Mutex::default(),
+            jobs: background.control.clone(),
+            jobs_of_peers: background.control_of_peers.clone(),
+            system,
+        }
+    }
+
     /// Opens the socket. A node without it works: some file systems have no sockets.
-    pub(in crate::runtime) fn begin(node: &Arc<NodeHandle>, directory: &Path, serve: Serve) {
-        let _ = node.control.serve.set(serve);
-        let mut socket = node.control.socket.lock();
+    pub(super) fn begin(self: &Arc<Control>, directory: &Path, serve: Serve) {
+        let _ = self.serve.set(serve);
+        let mut socket = self.socket.lock();
         if socket.is_closed {
             return;
         }
@@ -74,9 +87,9 @@ impl Control {
             .map_err(|error| Error::from_io("open a socket in", directory.display(), &error));
         let started = listening.and_then(|listener| {
             let listener = Arc::new(listener);
-            let (for_thread, accepting) = (node.clone(), listener.clone());
-            let accept = Box::new(move || accept(&for_thread, &accepting));
-            node.system.spawn("libraft-control", accept).map(|()| listener)
+            let (control, accepting) = (self.clone(), listener.clone());
+            let accept = Box::new(move || control.accept(&accepting));
+            self.system.spawn("libraft-control", accept).map(|()| listener)
         });
         match started {
             Ok(listener) => socket.open = Some((listener, directory.join(control_socket::FILE))),
@@ -85,7 +98,7 @@ impl Control {
     }
 
     /// Ends the thread that accepts connections, and removes the socket. The directory is still locked.
-    pub(in crate::runtime) fn close(&self) {
+    pub(super) fn close(&self) {
         let mut socket = self.socket.lock();
         socket.is_closed = true;
         let Some((listener, path)) = socket.open.take() else { return };
@@ -93,30 +106,29 @@ impl Control {
         let _ = SockRef::from(&*listener).shutdown(Shutdown::Both);
         let _ = std::fs::remove_file(path);
     }
-}
 
-/// Accepts connections until the listener is shut down.
-fn accept(node: &Arc<NodeHandle>, listener: &UnixListener) {
-    loop {
-        let accepted = listener
-            .accept()
-            .and_then(|(stream, _)| Ok((control_socket::client_of(&stream)?, stream)));
-        match accepted {
-            Ok(((user_id, process_id), stream)) => {
-                serve(node, Box::new(stream), Origin::Socket { user_id, process_id })
+    /// Answers over this connection, on a background thread. If too many wait already, the
+    /// connection is closed.
+    pub(super) fn serve(&self, stream: Box<dyn Stream>, origin: Origin) {
+        let Some(serve) = self.serve.get().cloned() else { return };
+        let jobs = if origin.is_peer() { &self.jobs_of_peers } else { &self.jobs };
+        jobs.run_unless_full(move || serve(stream, origin));
+    }
+
+    /// Accepts connections until the listener is shut down.
+    fn accept(&self, listener: &UnixListener) {
+        loop {
+            let accepted = listener
+                .accept()
+                .and_then(|(stream, _)| Ok((control_socket::client_of(&stream)?, stream)));
+            match accepted {
+                Ok(((user_id, process_id), stream)) => {
+                    self.serve(Box::new(stream), Origin::Socket { user_id, process_id })
+                }
+                Err(_) if self.socket.lock().is_closed => return,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(_) => self.system.sleep(ACCEPT_AGAIN),
             }
-            Err(_) if node.control.socket.lock().is_closed => return,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(_) => node.system.sleep(ACCEPT_AGAIN),
         }
     }
-}
-
-/// Answers over this connection, on a background thread. If too many wait already, the connection is closed.
-pub(in crate::runtime) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Origin) {
-    let Some(serve) = node.control.serve.get().copied() else { return };
-    let for_job = node.clone();
-    let jobs =
-        if origin.is_peer() { &node.background.control_of_peers } else { &node.background.control };
-    jobs.run_unless_full(move || serve(&for_job, stream, origin));
 }

@@ -1,40 +1,49 @@
 //! The threads of a node: they carry events to the replicas, and execute what the replicas want.
 //!
-//! | room | has |
+//! | part | is |
 //! |---|---|
-//! | `api/` | what the program's threads use: handles, the inbox of the event loop, completions |
-//! | `event_loop/` | one turn after another: calls and messages in; records, messages, machine work and completions out |
-//! | `machine/` | the queue of each state machine, and the threads that empty the queues |
-//! | `snapshots/` | taking, sending, receiving and restoring snapshots |
+//! | `open.rs` | opens a node, and starts its threads |
+//! | `event_loop/` | calls and messages in; records, messages, machine work and completions out |
+//! | `node/` | the handle of an open node, which owns the parts below, and its health |
+//! | `storage.rs` | opens the log and the snapshots |
+//! | `snapshots/` | taking, sending, receiving, restoring and backing up snapshots |
 //! | `control.rs` | the socket through which `raftctl` reaches a running node |
-//! | `threads/` | how threads start, background jobs, adaptive spinning |
-//! | `system/` | time, sockets, connections: what a simulator replaces |
+//! | `machine/` | the queue of each state machine, and the threads that empty the queues |
+//! | `connections.rs` | the blocking connections of background threads |
+//! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
+//! | `background.rs` | jobs that may take long, on threads of their own |
+//! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
+//! | `system/` | time, threads and sockets: what a simulator replaces |
+//!
+//! A part imports only those below it in this table.
 //!
 //! `docs/architecture.md` lists the threads, and follows a proposal through these files.
 
-mod api;
+mod background;
+mod calls;
+mod connections;
 mod control;
 mod event_loop;
 mod machine;
+mod node;
 mod open;
 mod request_slots;
 mod snapshots;
+mod storage;
 mod system;
-mod threads;
 
-pub(crate) use api::completions::{Batch, Call};
-pub use api::completions::{BatchCompleter, Completer};
-pub(crate) use api::group_handle::{ticks, GroupHandle};
-pub(crate) use api::inbox::Command;
-pub(crate) use api::node_handle::NodeHandle;
+pub(crate) use calls::completions::{Batch, Call};
+pub use calls::completions::{BatchCompleter, Completer};
+pub(crate) use calls::group_handle::{ticks, GroupHandle};
+pub(crate) use calls::inbox::Command;
 pub(crate) use control::Origin;
 #[doc(hidden)]
 pub use event_loop::stepped::{Environment, SteppedNode};
 #[doc(hidden)]
 pub use event_loop::{Observer, Turn};
-pub(crate) use open::{open, start_group};
-pub(crate) use snapshots::back_up::BackupCall;
+pub(crate) use node::NodeHandle;
+pub(crate) use open::open;
+pub(crate) use system::spawn::refuse_on_library_thread;
+pub use system::spawn::{is_library_thread, with_signals_blocked};
 #[doc(hidden)]
 pub use system::{Dial, Network, Signal, System, Wake};
-pub(crate) use threads::spawn::refuse_on_library_thread;
-pub use threads::spawn::{is_library_thread, with_signals_blocked};

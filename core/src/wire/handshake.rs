@@ -33,7 +33,7 @@ pub enum Intent {
     Snapshot = 2,
     /// To learn the identity of the accepting end. The connection is closed after the answer.
     Identity = 3,
-    /// To pass on what `raftctl` asks: see [`crate::control`].
+    /// To pass on what `raftctl` asks: see [`crate::api::control`].
     Control = 4,
 }
 

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::super::threads::spin::AdaptiveSpin;
+use super::super::system::spin::AdaptiveSpin;
 use super::EventLoop;
 
 /// The loop spins for this long at most. In measurements 998 of 1,000 calls had come by then.

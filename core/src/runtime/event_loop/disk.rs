@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::super::api::completions::Call;
-use super::super::api::inbox::GroupKey;
-use super::super::api::node_handle::Done;
-use super::super::threads::background::catch_panic;
+use super::super::background::catch_panic;
+use super::super::calls::completions::Call;
+use super::super::calls::Done;
+use super::super::calls::GroupKey;
 use super::groups::Stage;
 use super::EventLoop;
 use crate::directory::{Mark, Presence};

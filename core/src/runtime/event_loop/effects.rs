@@ -3,10 +3,12 @@
 
 use std::sync::atomic::Ordering;
 
-use super::super::api::completions::{Call, Delivered};
-use super::super::api::inbox::{Command, GroupKey};
+use super::super::background::catch_panic;
+use super::super::calls::completions::{Call, Delivered};
+use super::super::calls::inbox::Command;
+use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
-use super::super::threads::background::catch_panic;
+use super::super::snapshots::restore::Restore;
 use super::groups::Stage;
 use super::waiting_calls::not_running;
 use super::{Called, EventLoop};
@@ -117,24 +119,35 @@ impl EventLoop {
 
     fn give_to_machine(&mut self, key: GroupKey, work: MachineWork) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let snapshots = &self.node.machine_snapshots;
         match work {
             MachineWork::Apply { entries } if hosted.queue.quick => {
                 if let Some(answer) = hosted.queue.clone().apply_inline(entries) {
                     self.machine_answered(key, answer);
                 }
             }
+            MachineWork::Apply { entries } => hosted.queue.push(Work::Apply(entries)),
+            MachineWork::TakeSnapshot { snapshot, index, term, membership } => {
+                let (snapshots, group_id) = (snapshots.clone(), hosted.queue.group_id);
+                let point = SnapshotPoint { group_id, snapshot, index, term, membership };
+                hosted.queue.push(Work::task(move |queue| snapshots.take(queue, point)));
+            }
+            MachineWork::HashState { .. } => {
+                let snapshots = snapshots.clone();
+                hosted.queue.push(Work::task(move |queue| snapshots.hash_state(queue)));
+            }
             MachineWork::Stream { send, index, term, membership } => {
-                let (queue, snapshot) = (hosted.queue.clone(), send.snapshot);
-                let group_id = queue.group_id;
+                let (queue, snapshots) = (hosted.queue.clone(), snapshots.clone());
+                let (group_id, snapshot) = (queue.group_id, send.snapshot);
                 let point = SnapshotPoint { group_id, snapshot, index, term, membership };
                 if let Some(transfer) = self.snapshot_transfer(key, send) {
-                    queue.push(Work::Stream(transfer, point));
+                    queue.push(Work::task(move |queue| snapshots.stream(queue, transfer, point)));
                 }
             }
-            work @ MachineWork::Restore { .. } => {
-                hosted.push_restore(self.node.system.now(), Work::Machine(work));
+            MachineWork::Restore { snapshot, .. } => {
+                let restore = snapshots.restore(Restore::Installed(snapshot));
+                hosted.push_restore(self.node.system.now(), restore);
             }
-            work => hosted.queue.push(Work::Machine(work)),
         }
     }
 
@@ -187,7 +200,7 @@ impl EventLoop {
             if let GroupEvent::Leader { .. } = group_event {
                 hosted.group.metrics.leader_changes.fetch_add(1, Ordering::Relaxed);
             }
-            self.deliveries.extend(self.node.note_event(&hosted.group, group_event));
+            self.deliveries.extend(self.node.events.record(&hosted.group, group_event));
         }
     }
 

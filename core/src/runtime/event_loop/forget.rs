@@ -1,7 +1,7 @@
 //! Forgets groups that could not form, so that they can be formed anew.
 
-use super::super::api::completions::Delivered;
-use super::super::api::node_handle::Done;
+use super::super::calls::completions::Delivered;
+use super::super::calls::Done;
 use super::EventLoop;
 use crate::log::Lsn;
 use crate::replica::{is_tombstone, tombstone};

@@ -4,12 +4,14 @@ use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::super::api::completions::{Call, Delivered};
-use super::super::api::group_handle::GroupHandle;
-use super::super::api::inbox::{stopped, Command, GroupKey, MachineAnswer};
-use super::super::api::node_handle::NodeHandle;
+use super::super::calls::completions::{Call, Delivered};
+use super::super::calls::group_handle::GroupHandle;
+use super::super::calls::inbox::{stopped, Command, MachineAnswer, NewMachine};
+use super::super::calls::GroupKey;
 use super::super::machine::queue::{describe, MachineQueue, Work};
+use super::super::node::NodeHandle;
 use super::super::snapshots::fetch::fetch_backup;
+use super::super::snapshots::restore::Restore;
 use super::messages::CommitUpdates;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
@@ -68,7 +70,7 @@ pub(super) enum Stage {
 impl EventLoop {
     pub(super) fn command(&mut self, command: Command) {
         match command {
-            Command::StartGroup { group, queue } => self.start_group(group, queue),
+            Command::StartGroup { group, machine } => self.start_group(group, machine),
             Command::StopGroup { key } => self.leave_group(key),
             Command::ForgetGroup { group_id, done } => self.forget_group(group_id, done),
             Command::ChangeMembership { key, changes, timeout_ticks, call } => {
@@ -93,8 +95,11 @@ impl EventLoop {
         }
     }
 
-    pub(super) fn start_group(&mut self, group: Arc<GroupHandle>, queue: Arc<MachineQueue>) {
-        let key = group.key;
+    pub(super) fn start_group(&mut self, group: Arc<GroupHandle>, machine: NewMachine) {
+        let (key, node) = (group.key, &self.node);
+        let (inbox, threads) = (node.inbox.clone(), node.machine_threads.clone());
+        let queue =
+            Arc::new(MachineQueue::new(&group, machine, inbox, threads, node.system.clone()));
         self.keys.insert(group.options.group_id, key);
         self.missed_groups.started(group.options.group_id);
         let hosted = HostedGroup {
@@ -164,7 +169,8 @@ impl EventLoop {
             Ok(_) => {
                 let held = hosted.held.as_ref();
                 let has_whole_log = held.is_none_or(RecoveredGroup::has_whole_log);
-                let restore = Work::RestoreNewest { has_whole_log };
+                let restore =
+                    self.node.machine_snapshots.restore(Restore::Newest { has_whole_log });
                 hosted.push_restore(self.node.system.now(), restore);
             }
             Err(error) => {
@@ -260,7 +266,7 @@ impl EventLoop {
         let Some(archive) = group.options.restore_from.clone() else { return };
         let archive: Arc<dyn Storage> = node.program_storages.add(archive, String::new());
         self.node.background.backups.run(move || {
-            let fetched = fetch_backup(&node, &group, &archive, kind);
+            let fetched = fetch_backup(&node.backups, &group, &archive, kind);
             // After the close nobody waits for it.
             let _ = node.command(Command::FetchedBackup { key, fetched });
         });

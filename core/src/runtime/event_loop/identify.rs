@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::super::api::node_handle::NodeHandle;
+use super::super::node::NodeHandle;
 use super::super::system::Dial;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
@@ -36,6 +36,7 @@ pub(super) fn identify_new_members(
 
 fn ask_incarnation(node: &NodeHandle, node_id: NodeId, address: &str) -> Result<Uuid> {
     let (intent, timeout) = (Intent::Identity, node.options.handshake_timeout(TIMEOUT_MIN));
-    let (_connection, peer, _guard) = node.dial(&Dial { address, intent, node_id, timeout })?;
+    let (_connection, peer, _guard) =
+        node.connections.dial(&Dial { address, intent, node_id, timeout })?;
     Ok(peer.incarnation)
 }

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::Thread;
 use std::time::{Duration, Instant};
 
-use super::super::api::inbox::Inbox;
-use super::super::api::node_handle::NodeHandle;
+use super::super::calls::inbox::Inbox;
+use super::super::node::NodeHandle;
 use super::{EventLoop, Turn};
 use crate::types::error::{Code, Error, Result};
 

@@ -9,8 +9,8 @@ use std::collections::{BTreeSet, HashSet};
 
 use raft::eraftpb::MessageType;
 
-use super::super::api::inbox::GroupKey;
-use super::super::control::{self, Origin};
+use super::super::calls::GroupKey;
+use super::super::control::Origin;
 use super::groups::Stage;
 use super::EventLoop;
 use crate::directory::Mark;
@@ -143,7 +143,7 @@ impl EventLoop {
             },
             Inbound::Snapshot { peer, stream } => self.receive_snapshot(peer, stream),
             Inbound::Control { peer, stream } => {
-                control::serve(&self.node, stream, Origin::Peer(peer))
+                self.node.control.serve(stream, Origin::Peer(peer))
             }
         }
     }

@@ -4,6 +4,7 @@
 //! touched, sends the messages, and returns the next barrier if the log needs one. Whatever arrives while the barrier runs
 //! belongs to the next turn. So one sync serves all groups.
 
+pub(super) mod assembly;
 mod call_spin;
 mod disk;
 mod effects;
@@ -26,9 +27,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::api::completions::{Call, Delivered};
-use super::api::inbox::{Command, GroupKey, Taken};
-use super::api::node_handle::NodeHandle;
+use super::calls::completions::{Call, Delivered};
+use super::calls::inbox::{Command, Taken};
+use super::calls::GroupKey;
+use super::node::NodeHandle;
 use super::system::random::Random;
 use super::system::Network;
 use crate::directory::Presence;
@@ -99,19 +101,19 @@ pub(super) struct EventLoop {
 }
 
 /// What an event loop is made of.
-pub(super) struct Parts {
-    pub(super) node: Arc<NodeHandle>,
-    pub(super) network: Box<dyn Network>,
-    pub(super) data: Arc<dyn crate::disk::Disk>,
-    pub(super) presence: Presence,
-    pub(super) log: Log,
-    pub(super) own_records: LogId,
-    pub(super) recovered: Vec<RecoveredGroup>,
-    pub(super) random: Random,
+struct Parts {
+    node: Arc<NodeHandle>,
+    network: Box<dyn Network>,
+    data: Arc<dyn crate::disk::Disk>,
+    presence: Presence,
+    log: Log,
+    own_records: LogId,
+    recovered: Vec<RecoveredGroup>,
+    random: Random,
 }
 
 impl EventLoop {
-    pub(super) fn new(parts: Parts) -> EventLoop {
+    fn new(parts: Parts) -> EventLoop {
         let Parts { node, network, data, presence, log, own_records, recovered, random } = parts;
         let now = node.system.now();
         let mut event_loop = EventLoop {

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use super::super::api::inbox::{closed, Command, GroupKey, Taken};
+use super::super::calls::inbox::{Command, Taken};
+use super::super::calls::{closed, GroupKey};
 use super::groups::Stage;
 use super::EventLoop;
 use crate::directory::Directory;
@@ -103,7 +104,7 @@ impl EventLoop {
         for (_, hosted) in std::mem::take(&mut self.groups) {
             self.close_machine(&hosted, machines.add());
         }
-        self.node.history.end();
+        self.node.events.history().end();
         self.node.connections.cut();
         self.node.program_storages.begin_close();
         machines
@@ -182,9 +183,9 @@ impl EventLoop {
     /// Takes a command that arrived while the node was closing.
     fn last_command(&mut self, command: Command) {
         match command {
-            Command::StartGroup { group, queue } => {
+            Command::StartGroup { group, machine } => {
                 group.put_out_of_service(closed());
-                self.start_group(group, queue);
+                self.start_group(group, machine);
             }
             // All groups stop now.
             Command::StopGroup { .. } => {}

@@ -1,14 +1,14 @@
 //! Starts backups, and the transfers of snapshots: each has a connection and a background thread of its own.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::api::completions::{Call, Completer};
-use super::super::api::inbox::GroupKey;
+use super::super::calls::backup_call::BackupCall;
+use super::super::calls::completions::{Call, Completer};
+use super::super::calls::saving_state::SavingState;
+use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
-use super::super::snapshots::progress::{Direction, Progress};
-use super::super::snapshots::reuse::SavingState;
-use super::super::snapshots::{back_up::BackupCall, receive, send::SnapshotTransfer};
+use super::super::snapshots::progress::Direction;
+use super::super::snapshots::{receive, send::SnapshotTransfer};
 use super::groups::{HostedGroup, Stage};
 use super::EventLoop;
 use crate::machine::MachineKind;
@@ -39,9 +39,9 @@ impl EventLoop {
         addresses.extend(listed.map(|(_, address)| address.clone()));
         addresses.dedup();
         let status = hosted.group.status();
-        let progress = Progress::new(self.node.clone(), order.peer.node_id, Direction::Out);
+        let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
         Some(SnapshotTransfer {
-            node: self.node.clone(),
+            transfers: self.node.transfers.clone(),
             key,
             group_id: status.group_id,
             formation: status.formation,
@@ -49,7 +49,7 @@ impl EventLoop {
             stall_max: Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms),
             addresses,
             order,
-            progress: Arc::new(progress),
+            progress,
         })
     }
 
@@ -89,21 +89,23 @@ impl EventLoop {
             return call.finish(result);
         }
         call.set_id(snapshot);
+        let backups = self.node.backups.clone();
         if kind == MachineKind::OnDisk {
-            return hosted.queue.push(Work::BackUp(call, point));
+            let write = Work::task(move |queue| backups.write_state(queue, call, point));
+            return hosted.queue.push(write);
         }
         let newest = self.node.snapshots.newest(group_id).ok().flatten();
         match newest.filter(|newest| newest.point.index >= index) {
             // The group has begun with this backup, and has had no leader yet. A copy would name no members, and could not be restored.
             Some(newest) if newest.point.membership.is_empty() => return call.finish(no_state()),
-            Some(_) => return call.copy_newest(kind),
+            Some(_) => return backups.copy_newest(call, kind),
             None => {}
         }
         if let Err(error) = hosted.group.reserve(1, 0) {
             return call.finish(Err(error));
         }
         let completer = Completer::quick(move |taken| match taken {
-            Ok(_) => call.copy_newest(kind),
+            Ok(_) => backups.copy_newest(call, kind),
             Err(error) => call.finish(Err(error)),
         });
         let completion = Call::One { completer, bytes: 0 };
@@ -125,7 +127,8 @@ impl EventLoop {
         let is_saved = newest.is_some_and(|newest| newest.point.index >= index);
         if hosted.queue.kind == MachineKind::OnDisk && !is_saved {
             let point = SnapshotPoint { group_id, snapshot, index, term, membership };
-            hosted.queue.push(Work::SaveState(saving, point));
+            let snapshots = self.node.machine_snapshots.clone();
+            hosted.queue.push(Work::task(move |queue| snapshots.save_state(queue, saving, point)));
         }
     }
 
@@ -141,9 +144,9 @@ impl EventLoop {
         let timeout_ms = |hosted: &HostedGroup| hosted.group.options.snapshot_transfer_timeout_ms;
         let timeout_ms = self.groups.values().map(timeout_ms).max().unwrap_or(0);
         let stall_max = Duration::from_millis(timeout_ms);
-        let node = self.node.clone();
+        let transfers = self.node.transfers.clone();
         let accepted = self.node.background.snapshots_in.run_unless_full(move || {
-            receive::receive(&node, peer, stream, stall_max);
+            receive::receive(&transfers, peer, stream, stall_max);
         });
         if !accepted {
             tracing::warn!(peer = peer.node_id, "a snapshot was refused: too many wait already");

@@ -5,11 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::api::node_handle::NodeHandle;
-use super::super::open::{make_event_loop, Connected, Disks, Storage};
+use super::super::node::NodeHandle;
 use super::super::snapshots::program_storage::ProgramStorages;
+use super::super::storage::{Disks, Storage};
 use super::super::system::random::Random;
 use super::super::system::{Network, System, Wake};
+use super::assembly::{make_event_loop, Connected};
 use super::groups::Stage;
 use super::shutdown::Latch;
 use super::{EventLoop, Observer, Turn};

@@ -1,8 +1,9 @@
 //! Calls that no replica has seen yet: they wait until it is open, or until the nodes that a membership change adds have
 //! said who they are. Each completes, whatever happens to the group, and none waits longer than its timeout.
 
-use super::super::api::completions::Call;
-use super::super::api::inbox::{stopped, Command, GroupKey};
+use super::super::calls::completions::Call;
+use super::super::calls::inbox::{stopped, Command};
+use super::super::calls::GroupKey;
 use super::groups::{HostedGroup, Stage};
 use super::identify::identify_new_members;
 use super::EventLoop;

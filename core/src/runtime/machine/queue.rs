@@ -9,11 +9,10 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::AtomicU64;
 use std::sync::Arc;
 
-use super::super::api::inbox::{Command, GroupKey, Inbox, MachineAnswer};
-use super::super::snapshots::back_up::BackupCall;
-use super::super::snapshots::reuse::SavingState;
-use super::super::snapshots::send::SnapshotTransfer;
-use super::super::snapshots::MachineSnapshots;
+use super::super::calls::group_handle::GroupHandle;
+use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
+use super::super::calls::GroupKey;
+use super::super::system::System;
 use super::threads::MachineThreads;
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::{
@@ -21,8 +20,6 @@ use crate::machine::{
     SnapshotWriter,
 };
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::replica::MachineWork;
-use crate::snapshot::SnapshotPoint;
 use crate::types::cancellation::Cancellation;
 use crate::types::ids::GroupId;
 use crate::types::message::AppliedEntry;
@@ -30,19 +27,21 @@ use crate::types::message::AppliedEntry;
 /// A request to a machine.
 pub(in crate::runtime) enum Work {
     Open,
-    /// Restore the machine from the newest snapshot of this node, if there is one.
-    RestoreNewest {
-        has_whole_log: bool,
-    },
-    Machine(MachineWork),
-    /// Send the state to a peer, directly from the machine.
-    Stream(SnapshotTransfer, SnapshotPoint),
-    /// Save the state to this node's store, although the machine keeps it itself.
-    SaveState(SavingState, SnapshotPoint),
-    /// Write the state to an archive, directly from the machine.
-    BackUp(Box<BackupCall>, SnapshotPoint),
+    Apply(Vec<AppliedEntry>),
+    Task(Task),
     /// Drop a prepared snapshot, which is the program's code.
     Release(Box<dyn SnapshotSaver>),
+}
+
+type Task = Box<dyn FnOnce(&Arc<MachineQueue>) + Send>;
+
+impl Work {
+    /// Work of another part that must not overlap the machine's callbacks, such as a snapshot. The
+    /// machine is busy until the task, or a reply that it has made, calls
+    /// [`MachineQueue::answered`] or [`MachineQueue::begin_again`].
+    pub(in crate::runtime) fn task(task: impl FnOnce(&Arc<MachineQueue>) + Send + 'static) -> Work {
+        Work::Task(Box::new(task))
+    }
 }
 
 /// A prepared snapshot. When it is dropped, the program's part of it is dropped by the machine's queue, so never beside another
@@ -68,7 +67,7 @@ impl Drop for Prepared {
     }
 }
 
-pub(crate) struct MachineQueue {
+pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) key: GroupKey,
     pub(in crate::runtime) group_id: GroupId,
     pub(in crate::runtime) kind: MachineKind,
@@ -82,7 +81,7 @@ pub(crate) struct MachineQueue {
     state: Mutex<State>,
     inbox: Arc<Inbox>,
     threads: Arc<MachineThreads>,
-    snapshots: Arc<MachineSnapshots>,
+    system: Arc<dyn System>,
     metrics: Arc<GroupMetrics>,
 }
 
@@ -107,27 +106,25 @@ struct State {
 
 impl MachineQueue {
     pub(in crate::runtime) fn new(
-        key: GroupKey,
-        group_id: GroupId,
-        machine: Box<dyn RequestHandler>,
+        group: &GroupHandle,
+        machine: NewMachine,
         inbox: Arc<Inbox>,
         threads: Arc<MachineThreads>,
-        snapshots: Arc<MachineSnapshots>,
-        metrics: Arc<GroupMetrics>,
+        system: Arc<dyn System>,
     ) -> MachineQueue {
         MachineQueue {
-            key,
-            group_id,
-            kind: machine.kind(),
-            quick: machine.quick(),
+            key: group.key,
+            group_id: group.options.group_id,
+            kind: machine.kind,
+            quick: machine.quick,
             cancellation: Cancellation::default(),
             restored_bytes: Arc::default(),
-            machine: Mutex::new(Some(machine)),
+            machine: Mutex::new(Some(machine.handler)),
             state: Mutex::default(),
             inbox,
             threads,
-            snapshots,
-            metrics,
+            system,
+            metrics: group.metrics.clone(),
         }
     }
 
@@ -151,7 +148,7 @@ impl MachineQueue {
         let idle = !state.has_thread && !state.busy && state.waiting.is_empty();
         if !self.quick || !idle || state.closed || state.failed {
             drop(state);
-            self.push(Work::Machine(MachineWork::Apply { entries }));
+            self.push(Work::Apply(entries));
             return None;
         }
         state.has_thread = true;
@@ -240,27 +237,10 @@ impl MachineQueue {
     }
 
     fn perform(self: &Arc<MachineQueue>, work: Work) {
-        let Some(work) = self.snapshots.unless_waiting(self, work) else { return };
         match work {
             Work::Open => self.call(Request::Open(self.reply(MachineAnswer::Opened))),
-            Work::Machine(MachineWork::Apply { entries }) => self.apply(entries),
-            Work::Machine(MachineWork::TakeSnapshot { snapshot, index, term, membership }) => {
-                let group_id = self.group_id;
-                let point = SnapshotPoint { group_id, snapshot, index, term, membership };
-                self.snapshots.take(self, point);
-            }
-            Work::Machine(MachineWork::HashState { .. }) => self.snapshots.hash_state(self),
-            Work::RestoreNewest { has_whole_log } => {
-                self.snapshots.restore_newest(self, has_whole_log);
-            }
-            Work::Machine(MachineWork::Restore { snapshot, .. }) => {
-                self.snapshots.restore(self, snapshot, work);
-            }
-            // The event loop turns it into `Work::Stream` first.
-            Work::Machine(MachineWork::Stream { .. }) => self.answered(None),
-            Work::Stream(transfer, point) => self.snapshots.stream(self, transfer, point),
-            Work::SaveState(saving, point) => self.snapshots.save_state(self, saving, point),
-            Work::BackUp(call, point) => self.snapshots.back_up(self, call, point),
+            Work::Apply(entries) => self.apply(entries),
+            Work::Task(task) => task(self),
             Work::Release(saver) => {
                 drop_quietly(self.group_id, saver);
                 self.answered(None);
@@ -269,10 +249,10 @@ impl MachineQueue {
     }
 
     fn apply(self: &Arc<MachineQueue>, entries: Vec<AppliedEntry>) {
-        let begun = self.snapshots.now();
+        let begun = self.system.now();
         let queue = self.clone();
         let reply = self.reply(move |results| {
-            let length = queue.snapshots.now().saturating_duration_since(begun);
+            let length = queue.system.now().saturating_duration_since(begun);
             queue.metrics.apply_times.observe(length);
             MachineAnswer::Applied(results)
         });

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use super::super::threads::spawn::spawn;
+use super::super::system::spawn::spawn;
 use super::queue::MachineQueue;
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::{Condvar, Mutex};

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::super::api::group_handle::GroupHandle;
-use super::super::api::node_handle::NodeHandle;
-use super::super::threads::background::catch_panic;
+use super::super::background::catch_panic;
+use super::super::calls::group_handle::GroupHandle;
+use super::back_up::Backups;
 use crate::backup::{Archive, BackupManifest};
 use crate::machine::MachineKind;
 use crate::replica::{restored_snapshot_id, InitialState, Membership};
@@ -24,21 +24,21 @@ const BEGIN_AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// Puts the backup that the group's options name into the snapshot store. What an interrupted call has copied is not read
 /// again. Blocks for as long as that takes, or until the group stops.
 pub(in crate::runtime) fn fetch_backup(
-    node: &NodeHandle,
+    backups: &Backups,
     group: &GroupHandle,
     archive: &Arc<dyn Storage>,
     kind: MachineKind,
 ) -> Result<InitialState> {
     let group_id = group.options.group_id;
     catch_panic("reading the archive", || {
-        let (archive, cluster) = (Archive::new(&**archive), &node.identity.cluster);
+        let (archive, cluster) = (Archive::new(&**archive), &backups.cluster);
         let place = archive.restorable(cluster, group_id, group.options.restore_index)?;
         let manifest = archive.read_manifest(&place)?;
         check_kind(&manifest, kind, group_id)?;
         check_versions(&manifest, group.options.machine_version)?;
         let index = manifest.snapshot.point.index;
         tracing::info!(group = group_id, index, "a new group gets the state of a backup");
-        copy(node, group, archive, manifest)
+        copy(backups, group, archive, manifest)
     })
     .map_err(|error| {
         let advice = match error.code {
@@ -88,30 +88,30 @@ fn check_wanted(group: &GroupHandle) -> Result<()> {
 
 /// Returns `None` if this node has the backup already.
 fn begin(
-    node: &NodeHandle,
+    backups: &Backups,
     group: &GroupHandle,
     point: &SnapshotPoint,
 ) -> Result<Option<SnapshotBuilder>> {
-    let end = node.system.now() + BEGIN_WAIT_MAX;
+    let end = backups.system.now() + BEGIN_WAIT_MAX;
     loop {
         check_wanted(group)?;
-        if node.snapshots.holds(point.group_id, point.snapshot) {
+        if backups.store.holds(point.group_id, point.snapshot) {
             return Ok(None);
         }
-        let error = match node.snapshots.begin_received(point.clone()) {
+        let error = match backups.store.begin_received(point.clone()) {
             Ok(builder) => return Ok(Some(builder)),
             Err(error) => error,
         };
         // The storage of the snapshots may not have answered yet, or the group was stopped a moment ago, and its copy goes on.
-        if error.code != Code::Busy || node.system.now() >= end {
+        if error.code != Code::Busy || backups.system.now() >= end {
             return Err(error);
         }
-        node.system.sleep(BEGIN_AGAIN_AFTER);
+        backups.system.sleep(BEGIN_AGAIN_AFTER);
     }
 }
 
 fn copy(
-    node: &NodeHandle,
+    backups: &Backups,
     group: &GroupHandle,
     archive: Archive<'_>,
     manifest: BackupManifest,
@@ -124,7 +124,7 @@ fn copy(
     let initial_state = InitialState { snapshot, index, term, last_user_index, machine_version };
     // The members of the old group mean nothing to the new one. Nor do its skipped entries: the new log begins after them.
     let point = SnapshotPoint { snapshot, membership: Bytes::new(), ..manifest.snapshot.point };
-    let Some(mut builder) = begin(node, group, &point)? else { return Ok(initial_state) };
+    let Some(mut builder) = begin(backups, group, &point)? else { return Ok(initial_state) };
     let mut content = Vec::new();
     for block in manifest.snapshot.blocks.iter() {
         check_wanted(group)?;

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use super::super::api::inbox::MachineAnswer;
+use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::MachineQueue;
 use super::take::save;
 use super::{prepare, save_failed, MachineSnapshots};

@@ -5,18 +5,17 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
-use std::time::Instant;
 
+use super::background::Jobs;
 use super::machine::queue::{describe, MachineQueue};
 use super::system::{Signal, System};
-use super::threads::background::Jobs;
 use crate::machine::{MachineError, MachineResult, Reply, Request, SnapshotSaver};
 use crate::os::lock::Mutex;
 use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
 use opening::Opening;
 
-pub(crate) mod back_up;
+pub(super) mod back_up;
 pub(super) mod fetch;
 mod hash;
 mod opening;
@@ -24,10 +23,11 @@ pub(super) mod program_storage;
 pub(super) mod progress;
 pub(crate) mod rate_limit;
 pub(super) mod receive;
-mod restore;
-pub(crate) mod reuse;
+pub(super) mod restore;
+mod reuse;
 pub(super) mod send;
 mod take;
+pub(super) mod transfers;
 pub(super) mod watched_storage;
 
 /// What the machines of a node need for their snapshots.
@@ -43,10 +43,6 @@ pub(super) struct MachineSnapshots {
 }
 
 impl MachineSnapshots {
-    pub(in crate::runtime) fn now(&self) -> Instant {
-        self.system.now()
-    }
-
     pub(super) fn new(
         store: Arc<SnapshotStore>,
         saves: Arc<Jobs>,

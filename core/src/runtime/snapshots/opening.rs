@@ -7,11 +7,11 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use super::super::machine::queue::{MachineQueue, Work};
-use super::super::threads::background::catch_panic;
+use super::super::background::catch_panic;
+use super::super::machine::queue::MachineQueue;
+use super::restore::Restore;
 use super::MachineSnapshots;
 use crate::deliberate::{is_on, Bug};
-use crate::replica::MachineWork;
 
 /// The storage is asked again after half the time that it has taken already, within these limits.
 const RETRY_AFTER_MIN: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ const OPEN_WAIT: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct Opening {
     /// Machines that wait, with the restore that they wait for.
-    waiting: Vec<(Weak<MachineQueue>, Work)>,
+    waiting: Vec<(Weak<MachineQueue>, Restore)>,
     begun: Option<Instant>,
     next_attempt: Option<Instant>,
     /// An attempt is running.
@@ -37,7 +37,7 @@ pub(super) struct Opening {
     /// When the last restore that had to wait began.
     restore_began: Option<Instant>,
     /// Restores to repeat, and when.
-    interrupted: Vec<(Instant, Weak<MachineQueue>, Work)>,
+    interrupted: Vec<(Instant, Weak<MachineQueue>, Restore)>,
     /// When to look for objects that could not be deleted.
     delete_at: Option<Instant>,
 }
@@ -74,7 +74,7 @@ impl MachineSnapshots {
         }
     }
 
-    fn read_storage(&self) {
+    fn read_storage(self: &Arc<MachineSnapshots>) {
         let read = catch_panic("opening the snapshots", || self.store.read_storage());
         let now = self.system.now();
         let mut opening = self.opening.lock();
@@ -94,37 +94,33 @@ impl MachineSnapshots {
         opening.restore_began = Some(now);
         let waiting = std::mem::take(&mut opening.waiting);
         drop(opening);
-        for (queue, work) in waiting {
+        for (queue, restore) in waiting {
             if let Some(queue) = queue.upgrade() {
-                queue.begin_again(work);
+                queue.begin_again(self.restore(restore));
             }
         }
         self.store.collect_quietly();
     }
 
-    /// Returns work that can be done now. Keeps a restore for which the storage has to answer first.
-    pub(in crate::runtime) fn unless_waiting(
-        &self,
-        queue: &Arc<MachineQueue>,
-        work: Work,
-    ) -> Option<Work> {
-        let needs_storage = match &work {
-            Work::RestoreNewest { .. } => !self.store.has_whole_log(queue.group_id),
-            Work::Machine(MachineWork::Restore { .. }) => true,
-            _ => false,
+    /// Returns true if a restore needs the storage and that has not answered yet. The restore then
+    /// begins again when it has.
+    pub(super) fn defer_until_open(&self, queue: &Arc<MachineQueue>, restore: Restore) -> bool {
+        let needs_storage = match restore {
+            Restore::Newest { .. } => !self.store.has_whole_log(queue.group_id),
+            Restore::Installed(_) => true,
         };
         // The lock is held, so the storage cannot answer in between.
         let mut opening = self.opening.lock();
         if !needs_storage || self.store.is_open() {
-            return Some(work);
+            return false;
         }
         opening.waiting.retain(|(queue, _)| queue.strong_count() > 0);
-        opening.waiting.push((Arc::downgrade(queue), work));
-        None
+        opening.waiting.push((Arc::downgrade(queue), restore));
+        true
     }
 
     /// The storage could not be read during a restore. The machine stays busy with it.
-    pub(super) fn restore_later(&self, queue: &Arc<MachineQueue>, restore: Work) {
+    pub(super) fn restore_later(&self, queue: &Arc<MachineQueue>, restore: Restore) {
         let at = self.system.now() + RESTORE_AGAIN_AFTER;
         self.opening.lock().interrupted.push((at, Arc::downgrade(queue), restore));
     }
@@ -143,7 +139,7 @@ impl MachineSnapshots {
         }
     }
 
-    fn repeat_restores(&self, now: Instant) {
+    fn repeat_restores(self: &Arc<MachineSnapshots>, now: Instant) {
         let mut opening = self.opening.lock();
         let interrupted = std::mem::take(&mut opening.interrupted);
         let (due, later): (Vec<_>, _) = interrupted.into_iter().partition(|(at, ..)| *at <= now);
@@ -155,7 +151,7 @@ impl MachineSnapshots {
         drop(opening);
         for (_, queue, restore) in due {
             if let Some(queue) = queue.upgrade() {
-                queue.begin_again(restore);
+                queue.begin_again(self.restore(restore));
             }
         }
     }

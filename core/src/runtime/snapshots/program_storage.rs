@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use super::super::background::Jobs;
 use super::super::system::{Signal, System};
-use super::super::threads::background::Jobs;
 use crate::directory::Identity;
 use crate::os::lock::Mutex;
 use crate::types::cancellation::Cancellation;

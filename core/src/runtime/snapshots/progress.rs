@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::api::group_handle::{GroupHandle, Moved};
-use super::super::api::inbox::Command;
-use super::super::api::node_handle::NodeHandle;
+use super::super::calls::events::Events;
+use super::super::calls::group_handle::{GroupHandle, Moved};
+use super::super::calls::inbox::{Command, Inbox};
 use crate::os::lock::Mutex;
 use crate::replica::Event;
 use crate::types::error::{Code, Error};
@@ -25,7 +25,8 @@ pub(in crate::runtime) enum Direction {
 
 /// The progress of one transfer.
 pub(in crate::runtime) struct Progress {
-    node: Arc<NodeHandle>,
+    events: Arc<Events>,
+    inbox: Arc<Inbox>,
     peer: NodeId,
     direction: Direction,
     /// `None` until it is known which snapshot moves.
@@ -41,12 +42,13 @@ struct Transfer {
 }
 
 impl Progress {
-    pub(in crate::runtime) fn new(
-        node: Arc<NodeHandle>,
+    pub(super) fn new(
+        events: Arc<Events>,
+        inbox: Arc<Inbox>,
         peer: NodeId,
         direction: Direction,
     ) -> Progress {
-        Progress { node, peer, direction, transfer: Mutex::new(None) }
+        Progress { events, inbox, peer, direction, transfer: Mutex::new(None) }
     }
 
     /// It is known now which snapshot moves. `total_bytes` is 0 if nobody knows how long it is.
@@ -115,7 +117,7 @@ impl Progress {
             if let (Direction::In, Code::NoSpace) = (&self.direction, code) {
                 let event = Event::SnapshotDoesNotFit { index, error: error.clone() };
                 // A node that closes needs no warning.
-                let _ = self.node.command(Command::Event { key: transfer.group.key, event });
+                let _ = self.inbox.command(Command::Event { key: transfer.group.key, event });
             }
         }
         transfer.moved
@@ -129,6 +131,6 @@ impl Progress {
     }
 
     fn tell(&self, transfer: &Transfer, event: GroupEvent) {
-        self.node.tell(&transfer.group, event);
+        self.events.emit(&transfer.group, event);
     }
 }

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::api::group_handle::{GroupHandle, Moved};
-use super::super::api::inbox::Command;
-use super::super::api::node_handle::NodeHandle;
+use super::super::calls::closed;
+use super::super::calls::group_handle::{GroupHandle, Moved};
+use super::super::calls::inbox::Command;
 use super::progress::{Direction, Progress};
 use super::rate_limit::LimitedStream;
 use super::reuse::save_old_state;
+use super::transfers::Transfers;
 use crate::os::stream::Stream;
 use crate::replica::{Event, SnapshotMeta};
 use crate::snapshot::{receive_snapshot, Begin, Manifest, SnapshotPoint};
@@ -21,16 +22,16 @@ const SNAPSHOT_BYTES_MAX: u64 = 1 << 50;
 
 /// Receives one snapshot over `stream`, on a background thread, and offers it to its replica.
 pub(in crate::runtime) fn receive(
-    node: &Arc<NodeHandle>,
+    transfers: &Transfers,
     peer: PeerIdentity,
     stream: Box<dyn Stream>,
     stall_max: Duration,
 ) {
-    let progress = Arc::new(Progress::new(node.clone(), peer.node_id, Direction::In));
-    let limit = node.snapshot_receive_limit.clone();
-    let received = node.connections.hold(&*stream).and_then(|_guard| {
-        let stream = LimitedStream::new(stream, limit, &node.system, progress.clone());
-        receive_over(Box::new(stream), node, peer, stall_max, &progress)
+    let progress = transfers.progress(peer.node_id, Direction::In);
+    let limit = transfers.receive_limit.clone();
+    let received = transfers.connections.hold(&*stream).and_then(|_guard| {
+        let stream = LimitedStream::new(stream, limit, &transfers.system, progress.clone());
+        receive_over(Box::new(stream), transfers, peer, stall_max, &progress)
     });
     let Moved { bytes, total_bytes } = progress.ended(received.as_ref().err());
     if let Err(error) = received {
@@ -41,35 +42,35 @@ pub(in crate::runtime) fn receive(
 
 fn receive_over(
     stream: Box<dyn Stream>,
-    node: &NodeHandle,
+    transfers: &Transfers,
     peer: PeerIdentity,
     stall_max: Duration,
     progress: &Progress,
 ) -> Result<()> {
     let accept = |begin: &Begin| {
-        let group = accept(node, peer, begin)?;
+        let group = accept(transfers, peer, begin)?;
         // The sender waits meanwhile.
-        save_old_state(node, &group, stall_max / 2);
+        save_old_state(transfers, &group, stall_max / 2);
         progress.begin(group, begin.point.index, begin.stream_bytes);
         Ok(())
     };
-    let (store, moved) = (&node.snapshots, |bytes| progress.moved(bytes));
+    let (store, moved) = (&transfers.store, |bytes| progress.moved(bytes));
     let (begin, manifest) =
         receive_snapshot(stream, store, accept, SNAPSHOT_BYTES_MAX, stall_max, moved)?;
-    let Some(group) = node.group(begin.point.group_id) else {
-        return node.snapshots.remove(begin.point.group_id, manifest.point.snapshot);
+    let Some(group) = transfers.groups.get(begin.point.group_id) else {
+        return transfers.store.remove(begin.point.group_id, manifest.point.snapshot);
     };
     let event = received(peer, &begin, &manifest);
-    node.command(Command::Event { key: group.key, event })
+    transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
 }
 
 /// Checks whether an announced snapshot can be of use here. The sender gets the error.
-fn accept(node: &NodeHandle, peer: PeerIdentity, begin: &Begin) -> Result<Arc<GroupHandle>> {
+fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Arc<GroupHandle>> {
     let group_id = begin.point.group_id;
-    let Some(group) = node.group(group_id) else {
+    let Some(group) = transfers.groups.get(group_id) else {
         return Err(Error::rejected(
             Code::GroupNotFound,
-            format!("group {group_id} does not run on node {}", node.identity.node_id),
+            format!("group {group_id} does not run on node {}", transfers.node_id),
         ));
     };
     if !may_send(&group, peer) {
@@ -86,7 +87,7 @@ fn accept(node: &NodeHandle, peer: PeerIdentity, begin: &Begin) -> Result<Arc<Gr
     if !status.formation.is_nil() && status.formation != begin.formation {
         return Err(Error::rejected(
             Code::WrongIdentity,
-            format!("group {group_id} was formed another time on node {}", node.identity.node_id),
+            format!("group {group_id} was formed another time on node {}", transfers.node_id),
         ));
     }
     Ok(group)

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use super::super::api::inbox::MachineAnswer;
+use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue, Work};
 use super::MachineSnapshots;
 use crate::machine::lent::Lent;
@@ -12,6 +12,15 @@ use crate::machine::{MachineResult, Reply, Request, SnapshotInfo, SnapshotReader
 use crate::snapshot::{BlockReader, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
+
+/// Which snapshot a machine is restored from.
+#[derive(Clone, Copy)]
+pub(in crate::runtime) enum Restore {
+    /// The newest one of this node, if there is one.
+    Newest { has_whole_log: bool },
+    /// One that the replica has installed.
+    Installed(Uuid),
+}
 
 /// Counts the bytes that are read.
 struct Counted<R> {
@@ -28,13 +37,18 @@ impl<R: Read> Read for Counted<R> {
 }
 
 impl MachineSnapshots {
-    /// Replaces the machine's state by that of a snapshot. `restore` is the work that this is.
-    pub(in crate::runtime) fn restore(
-        self: &Arc<MachineSnapshots>,
-        queue: &Arc<MachineQueue>,
-        snapshot: Uuid,
-        restore: Work,
-    ) {
+    /// Returns the work that restores a machine, as soon as the storage of the snapshots answers.
+    pub(in crate::runtime) fn restore(self: &Arc<MachineSnapshots>, restore: Restore) -> Work {
+        let snapshots = self.clone();
+        Work::task(move |queue| match restore {
+            _ if snapshots.defer_until_open(queue, restore) => {}
+            Restore::Newest { has_whole_log } => snapshots.restore_newest(queue, has_whole_log),
+            Restore::Installed(snapshot) => snapshots.restore_installed(queue, snapshot),
+        })
+    }
+
+    fn restore_installed(self: &Arc<MachineSnapshots>, queue: &Arc<MachineQueue>, snapshot: Uuid) {
+        let restore = Restore::Installed(snapshot);
         // The replica asks for this only after the record that names the snapshot is durable.
         self.store.installed(queue.group_id, snapshot);
         let answer = move |result| MachineAnswer::Restored { snapshot, result };
@@ -48,7 +62,7 @@ impl MachineSnapshots {
     ///
     /// If the log has all entries, the state can be built from them, but not once the machine has a part of the snapshot. So
     /// all blocks are read first.
-    pub(in crate::runtime) fn restore_newest(
+    fn restore_newest(
         self: &Arc<MachineSnapshots>,
         queue: &Arc<MachineQueue>,
         has_whole_log: bool,
@@ -62,7 +76,7 @@ impl MachineSnapshots {
             Ok(None) => return queue.answered(Some(MachineAnswer::RestoredNewest(Ok(0)))),
             Err(error) => return queue.answered(Some(state_lost(error, false))),
         };
-        let restore = Work::RestoreNewest { has_whole_log };
+        let restore = Restore::Newest { has_whole_log };
         if has_whole_log {
             if let Err(error) = reader.verify() {
                 let SnapshotPoint { snapshot, .. } = reader.manifest().point;
@@ -80,7 +94,7 @@ impl MachineSnapshots {
         self: &Arc<MachineSnapshots>,
         queue: &Arc<MachineQueue>,
         reader: BlockReader,
-        restore: Work,
+        restore: Restore,
         answer: impl FnOnce(Result<()>) -> MachineAnswer + Send + 'static,
     ) {
         let manifest = reader.manifest().clone();
@@ -112,7 +126,7 @@ impl MachineSnapshots {
         &self,
         queue: &Arc<MachineQueue>,
         snapshot: Uuid,
-        restore: Work,
+        restore: Restore,
         error: Error,
         is_begun: bool,
     ) {

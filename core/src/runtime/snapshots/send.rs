@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::api::group_handle::Moved;
-use super::super::api::inbox::{Command, GroupKey, MachineAnswer};
-use super::super::api::node_handle::NodeHandle;
+use super::super::background::catch_panic;
+use super::super::calls::group_handle::Moved;
+use super::super::calls::inbox::{Command, MachineAnswer};
+use super::super::calls::GroupKey;
+use super::super::connections::ConnectionGuard;
 use super::super::machine::queue::MachineQueue;
-use super::super::system::connections::ConnectionGuard;
 use super::super::system::Dial;
-use super::super::threads::background::catch_panic;
 use super::progress::Progress;
 use super::rate_limit::LimitedStream;
+use super::transfers::Transfers;
 use super::{prepare, MachineSnapshots};
 use crate::os::stream::Stream;
 use crate::replica::SendSnapshot;
@@ -19,8 +20,6 @@ use crate::snapshot::{send_snapshot, Begin, SnapshotPoint, Source};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Uuid};
 use crate::wire::Intent;
-
-const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 impl MachineSnapshots {
     /// Sends the machine's state, which is that of `point`, to a peer without a local copy.
@@ -40,7 +39,7 @@ impl MachineSnapshots {
 
 /// The transfer of one snapshot to one peer. It runs on a background thread and has all that it needs from the event loop.
 pub(in crate::runtime) struct SnapshotTransfer {
-    pub(in crate::runtime) node: Arc<NodeHandle>,
+    pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) key: GroupKey,
     pub(in crate::runtime) group_id: GroupId,
     pub(in crate::runtime) formation: Uuid,
@@ -57,7 +56,7 @@ pub(in crate::runtime) struct SnapshotTransfer {
 impl SnapshotTransfer {
     /// Sends a snapshot of the store.
     pub(in crate::runtime) fn send_stored(self) {
-        let reader = self.node.snapshots.open_reader(self.group_id, self.order.snapshot);
+        let reader = self.transfers.store.open_reader(self.group_id, self.order.snapshot);
         let mut names_members = true;
         let result = reader.and_then(|reader| {
             let manifest = reader.manifest().clone();
@@ -71,11 +70,11 @@ impl SnapshotTransfer {
             self.send(&begin, Source::Stored(reader))
         });
         let (group_id, snapshot) = (self.group_id, self.order.snapshot);
-        let is_damaged = || self.node.snapshots.has_damaged_block(group_id, snapshot);
+        let is_damaged = || self.transfers.store.has_damaged_block(group_id, snapshot);
         if !names_members || result.is_err() && is_damaged() {
             let answer = MachineAnswer::SnapshotDamaged { snapshot };
             // After the close nobody needs it.
-            let _ = self.node.command(Command::Machine { key: self.key, answer });
+            let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
         }
         self.report(result);
     }
@@ -90,7 +89,7 @@ impl SnapshotTransfer {
         if let Some(error) = result.as_ref().err().filter(is_of_machine) {
             let answer = MachineAnswer::StreamFailed(error.clone());
             // After the close nobody needs it.
-            let _ = self.node.command(Command::Machine { key: self.key, answer });
+            let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
         }
         self.report(result);
     }
@@ -107,12 +106,13 @@ impl SnapshotTransfer {
     }
 
     fn send(&self, begin: &Begin, source: Source) -> Result<()> {
-        if let Some(group) = self.node.group(self.group_id) {
+        if let Some(group) = self.transfers.groups.get(self.group_id) {
             self.progress.begin(group, begin.point.index, begin.stream_bytes);
         }
         let (stream, _guard) = self.dial()?;
-        let limit = self.node.snapshot_send_limit.clone();
-        let stream = LimitedStream::new(stream, limit, &self.node.system, self.progress.clone());
+        let limit = self.transfers.send_limit.clone();
+        let stream =
+            LimitedStream::new(stream, limit, &self.transfers.system, self.progress.clone());
         let progress = self.progress.clone();
         // The source may be a callback of the program.
         catch_panic("sending a snapshot", || {
@@ -125,9 +125,9 @@ impl SnapshotTransfer {
         let peer = self.order.peer;
         let mut failure = Error::rejected(Code::Unreachable, "the peer's address is not known");
         let (intent, node_id) = (Intent::Snapshot, peer.node_id);
-        let timeout = self.node.options.handshake_timeout(DIAL_TIMEOUT_MIN);
+        let timeout = self.transfers.dial_timeout;
         for address in &self.addresses {
-            match self.node.dial(&Dial { address, intent, node_id, timeout }) {
+            match self.transfers.connections.dial(&Dial { address, intent, node_id, timeout }) {
                 Ok((stream, found, guard)) if found == peer => return Ok((stream, guard)),
                 Ok(_) => {
                     let message =
@@ -151,6 +151,6 @@ impl SnapshotTransfer {
         }
         let answer = MachineAnswer::SnapshotSent { to, succeeded: result.is_ok() };
         // After the close nobody needs it.
-        let _ = self.node.command(Command::Machine { key: self.key, answer });
+        let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
     }
 }

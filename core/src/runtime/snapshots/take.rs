@@ -3,7 +3,7 @@
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
-use super::super::api::inbox::MachineAnswer;
+use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue};
 use super::{prepare, save_failed, MachineSnapshots};
 use crate::machine::lent::{save_to, Lent};

@@ -3,16 +3,16 @@
 //! These are three small traits. Production uses [`OperatingSystem`], [`sockets`] and mio's waker. The simulator has its own,
 //! and so runs whole nodes in one thread, reproducibly.
 
-pub(crate) mod connections;
 pub(crate) mod random;
 pub(crate) mod sockets;
+pub(super) mod spawn;
+pub(super) mod spin;
 
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
-use super::threads::spawn;
 use crate::log::Lsn;
 use crate::os::lock::Mutex;
 pub use crate::os::lock::Signal;

@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use super::super::threads::spin::AdaptiveSpin;
+use super::spin::AdaptiveSpin;
 use super::{Network, Wake};
 use crate::log::Lsn;
 use crate::transport::{Inbound, Transport, TransportStatus};

@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
 
-use super::super::request_slots;
-use super::super::system::System;
+use super::request_slots;
+use super::system::System;
 use crate::os::lock::{Condvar, Mutex, MutexGuard};
 use crate::types::error::{Code, Error, Result};
 

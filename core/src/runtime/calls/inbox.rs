@@ -6,28 +6,24 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use raft::eraftpb::Entry;
 
-use super::super::machine::queue::MachineQueue;
-use super::super::snapshots::back_up::BackupCall;
-use super::super::snapshots::reuse::SavingState;
 use super::super::system::Wake;
+use super::backup_call::BackupCall;
 use super::completions::Call;
 use super::group_handle::GroupHandle;
-use super::node_handle::Done;
-use crate::machine::{MachineResult, Opened};
+use super::saving_state::SavingState;
+use super::{closed, Done, GroupKey};
+use crate::machine::{MachineKind, MachineResult, Opened, RequestHandler};
 use crate::os::lock::Mutex;
 use crate::replica::{Event, InitialState, Payload, SnapshotTaken, StateHash, BLOCK_BYTES};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RaftId, Uuid};
 
-/// Names one start of a group on this node. Never used twice while the node is open.
-pub(crate) type GroupKey = u64;
-
 /// Anything for the event loop that is not a proposal.
 pub(crate) enum Command {
     StartGroup {
         group: Arc<GroupHandle>,
-        queue: Arc<MachineQueue>,
+        machine: NewMachine,
     },
     StopGroup {
         key: GroupKey,
@@ -86,6 +82,21 @@ pub(crate) enum Command {
     },
     /// Close the node.
     Close,
+}
+
+/// The state machine of a group that is about to start.
+pub(crate) struct NewMachine {
+    pub(crate) handler: Box<dyn RequestHandler>,
+    pub(crate) kind: MachineKind,
+    /// Whether `apply` may run on the event loop.
+    pub(crate) quick: bool,
+}
+
+impl NewMachine {
+    /// Calls the program's code, so it must not run on the event loop.
+    pub(crate) fn new(handler: Box<dyn RequestHandler>) -> NewMachine {
+        NewMachine { kind: handler.kind(), quick: handler.quick(), handler }
+    }
 }
 
 /// The result of a request to a state machine, or of background work for it.
@@ -325,11 +336,6 @@ impl Inbox {
     pub(crate) fn close(&self) {
         self.waiting.lock().closed = true;
     }
-}
-
-/// The error of calls on a closed node.
-pub(crate) fn closed() -> Error {
-    Error::rejected(Code::Closed, "the node is closed: open it again to go on")
 }
 
 /// The error of calls on a stopped group.

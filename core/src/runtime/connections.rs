@@ -2,13 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::net::Shutdown;
+use std::sync::Arc;
 
+use super::calls::closed;
+use super::system::{Dial, System};
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
+use crate::types::message::PeerIdentity;
+use crate::wire::PeerInfo;
 
-#[derive(Default)]
 pub(crate) struct BlockingConnections {
+    /// What this node tells the nodes that it dials about itself.
+    own: PeerInfo,
+    system: Arc<dyn System>,
     state: Mutex<State>,
 }
 
@@ -26,6 +33,27 @@ pub(crate) struct ConnectionGuard<'a> {
 }
 
 impl BlockingConnections {
+    pub(super) fn new(own: PeerInfo, system: Arc<dyn System>) -> BlockingConnections {
+        BlockingConnections { own, system, state: Mutex::default() }
+    }
+
+    /// Dials another node. Blocks. The connection is cut when this node closes.
+    pub(crate) fn dial(
+        &self,
+        dial: &Dial<'_>,
+    ) -> Result<(Box<dyn Stream>, PeerIdentity, ConnectionGuard<'_>)> {
+        let mut guard = None;
+        let mut hold = |stream: &dyn Stream| {
+            guard = Some(self.hold(stream)?);
+            Ok(())
+        };
+        let (stream, peer) = self.system.dial(&self.own, dial, &mut hold)?;
+        match guard {
+            Some(guard) => Ok((stream, peer, guard)),
+            None => Err(Error::rejected(Code::Internal, "a connection was not kept")),
+        }
+    }
+
     /// Adds a connection that is in use. Refuses it if the node is closing.
     pub(crate) fn hold(&self, stream: &dyn Stream) -> Result<ConnectionGuard<'_>> {
         let stream = stream.try_clone().map_err(|error| {
@@ -33,7 +61,7 @@ impl BlockingConnections {
         })?;
         let mut state = self.state.lock();
         if state.cut {
-            return Err(crate::runtime::api::inbox::closed());
+            return Err(closed());
         }
         let number = state.next;
         state.next += 1;

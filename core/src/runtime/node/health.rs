@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::group_handle::GroupHandle;
+use super::super::calls::group_handle::GroupHandle;
 use crate::options::NodeOptions;
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::status::{Health, NodeStatus};

@@ -290,7 +290,7 @@ impl Request<'_> {
         let address = reached_at.as_ref().unwrap_or(address);
         let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
         let dial = Dial { address, intent: Intent::Control, node_id: *node_id, timeout };
-        let (mut stream, _, _guard) = self.node.dial(&dial).map_err(|error| Error {
+        let (mut stream, _, _guard) = self.node.connections.dial(&dial).map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {}", error.message),
             ..error
         })?;
@@ -360,7 +360,7 @@ impl Request<'_> {
 
     fn events(&self, mut number: u64, follow: bool, client: &mut Client) -> Result<()> {
         let most = if follow { SIGN_OF_LIFE } else { Duration::ZERO };
-        while let Some(events) = self.node.history.after(number, most) {
+        while let Some(events) = self.node.events.history().after(number, most) {
             for past in &events {
                 number = past.number;
                 let mut line = String::new();

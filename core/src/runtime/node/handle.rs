@@ -6,39 +6,41 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Instant;
 
+use super::super::background::Background;
+use super::super::calls::backup_call::{BackupCall, BackupDone};
+use super::super::calls::completions::{Completions, Delivered};
+use super::super::calls::events::Events;
+use super::super::calls::group_handle::GroupHandle;
+use super::super::calls::inbox::{Command, Inbox, NewMachine};
+use super::super::calls::running_groups::RunningGroups;
+use super::super::calls::{closed, Done};
+use super::super::connections::BlockingConnections;
 use super::super::control::Control;
 use super::super::machine::threads::MachineThreads;
 use super::super::request_slots::RequestSlots;
+use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::snapshots::rate_limit::RateLimit;
+use super::super::snapshots::transfers::{Transfers, DIAL_TIMEOUT_MIN};
 use super::super::snapshots::watched_storage::StorageCalls;
 use super::super::snapshots::MachineSnapshots;
-use super::super::system::connections::{BlockingConnections, ConnectionGuard};
-use super::super::system::{Dial, System};
-use super::super::threads::background::Background;
-use super::super::threads::spawn::fork_generation;
-use super::completions::{Completions, Delivered};
-use super::group_handle::GroupHandle;
+use super::super::system::spawn::fork_generation;
+use super::super::system::System;
 use super::health::{self, NodeFacts};
-use super::history::History;
-use super::inbox::{closed, Command, GroupKey, Inbox};
 use crate::diagnostics::metrics::{self, GroupView, Histogram, NodeTimes};
 use crate::directory::Identity;
 use crate::log::FinishedMaintenance;
-use crate::options::NodeOptions;
+use crate::machine::RequestHandler;
+use crate::options::{GroupOptions, NodeOptions};
 use crate::os::lock::{Condvar, Mutex};
-use crate::os::stream::Stream;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
-use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, NodeId, FEATURE_LEVEL};
 use crate::types::message::PeerIdentity;
 use crate::types::status::{Health, NodeStatus};
+use crate::types::storage::Storage;
 use crate::wire::PeerInfo;
-
-/// Called once, with the result of something that takes a while.
-pub(crate) type Done = Box<dyn FnOnce(Result<()>) + Send>;
 
 pub(crate) struct NodeHandle {
     pub(crate) options: NodeOptions,
@@ -49,15 +51,15 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) system: Arc<dyn System>,
     /// `None` if connections are plain.
     pub(crate) security: Option<Arc<Security>>,
-    pub(in crate::runtime) completions: Completions,
+    pub(in crate::runtime) completions: Arc<Completions>,
     pub(in crate::runtime) machine_threads: Arc<MachineThreads>,
     pub(in crate::runtime) background: Background,
     pub(in crate::runtime) snapshots: Arc<SnapshotStore>,
     pub(in crate::runtime) machine_snapshots: Arc<MachineSnapshots>,
     pub(in crate::runtime) program_storages: ProgramStorages,
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
-    pub(crate) snapshot_send_limit: Arc<RateLimit>,
-    pub(crate) snapshot_receive_limit: Arc<RateLimit>,
+    pub(in crate::runtime) transfers: Arc<Transfers>,
+    pub(in crate::runtime) backups: Arc<Backups>,
     /// How long writing and syncing the log takes.
     pub(in crate::runtime) sync_times: Histogram,
     /// How long messages to each peer and back take.
@@ -65,8 +67,8 @@ pub(crate) struct NodeHandle {
     /// Where each connected peer was reached. If it has moved, the membership may have another address.
     pub(crate) peer_addresses: Mutex<BTreeMap<NodeId, String>>,
     /// The connections of background threads.
-    pub(crate) connections: BlockingConnections,
-    groups: Mutex<BTreeMap<GroupId, Arc<GroupHandle>>>,
+    pub(crate) connections: Arc<BlockingConnections>,
+    groups: Arc<RunningGroups>,
     /// The groups that the log held when the node was opened.
     pub(crate) recovered_groups: BTreeSet<GroupId>,
     /// Those of them in which other members count on this node's vote, until the program has run and stopped them.
@@ -82,10 +84,9 @@ pub(crate) struct NodeHandle {
     /// The last node that has called the data directory rolled back without marking it, and when.
     doubted: Mutex<Option<(NodeId, Instant)>>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
-    pub(in crate::runtime) control: Control,
+    pub(in crate::runtime) control: Arc<Control>,
     pub(crate) request_slots: RequestSlots,
-    /// The newest events of its groups.
-    pub(crate) history: History,
+    pub(crate) events: Arc<Events>,
     fork_generation: u64,
     end: Mutex<End>,
     ended: Condvar,
@@ -136,8 +137,31 @@ impl NodeHandle {
             ..NodeStatus::default()
         };
         let background = Background::new(&system);
-        let send_limit = RateLimit::new(options.snapshot_send_bytes_per_second);
-        let receive_limit = RateLimit::new(options.snapshot_receive_bytes_per_second);
+        let completions = Arc::<Completions>::default();
+        let events = Arc::new(Events::new(completions.clone(), system.clone()));
+        let own = peer_info(&identity, &advertised_address);
+        let connections = Arc::new(BlockingConnections::new(own, system.clone()));
+        let groups = Arc::<RunningGroups>::default();
+        let transfers = Arc::new(Transfers {
+            node_id: identity.node_id,
+            dial_timeout: options.handshake_timeout(DIAL_TIMEOUT_MIN),
+            send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),
+            receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),
+            store: snapshots.clone(),
+            groups: groups.clone(),
+            connections: connections.clone(),
+            events: events.clone(),
+            inbox: inbox.clone(),
+            system: system.clone(),
+        });
+        let backups = Arc::new(Backups {
+            cluster: identity.cluster.clone(),
+            store: snapshots.clone(),
+            jobs: background.backups.clone(),
+            inbox: inbox.clone(),
+            system: system.clone(),
+        });
+        let control = Arc::new(Control::new(&background, system.clone()));
         let (saves, sends) = (background.snapshots_saved.clone(), background.snapshots_out.clone());
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
         let machine_snapshots =
@@ -155,26 +179,26 @@ impl NodeHandle {
             round_trips: Mutex::default(),
             peer_addresses: Mutex::default(),
             wants_free_space: AtomicBool::new(false),
-            completions: Completions::default(),
+            completions,
             machine_threads: Arc::default(),
             background,
             machine_snapshots: Arc::new(machine_snapshots),
             program_storages,
             storage_calls,
             snapshots,
-            snapshot_send_limit: Arc::new(send_limit),
-            snapshot_receive_limit: Arc::new(receive_limit),
-            connections: BlockingConnections::default(),
-            groups: Mutex::default(),
+            transfers,
+            backups,
+            connections,
+            groups,
             recovered_groups,
             awaited_groups: Mutex::new(awaited_groups),
             missed_groups: Mutex::default(),
             next_key: AtomicU64::new(1),
             status: Mutex::new(status),
             finished_maintenance: Mutex::default(),
-            control: Control::default(),
+            control,
             request_slots: RequestSlots::default(),
-            history: History::default(),
+            events,
             fork_generation: fork_generation(),
             end: Mutex::default(),
             ended: Condvar::new(),
@@ -200,29 +224,53 @@ impl NodeHandle {
         self.inbox.command(command).map_err(|_| closed())
     }
 
-    pub(in crate::runtime) fn next_key(&self) -> GroupKey {
-        self.next_key.fetch_add(1, Ordering::Relaxed)
+    pub(crate) fn start_group(
+        &self,
+        options: GroupOptions,
+        machine: Box<dyn RequestHandler>,
+    ) -> Result<Arc<GroupHandle>> {
+        let key = self.next_key.fetch_add(1, Ordering::Relaxed);
+        let group = Arc::new(GroupHandle::new(key, options, self.options.tick_ms));
+        self.groups.add(&group)?;
+        let machine = NewMachine::new(machine);
+        if let Err(error) = self.command(Command::StartGroup { group: group.clone(), machine }) {
+            // Another thread may have found the group meanwhile, and wait for its end.
+            self.remove_group(&group);
+            end_group(&group, error.clone());
+            return Err(error);
+        }
+        Ok(group)
     }
 
-    /// Adds a group that is about to start. Refuses it if the group runs already.
-    pub(in crate::runtime) fn add_group(&self, group: &Arc<GroupHandle>) -> Result<()> {
-        let group_id = group.options.group_id;
-        let mut groups = self.groups.lock();
-        if groups.contains_key(&group_id) {
-            return Err(Error::rejected(
-                Code::GroupExists,
-                format!(
-                    "group {group_id} runs on this node already: stop it before starting it again"
-                ),
-            ));
-        }
-        groups.insert(group_id, group.clone());
-        Ok(())
+    /// Begins a backup. The group must have reserved room for a call.
+    pub(crate) fn back_up(
+        &self,
+        group: Arc<GroupHandle>,
+        archive: Arc<dyn Storage>,
+        done: BackupDone,
+    ) {
+        let archive = self.program_storages.add(archive, String::new());
+        self.backups.begin(Box::new(BackupCall::new(
+            group,
+            self.completions.clone(),
+            archive,
+            done,
+        )));
+    }
+
+    /// Limits the rates of all snapshot transfers together; 0 means no limit.
+    pub(crate) fn limit_transfers(
+        &self,
+        send_bytes_per_second: u64,
+        receive_bytes_per_second: u64,
+    ) {
+        self.transfers.send_limit.set(send_bytes_per_second);
+        self.transfers.receive_limit.set(receive_bytes_per_second);
     }
 
     /// All groups that run, by their ids.
     pub(crate) fn groups(&self) -> Vec<Arc<GroupHandle>> {
-        self.groups.lock().values().cloned().collect()
+        self.groups.all()
     }
 
     pub(crate) fn group(&self, group_id: GroupId) -> Option<Arc<GroupHandle>> {
@@ -230,25 +278,14 @@ impl NodeHandle {
             // A thread that does not exist in the child may have held the lock.
             return None;
         }
-        self.groups.lock().get(&group_id).cloned()
-    }
-
-    /// An added group does not start after all. Another thread may have found it meanwhile, and wait for its end.
-    pub(in crate::runtime) fn not_started(&self, group: &GroupHandle, error: Error) {
-        self.remove_group(group);
-        end_group(group, error);
+        self.groups.get(group_id)
     }
 
     fn remove_group(&self, group: &GroupHandle) {
-        let group_id = group.options.group_id;
-        let mut groups = self.groups.lock();
-        if groups.get(&group_id).is_some_and(|known| known.key == group.key) {
-            groups.remove(&group_id);
-        }
-        drop(groups);
+        self.groups.remove(group);
         // A group that has run was stopped on purpose. One that could not start is still missed.
         if group.status().applied_index > 0 {
-            self.awaited_groups.lock().remove(&group_id);
+            self.awaited_groups.lock().remove(&group.options.group_id);
         }
     }
 
@@ -362,24 +399,6 @@ impl NodeHandle {
         update(&mut self.status.lock());
     }
 
-    /// Notes an event for operators. Returns it for the group's listener, if that has room for it.
-    pub(in crate::runtime) fn note_event(
-        &self,
-        group: &Arc<GroupHandle>,
-        group_event: GroupEvent,
-    ) -> Option<Delivered> {
-        let at_seconds = self.system.unix_seconds();
-        self.history.add(at_seconds, group.options.group_id, group_event.clone());
-        group.admits_event().then(|| Delivered::GroupEvent(group.clone(), group_event))
-    }
-
-    /// Sends an event to a group's listener, by way of the completion thread.
-    pub(in crate::runtime) fn tell(&self, group: &Arc<GroupHandle>, group_event: GroupEvent) {
-        if let Some(delivered) = self.note_event(group, group_event) {
-            self.completions.push_all(&mut vec![delivered]);
-        }
-    }
-
     /// Called on the background thread that did the maintenance.
     pub(in crate::runtime) fn maintenance_finished(&self, finished: Result<FinishedMaintenance>) {
         *self.finished_maintenance.lock() = Some(finished);
@@ -444,7 +463,7 @@ impl NodeHandle {
     pub(in crate::runtime) fn set_closed(&self, result: Result<()>) {
         self.inbox.close();
         // Groups are left only if the close of the node went wrong.
-        for group in std::mem::take(&mut *self.groups.lock()).into_values() {
+        for group in self.groups.take_all() {
             end_group(&group, closed());
         }
         let mut end = self.end.lock();
@@ -480,36 +499,18 @@ impl NodeHandle {
         self.connections.cut_present();
         Ok(())
     }
+}
 
-    /// Dials another node. Blocks. The connection is cut when this node closes.
-    pub(crate) fn dial(
-        &self,
-        dial: &Dial<'_>,
-    ) -> Result<(Box<dyn Stream>, PeerIdentity, ConnectionGuard<'_>)> {
-        let mut guard = None;
-        let mut hold = |stream: &dyn Stream| {
-            guard = Some(self.connections.hold(stream)?);
-            Ok(())
-        };
-        let (stream, peer) = self.system.dial(&self.peer_info(), dial, &mut hold)?;
-        match guard {
-            Some(guard) => Ok((stream, peer, guard)),
-            None => Err(Error::rejected(Code::Internal, "a connection was not kept")),
-        }
-    }
-
-    /// What this node tells the nodes that it dials about itself.
-    fn peer_info(&self) -> PeerInfo {
-        let identity = &self.identity;
-        PeerInfo {
-            cluster: identity.cluster.clone(),
-            identity: PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation },
-            openings: identity.openings.clone(),
-            receipt: None,
-            feature_level: FEATURE_LEVEL,
-            advertised_address: self.advertised_address.clone(),
-            frame_bytes_max: FRAME_BYTES_MAX,
-        }
+/// What a node tells the nodes that it dials about itself.
+fn peer_info(identity: &Identity, advertised_address: &str) -> PeerInfo {
+    PeerInfo {
+        cluster: identity.cluster.clone(),
+        identity: PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation },
+        openings: identity.openings.clone(),
+        receipt: None,
+        feature_level: FEATURE_LEVEL,
+        advertised_address: advertised_address.to_string(),
+        frame_bytes_max: FRAME_BYTES_MAX,
     }
 }
 

@@ -4,8 +4,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
-use super::inbox::GroupKey;
-use super::node_handle::Done;
+use super::{Done, GroupKey};
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::options::GroupOptions;

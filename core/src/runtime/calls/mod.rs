@@ -1,0 +1,25 @@
+//! The way into the event loop and out of it: calls and commands in, results and events out.
+//!
+//! Any thread may use these types. They know nothing of the parts that do the work.
+
+pub(crate) mod backup_call;
+pub(crate) mod completions;
+pub(crate) mod events;
+pub(crate) mod group_handle;
+pub(crate) mod history;
+pub(crate) mod inbox;
+pub(crate) mod running_groups;
+pub(crate) mod saving_state;
+
+use crate::types::error::{Code, Error, Result};
+
+/// Names one start of a group on this node. Never used twice while the node is open.
+pub(crate) type GroupKey = u64;
+
+/// Called once, with the result of something that takes a while.
+pub(crate) type Done = Box<dyn FnOnce(Result<()>) + Send>;
+
+/// The error of calls on a closed node.
+pub(crate) fn closed() -> Error {
+    Error::rejected(Code::Closed, "the node is closed: open it again to go on")
+}

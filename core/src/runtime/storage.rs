@@ -1,0 +1,124 @@
+//! Opens what a node has stored: its log and its snapshots.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::snapshots::program_storage::{prefix_of, ProgramStorages};
+use super::snapshots::watched_storage::{StorageCalls, WatchedStorage};
+use super::system::random::Random;
+use crate::deliberate::{is_on, Bug};
+use crate::directory::{Identity, Mark, Opening, Presence};
+use crate::disk::Disk;
+use crate::log::{Log, LogOptions, Record, RecoveredGroup};
+use crate::options::NodeOptions;
+use crate::replica::HeldGroup;
+use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
+use crate::transport::RollbackDetector;
+use crate::types::error::Result;
+use crate::types::ids::{GroupId, NodeId};
+
+/// The log keeps records of the node itself under this id, which no group has.
+const OWN_RECORDS: GroupId = 0;
+
+/// The disks of a node.
+pub(super) struct Disks {
+    /// The root of the data directory.
+    pub(super) data: Arc<dyn Disk>,
+    pub(super) log: Arc<dyn Disk>,
+    pub(super) snapshots: Arc<dyn Disk>,
+    /// The folder of sled. `None` in a simulator, which has a model of it.
+    pub(super) sled: Option<PathBuf>,
+}
+
+/// What a node has on its disks, and in the storage of its snapshots.
+pub(super) struct Storage {
+    pub(super) data: Arc<dyn Disk>,
+    pub(super) presence: Presence,
+    pub(super) log: Log,
+    /// The records of the node itself.
+    pub(super) own: RecoveredGroup,
+    pub(super) recovered: Vec<RecoveredGroup>,
+    pub(super) snapshots: Arc<SnapshotStore>,
+    pub(super) program_storages: ProgramStorages,
+    pub(super) storage_calls: Arc<StorageCalls>,
+}
+
+impl Storage {
+    pub(super) fn open(
+        options: &NodeOptions,
+        identity: &Identity,
+        disks: Disks,
+        block_sizes: BlockSizes,
+        salt_seed: u64,
+        program_storages: ProgramStorages,
+    ) -> Result<Storage> {
+        let data = disks.data;
+        if let Some(mark) = Mark::find(&*data)?.filter(|_| !is_on(Bug::StartWithAMarkedDirectory)) {
+            return Err(mark.refusal(&*data));
+        }
+        let log_options = LogOptions {
+            segment_bytes: options.segment_bytes,
+            segments_max: options.segments_max as usize,
+            free_bytes_min: options.free_bytes_min,
+            salt_seed,
+            checkpoint_directory: disks.sled,
+        };
+        let presence = Presence::of(&data, &disks.log)?;
+        let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
+        log.keep_oldest(&mut recovered);
+        let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);
+        let mut own = match own {
+            Some(position) => recovered.swap_remove(position),
+            None => RecoveredGroup::new(log.create_group(OWN_RECORDS), OWN_RECORDS),
+        };
+        forget_former_peers(&mut log, &mut own, &recovered);
+        let storage_calls = Arc::<StorageCalls>::default();
+        let watched = |storage| {
+            let (calls, system) = (storage_calls.clone(), program_storages.new_system());
+            Arc::new(WatchedStorage { storage, calls, system })
+        };
+        let snapshots = match options.snapshot_storage.clone() {
+            Some(storage) => {
+                let storage = program_storages.add(storage, prefix_of(identity));
+                // The first tick begins to read it.
+                SnapshotStore::open_later(watched(storage), &recovered, block_sizes)
+            }
+            None => {
+                // Snapshots free space in the log, so they may use some of the space that the log leaves free.
+                let free_bytes_min = log.free_bytes_min().min(options.free_bytes_min) / 2;
+                let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?;
+                SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
+            }
+        };
+        Ok(Storage {
+            data,
+            presence,
+            log,
+            own,
+            recovered,
+            snapshots: Arc::new(snapshots),
+            program_storages,
+            storage_calls,
+        })
+    }
+
+    /// The opening of the data directory that begins now.
+    pub(super) fn opening(&self, random: &mut Random) -> Opening {
+        Opening { number: random.next(), position: self.log.status().durable_lsn }
+    }
+}
+
+/// Forgets the positions of the nodes that are in no group of this one any more. Nothing here relies on what they have promised.
+/// A node that was recovered from an older copy could otherwise never add this one again.
+fn forget_former_peers(log: &mut Log, own: &mut RecoveredGroup, groups: &[RecoveredGroup]) {
+    // A group whose records are damaged reports that when it starts. It may have any member.
+    let Ok(held) = groups.iter().map(HeldGroup::of).collect::<Result<Vec<_>>>() else { return };
+    let members = held.iter().flat_map(|group| &group.members);
+    let members: BTreeSet<NodeId> = members.map(|member| member.node_id).collect();
+    let memory = RollbackDetector::only_of(&own.meta, |node_id| members.contains(&node_id));
+    if memory.len() < own.meta.len() {
+        own.meta = memory.into();
+        log.append(own.log_id, Record::Meta(own.meta.clone()), false);
+    }
+}
