@@ -105,11 +105,13 @@ check-size: lib ## whether the stripped libraft.so stays below 5 MiB
 	@.ci/check-size $(BUILD)/libraft.so
 
 kv: lib ## the key-value store in C, examples/c/kv.c
-	@$(CC) $(CFLAGS) $(WARNINGS) -Iinclude examples/c/kv.c -o $(BUILD)/kv $(BUILD)/libraft.a $(SYSTEM_LIBS)
+	@$(CC) $(CFLAGS) $(WARNINGS) -Iinclude examples/c/kv.c examples/c/server.c -o $(BUILD)/kv \
+	    $(BUILD)/libraft.a $(SYSTEM_LIBS)
 
 sql: lib ## replicated SQL on SQLite, examples/c/sql.c
 	@.ci/setup examples
-	@$(CC) $(CFLAGS) $(WARNINGS) -Iinclude examples/c/sql.c -o $(BUILD)/sql $(BUILD)/libraft.a -lsqlite3 $(SYSTEM_LIBS)
+	@$(CC) $(CFLAGS) $(WARNINGS) -Iinclude examples/c/sql.c examples/c/server.c -o $(BUILD)/sql \
+	    $(BUILD)/libraft.a -lsqlite3 $(SYSTEM_LIBS)
 
 demo-sql: sql ## replicated SQL: this checkout in tables, a killed leader, a new member
 	@tests/examples/sql/demo $(BUILD)/sql

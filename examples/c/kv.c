@@ -3,7 +3,8 @@
  *
  * Every process holds all keys in memory. Changes go through libraft, which passes them to every
  * process in the same order (apply_entries). They are safe as long as a majority of the processes
- * survives. A client may connect to any process.
+ * survives. A client may connect to any process. The sockets and the command line are in server.c;
+ * `make kv` builds both files.
  *
  * Three processes form a group. Give each the same three --member, at every start:
  *
@@ -17,9 +18,9 @@
  *     kv --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 8004
  *     printf 'add 4 127.0.0.1:7004\npromote 4\n' | nc -N 127.0.0.1 8001
  *
- * All processes need the same secret in the environment: LIBRAFT_CLUSTER_KEY=$(raftctl cluster-key).
- * Then the connections between them are encrypted, and nobody else can join. Without it, --listen
- * takes only addresses of this machine. --clients accepts an address as well, such as 10.0.0.1:8001.
+ * To encrypt and authenticate the connections between the processes, give all of them the same
+ * secret in the environment: LIBRAFT_CLUSTER_KEY=$(raftctl cluster-key). Without it, --listen takes
+ * only loopback addresses. --clients accepts an address as well, such as 10.0.0.1:8001.
  *
  * Clients connect to a port of 127.0.0.1. Each request is one line. The bytes of a value follow the
  * line, and may be any bytes. Try it with `nc 127.0.0.1 8001`.
@@ -39,29 +40,21 @@
  * `unknown` the change may still take effect.
  */
 #define _GNU_SOURCE /* for twalk_r and tdestroy */
-#include <arpa/inet.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <libraft.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <pthread.h>
 #include <search.h>
-#include <semaphore.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <time.h>
-#include <unistd.h>
+
+#include "server.h"
 
 enum {
     KEY_BYTES_MAX = 4095,
     LINE_BYTES_MAX = KEY_BYTES_MAX + 64,
     VALUE_BYTES_MAX = (8 << 20) - 2 * KEY_BYTES_MAX, /* an entry may have 8 MiB */
-    CLIENTS_MAX = 256,
-    MEMBERS_MAX = 16,
     DUMP_TIMEOUT_S = 30
 };
 
@@ -82,21 +75,12 @@ static uint64_t items_count;
 static uint64_t applied_index; /* of the last entry that is in the tree */
 static uint64_t snapshot_bytes, installed_index;
 
-static libraft_node *node;
 static libraft_group *group;
-
-static void *present(void *memory)
-{
-    if (memory)
-        return memory;
-    fputs("kv: out of memory\n", stderr);
-    exit(1);
-}
 
 static struct item *new_item(const char *key, size_t value_len)
 {
     size_t key_len = strlen(key);
-    struct item *item = present(calloc(1, sizeof *item + key_len + 1 + value_len));
+    struct item *item = allocated(calloc(1, sizeof *item + key_len + 1 + value_len));
     item->key = memcpy(item->bytes, key, key_len);
     item->value = (unsigned char *)item->bytes + key_len + 1;
     item->value_len = value_len;
@@ -130,7 +114,7 @@ static int remove_item(void **tree, uint64_t *count, char *key)
 static void insert_item(void **tree, uint64_t *count, struct item *item)
 {
     remove_item(tree, count, item->key);
-    present(tsearch(item, tree, compare));
+    allocated(tsearch(item, tree, compare));
     ++*count;
 }
 
@@ -266,36 +250,13 @@ static int32_t restore_snapshot(void *context, libraft_request *request,
 
 /* ---------------------------------------------------------------- the requests of clients */
 
-struct client {
-    FILE *in;
-    FILE *answer;    /* in memory, so that a slow client holds no lock */
-    char *arguments; /* of the request that is being served */
-    int32_t kind;    /* from the table of requests */
-};
-
 /* A function for each request follows. It returns 0 to continue with this client, or -1. */
-
-/* Answers with an error of the library, and frees it. */
-static int refuse(struct client *client, libraft_error *error)
-{
-    fprintf(client->answer, "error %s %s %s %s\n", libraft_code_name(libraft_error_code(error)),
-            libraft_error_outcome(error) == LIBRAFT_OUTCOME_UNKNOWN ? "unknown" : "rejected",
-            libraft_error_retriable(error) ? "retriable" : "final", libraft_error_message(error));
-    libraft_error_free(error);
-    return 0;
-}
-
-static int refuse_request(struct client *client, const char *message)
-{
-    fprintf(client->answer, "error INVALID_ARGUMENT rejected final %s\n", message);
-    return 0;
-}
 
 /* Proposes a change, whose value the client sends next, and waits until it is applied here. */
 static int propose(struct client *client, char kind, const char *key, size_t value_len)
 {
     size_t start = 1 + strlen(key) + 1;
-    char *entry = present(calloc(1, start + value_len));
+    char *entry = allocated(calloc(1, start + value_len));
     entry[0] = kind;
     memcpy(entry + 1, key, start - 2);
     if (fread(entry + start, 1, value_len, client->in) != value_len) {
@@ -318,30 +279,30 @@ static int propose(struct client *client, char kind, const char *key, size_t val
     return 0;
 }
 
-static int put(struct client *client)
+static int put(struct client *client, char *arguments)
 {
     char *key = NULL;
-    uint64_t value_len = strtoull(client->arguments, &key, 10);
-    if (key == client->arguments || key[0] != ' ' || !key[1] || value_len > VALUE_BYTES_MAX) {
+    uint64_t value_len = strtoull(arguments, &key, 10);
+    if (key == arguments || key[0] != ' ' || !key[1] || value_len > VALUE_BYTES_MAX) {
         refuse_request(client, "usage: put LENGTH KEY, then the bytes (8 MiB at most)");
         return -1; /* the start of the next request is unknown */
     }
     return propose(client, 'P', key + 1, value_len);
 }
 
-static int del(struct client *client)
+static int del(struct client *client, char *arguments)
 {
-    return propose(client, 'D', client->arguments, 0);
+    return propose(client, 'D', arguments, 0);
 }
 
-static int get(struct client *client)
+static int get(struct client *client, char *arguments)
 {
     /* After this, the state of this process has everything that was acknowledged before. */
     libraft_error *error = NULL;
     if (libraft_group_read_index_wait(group, NULL, &error) != LIBRAFT_OK)
         return refuse(client, error);
     pthread_mutex_lock(&lock);
-    const struct item *item = find(&items, client->arguments);
+    const struct item *item = find(&items, arguments);
     if (item) {
         fprintf(client->answer, "value %zu\n", item->value_len);
         fwrite(item->value, 1, item->value_len, client->answer);
@@ -353,8 +314,9 @@ static int get(struct client *client)
     return 0;
 }
 
-static int keys(struct client *client)
+static int keys(struct client *client, char *arguments)
 {
+    (void)arguments;
     libraft_error *error = NULL;
     if (libraft_group_read_index_wait(group, NULL, &error) != LIBRAFT_OK)
         return refuse(client, error);
@@ -365,9 +327,9 @@ static int keys(struct client *client)
     return 0;
 }
 
-static int dump(struct client *client)
+static int dump(struct client *client, char *arguments)
 {
-    uint64_t index = strtoull(client->arguments, NULL, 10);
+    uint64_t index = strtoull(arguments, NULL, 10);
     struct timespec deadline;
     clock_gettime(CLOCK_REALTIME, &deadline);
     deadline.tv_sec += DUMP_TIMEOUT_S;
@@ -381,16 +343,9 @@ static int dump(struct client *client)
     return waited == 0 ? 0 : refuse_request(client, "this process has not applied that index");
 }
 
-static const char *const ROLES[] = {"forming", "follower", "pre-candidate", "candidate",
-                                    "leader",  "learner",  "stopped"};
-
-static const char *role_name(int32_t role)
+static int status(struct client *client, char *arguments)
 {
-    return (size_t)role < sizeof ROLES / sizeof *ROLES ? ROLES[role] : "unknown";
-}
-
-static int status(struct client *client)
-{
+    (void)arguments;
     libraft_group_status now;
     libraft_error *error = NULL;
     libraft_group_status_init(&now);
@@ -408,8 +363,9 @@ static int status(struct client *client)
     return 0;
 }
 
-static int members(struct client *client)
+static int members(struct client *client, char *arguments)
 {
+    (void)arguments;
     libraft_members *all = NULL;
     libraft_error *error = NULL;
     if (libraft_group_members(group, &all, &error) != LIBRAFT_OK)
@@ -418,21 +374,17 @@ static int members(struct client *client)
     fprintf(client->answer, "members %zu\n", count);
     for (size_t i = 0; i < count; i++) {
         const libraft_member *member = libraft_members_at(all, i);
-        const char *role = member->role == LIBRAFT_MEMBER_VOTER     ? "voter"
-                           : member->role == LIBRAFT_MEMBER_LEARNER ? "learner"
-                                                                    : "outgoing";
-        fprintf(client->answer, "%" PRIu64 " %s %s\n", member->node_id, role, member->address);
+        fprintf(client->answer, "%" PRIu64 " %s %s\n", member->node_id,
+                member_role_name(member->role), member->address);
     }
     libraft_members_free(all);
     return 0;
 }
 
-static int change(struct client *client)
+static int change(struct client *client, int32_t kind, char *arguments)
 {
     char *rest = NULL;
-    libraft_change step = {0};
-    step.kind = client->kind;
-    step.node_id = strtoull(client->arguments, &rest, 10);
+    libraft_change step = {.kind = kind, .node_id = strtoull(arguments, &rest, 10)};
     step.address = *rest == ' ' ? rest + 1 : NULL;
     libraft_error *error = NULL;
     if (libraft_group_change_membership_wait(group, &step, 1, &error) != LIBRAFT_OK)
@@ -441,9 +393,9 @@ static int change(struct client *client)
     return 0;
 }
 
-static int transfer(struct client *client)
+static int transfer(struct client *client, char *arguments)
 {
-    uint64_t to = strtoull(client->arguments, NULL, 10);
+    uint64_t to = strtoull(arguments, NULL, 10);
     libraft_error *error = NULL;
     if (libraft_group_transfer_leadership_wait(group, to, &error) != LIBRAFT_OK)
         return refuse(client, error);
@@ -451,118 +403,38 @@ static int transfer(struct client *client)
     return 0;
 }
 
-static const struct {
-    const char *name;
-    int (*serve)(struct client *client);
-    int arguments; /* whether it takes any */
-    int32_t kind;
-} REQUESTS[] = {
-    {"get", get, 1, 0},
-    {"put", put, 1, 0},
-    {"del", del, 1, 0},
-    {"keys", keys, 0, 0},
-    {"dump", dump, 1, 0},
-    {"status", status, 0, 0},
-    {"members", members, 0, 0},
-    {"add", change, 1, LIBRAFT_CHANGE_ADD_LEARNER},
-    {"promote", change, 1, LIBRAFT_CHANGE_PROMOTE},
-    {"remove", change, 1, LIBRAFT_CHANGE_REMOVE},
-    {"transfer", transfer, 1, 0},
-};
-
 static int serve_line(struct client *client, char *line)
 {
-    size_t length = strcspn(line, "\r\n");
-    if (line[length] == '\0')
-        return -1; /* longer than any request, or cut off */
-    line[length] = '\0';
-    if (length == 0)
-        return 0; /* such as the line break that a person types after a value */
-    char *space = strchr(line, ' ');
-    client->arguments = space ? space + 1 : line + length;
-    if (space)
-        *space = '\0';
-    for (size_t i = 0; i < sizeof REQUESTS / sizeof *REQUESTS; i++)
-        if (strcmp(line, REQUESTS[i].name) == 0 && !*client->arguments == !REQUESTS[i].arguments) {
-            client->kind = REQUESTS[i].kind;
-            return REQUESTS[i].serve(client);
-        }
+    static const struct {
+        const char *name;
+        int has_arguments;
+        int (*serve)(struct client *, char *); /* NULL for a membership change */
+        int32_t change;
+    } requests[] = {
+        {"get", 1, get, 0},
+        {"put", 1, put, 0},
+        {"del", 1, del, 0},
+        {"keys", 0, keys, 0},
+        {"dump", 1, dump, 0},
+        {"status", 0, status, 0},
+        {"members", 0, members, 0},
+        {"add", 1, NULL, LIBRAFT_CHANGE_ADD_LEARNER},
+        {"promote", 1, NULL, LIBRAFT_CHANGE_PROMOTE},
+        {"remove", 1, NULL, LIBRAFT_CHANGE_REMOVE},
+        {"transfer", 1, transfer, 0},
+    };
+    char *arguments = line + strcspn(line, " ");
+    if (*arguments)
+        *arguments++ = '\0';
+    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++)
+        if (strcmp(line, requests[i].name) == 0 && !*arguments == !requests[i].has_arguments)
+            return requests[i].serve ? requests[i].serve(client, arguments)
+                                     : change(client, requests[i].change, arguments);
     return refuse_request(client, "there are get, put, del, keys, dump, status, members, add, "
                                   "promote, remove and transfer");
 }
 
-/* ---------------------------------------------------------------- threads and connections */
-
-static sem_t free_places; /* for clients */
-
-static void *serve_client(void *context)
-{
-    int socket = (int)(intptr_t)context, on = 1, result = 0;
-    struct client client = {.in = fdopen(socket, "r")};
-    char line[LINE_BYTES_MAX];
-    setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    while (result == 0 && fgets(line, sizeof line, present(client.in))) {
-        char *answer = NULL;
-        size_t length = 0, sent = 0;
-        client.answer = present(open_memstream(&answer, &length));
-        result = serve_line(&client, line);
-        fclose(client.answer);
-        while (sent < length) {
-            ssize_t written = send(socket, answer + sent, length - sent, MSG_NOSIGNAL);
-            if (written < 0 && errno != EINTR) {
-                result = -1; /* the client is gone */
-                break;
-            }
-            sent += written > 0 ? (size_t)written : 0;
-        }
-        free(answer);
-    }
-    fclose(client.in);
-    sem_post(&free_places);
-    return NULL;
-}
-
-static void *accept_clients(void *context)
-{
-    int listener = (int)(intptr_t)context;
-    pthread_t thread;
-    for (;;) {
-        while (sem_wait(&free_places) != 0) /* more clients wait in the kernel's queue */
-            continue;
-        int socket = accept(listener, NULL, NULL);
-        if (socket >= 0 &&
-            pthread_create(&thread, NULL, serve_client, (void *)(intptr_t)socket) == 0) {
-            pthread_detach(thread);
-            continue;
-        }
-        sem_post(&free_places);
-        if (socket >= 0)
-            close(socket);
-        else if (errno != EINTR && errno != ECONNABORTED) {
-            perror("kv: cannot accept clients any more");
-            exit(1);
-        }
-    }
-}
-
-/* `place` is a port of 127.0.0.1, or an address and a port. */
-static int listen_for_clients(const char *place)
-{
-    int on = 1, listener = socket(AF_INET, SOCK_STREAM, 0);
-    const char *port = strrchr(place, ':');
-    char host[INET_ADDRSTRLEN] = "127.0.0.1";
-    if (port)
-        snprintf(host, sizeof host, "%.*s", (int)(port - place), place);
-    struct sockaddr_in here = {.sin_family = AF_INET,
-                               .sin_port = htons((uint16_t)atoi(port ? port + 1 : place))};
-    setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (here.sin_port == 0 || inet_pton(AF_INET, host, &here.sin_addr) != 1 ||
-        bind(listener, (struct sockaddr *)&here, sizeof here) != 0 || listen(listener, 64) != 0) {
-        fprintf(stderr, "kv: cannot listen for clients on %s: %s\n", place, strerror(errno));
-        exit(1);
-    }
-    return listener;
-}
+/* ---------------------------------------------------------------- the program */
 
 /* The library calls this for each event: on one thread, in order. */
 static void on_event(void *context, const libraft_event *event)
@@ -582,117 +454,41 @@ static void on_event(void *context, const libraft_event *event)
         printf("kv: the group is out of service on this node\n");
 }
 
-static void on_log(void *context, const libraft_log_record *record)
-{
-    (void)context;
-    fprintf(stderr, "kv: %s: %s\n", record->target, record->message);
-}
-
-/* ---------------------------------------------------------------- the program */
-
-/* This takes a pointer to `error`, because a call in the same list of arguments sets `error`. */
-static void check(const char *what, int32_t code, libraft_error *const *error)
-{
-    if (code == LIBRAFT_OK)
-        return;
-    fprintf(stderr, "kv: cannot %s: %s (%s)\n", what, libraft_error_message(*error),
-            libraft_code_name(code));
-    exit(1);
-}
-
-static void read_options(int argc, char **argv, libraft_node_options *options,
-                         libraft_group_options *group_options, libraft_initial_member *initial,
-                         const char **clients)
-{
-    const struct {
-        const char *name;
-        uint64_t *number;
-        const char **text;
-    } known[] = {
-        {"--node", &options->node_id, NULL},
-        {"--directory", NULL, &options->directory},
-        {"--listen", NULL, &options->listen_address},
-        {"--clients", NULL, clients},
-        {"--cluster", NULL, &options->cluster},
-        {"--snapshot-entries", &group_options->snapshot_entries, NULL},
-        {"--retained-entries", &group_options->retained_entries, NULL},
-    };
-    const size_t known_count = sizeof known / sizeof *known;
-    for (int i = 1; i + 1 < argc; i += 2) {
-        size_t at = 0;
-        char *end = NULL;
-        uint64_t number = strtoull(argv[i + 1], &end, 10);
-        while (at < known_count && strcmp(argv[i], known[at].name) != 0)
-            at++;
-        if (at < known_count && known[at].text)
-            *known[at].text = argv[i + 1];
-        else if (at < known_count && *end == '\0')
-            *known[at].number = number;
-        else if (strcmp(argv[i], "--member") == 0 && *end == '=' &&
-                 group_options->initial_members_count < MEMBERS_MAX)
-            initial[group_options->initial_members_count++] =
-                (libraft_initial_member){.node_id = number, .address = end + 1};
-        else
-            argc = 0; /* print the usage */
-    }
-    if (argc % 2 == 1 && options->directory && *clients)
-        return;
-    fputs("usage: kv --node N --directory DIR --listen HOST:PORT --clients [HOST:]PORT\n"
-          "          [--member N=HOST:PORT ...] [--cluster NAME]\n"
-          "          [--snapshot-entries N] [--retained-entries N]\n",
-          stderr);
-    exit(2);
-}
-
 int main(int argc, char **argv)
 {
-    libraft_node_options options;
-    libraft_group_options group_options;
-    libraft_state_machine machine;
-    libraft_initial_member initial[MEMBERS_MAX] = {0};
-    libraft_error *error = NULL;
-    const char *clients = NULL;
-
     if (argc == 2 && strcmp(argv[1], "--version") == 0) {
         printf("kv with libraft %s\n", libraft_version());
         return 0;
     }
+    libraft_node_options options;
     libraft_node_options_init(&options);
     options.cluster = "kv";
-    options.cluster_key = getenv("LIBRAFT_CLUSTER_KEY"); /* NULL for plain connections */
+    libraft_group_options group_options;
     libraft_group_options_init(&group_options);
     group_options.group_id = 1;
-    group_options.initial_members = initial;
+    const char *clients = read_options(argc, argv, &options, &group_options);
+
+    libraft_state_machine machine;
     libraft_state_machine_init(&machine);
     machine.apply = apply_entries;
     machine.save_snapshot = save_snapshot;
     machine.restore_snapshot = restore_snapshot;
-    read_options(argc, argv, &options, &group_options, initial, &clients);
 
-    /* Block these signals before any thread starts, because `sigwait` below waits for them. */
-    sigset_t ending;
-    sigemptyset(&ending);
-    sigaddset(&ending, SIGTERM);
-    sigaddset(&ending, SIGINT);
-    pthread_sigmask(SIG_BLOCK, &ending, NULL);
+    libraft_node *node = NULL;
+    libraft_error *error = NULL;
+    block_stop_signals();
     setvbuf(stdout, NULL, _IOLBF, 0);
-    check("listen to the library",
-          libraft_set_log_callback(LIBRAFT_LOG_INFO, on_log, NULL, NULL, &error), &error);
+    check("set the log callback",
+          libraft_set_log_callback(LIBRAFT_LOG_INFO, print_log_record, NULL, NULL, &error), &error);
     check("open the node", libraft_node_open(&options, &node, &error), &error);
     check("start the group", libraft_group_start(node, &group_options, &machine, &group, &error),
           &error);
     check("listen to events", libraft_group_set_event_callback(group, on_event, NULL, NULL, &error),
           &error);
 
-    int listener = listen_for_clients(clients);
-    pthread_t thread;
-    sem_init(&free_places, 0, CLIENTS_MAX);
-    if (pthread_create(&thread, NULL, accept_clients, (void *)(intptr_t)listener) != 0)
-        check("start a thread", LIBRAFT_ERR_INTERNAL, &error);
+    start_server(clients, (struct service){LINE_BYTES_MAX, serve_line, NULL});
     printf("kv: node %" PRIu64 " serves clients on %s\n", options.node_id, clients);
-
-    int signal_number;
-    sigwait(&ending, &signal_number);
+    wait_for_stop_signal();
     check("close the node", libraft_node_close(node, &error), &error);
     puts("kv: closed");
     return 0;

@@ -3,7 +3,8 @@
  *
  * Changes go through libraft, which passes them to every process in the same order
  * (apply_entries). They are safe as long as a majority of the processes survives. A client may
- * connect to any process.
+ * connect to any process. The sockets and the command line are in server.c; `make sql` builds both
+ * files.
  *
  * Three processes form a group. Give each the same three --member, at every start:
  *
@@ -43,26 +44,21 @@
  * statement that never ends stops the group.
  */
 #define _GNU_SOURCE
-#include <arpa/inet.h>
 #include <ctype.h>
+#include <err.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <libraft.h>
 #include <limits.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <pthread.h>
-#include <semaphore.h>
-#include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "server.h"
 
 enum {
     LINE_BYTES_MAX = 4 << 20,
@@ -70,22 +66,11 @@ enum {
     RESULT_BYTES_MAX = 1 << 20, /* of a change, such as INSERT ... RETURNING */
     ROWS_BYTES_MAX = 64 << 20,  /* of a SELECT */
     COPY_BYTES = 1 << 20,
-    BUSY_TIMEOUT_MS = 10000,
-    CLIENTS_MAX = 256,
-    MEMBERS_MAX = 16
+    BUSY_TIMEOUT_MS = 10000
 };
 
 static char directory[PATH_MAX - 32], database[PATH_MAX];
-static libraft_node *node;
 static libraft_group *group;
-
-static void *present(void *memory)
-{
-    if (memory)
-        return memory;
-    fputs("sql: out of memory\n", stderr);
-    exit(1);
-}
 
 /* ---------------------------------------------------------------- running SQL */
 
@@ -303,7 +288,7 @@ static int is_failure(int code)
 /* An entry is the time in milliseconds, a space, and the request. */
 static int apply_entry(const libraft_entry *entry, FILE *answer)
 {
-    char *request = NULL, *text = present(strndup((const char *)entry->data, entry->data_len));
+    char *request = NULL, *text = allocated(strndup((const char *)entry->data, entry->data_len));
     entry_ms = strtoll(text, &request, 10);
     entry_random = entry->index;
     sqlite3_set_last_insert_rowid(writer, 0);
@@ -333,7 +318,7 @@ static int apply_together(const libraft_entry *entries, size_t from, size_t to,
     for (size_t i = from; i < to && code == SQLITE_OK; i++) {
         char *answer = NULL, set_index[128];
         size_t length = 0;
-        FILE *out = present(open_memstream(&answer, &length));
+        FILE *out = allocated(open_memstream(&answer, &length));
         code = apply_entry(&entries[i], out);
         fclose(out);
         libraft_results_set(results, i, answer, length, NULL);
@@ -450,7 +435,7 @@ static void release_snapshot(void *context, void *snapshot)
 
 static int32_t prepare_snapshot(void *context, libraft_request *request)
 {
-    struct view *view = present(calloc(1, sizeof *view));
+    struct view *view = allocated(calloc(1, sizeof *view));
     int frames = 0, moved = 0, page_bytes = 0;
     uint64_t index;
     sqlite3_stmt *page_size = NULL;
@@ -478,7 +463,7 @@ static int32_t prepare_snapshot(void *context, libraft_request *request)
  * SQLite's locks. */
 static int32_t send_file(libraft_snapshot_writer *out, sqlite3_file *file, sqlite3_int64 bytes)
 {
-    char *buffer = present(malloc(COPY_BYTES));
+    char *buffer = allocated(malloc(COPY_BYTES));
     int32_t code = LIBRAFT_OK;
     for (sqlite3_int64 at = 0; at < bytes && code == LIBRAFT_OK; at += COPY_BYTES) {
         int length = bytes - at < COPY_BYTES ? (int)(bytes - at) : COPY_BYTES;
@@ -564,7 +549,7 @@ static int32_t restore_snapshot(void *context, libraft_request *request,
     libraft_snapshot_info_init(&info);
     snprintf(received, sizeof received, "%s/received.db", directory);
     snprintf(log, sizeof log, "%s/received.db-wal", directory);
-    FILE *in = present(fopencookie(reader, "r", (cookie_io_functions_t){.read = read_snapshot}));
+    FILE *in = allocated(fopencookie(reader, "r", (cookie_io_functions_t){.read = read_snapshot}));
     int32_t code = libraft_snapshot_reader_info(reader, &info, NULL);
     int whole = fscanf(in, "%lld %lld", &bytes, &log_bytes) == 2 && getc(in) == '\n' &&
                 receive(in, received, bytes) && receive(in, log, log_bytes);
@@ -584,28 +569,13 @@ static int32_t restore_snapshot(void *context, libraft_request *request,
 
 /* ---------------------------------------------------------------- the requests of clients */
 
-struct client {
-    FILE *in;
-    FILE *answer; /* in memory, so that a slow client keeps no transaction open */
-    sqlite3 *db;  /* reads only */
-};
-
-/* Answers with an error of the library, and frees it. */
-static void refuse(struct client *client, libraft_error *error)
-{
-    fprintf(client->answer, "error %s %s %s %s\n", libraft_code_name(libraft_error_code(error)),
-            libraft_error_outcome(error) == LIBRAFT_OUTCOME_UNKNOWN ? "unknown" : "rejected",
-            libraft_error_retriable(error) ? "retriable" : "final", libraft_error_message(error));
-    libraft_error_free(error);
-}
-
 static void propose(struct client *client, const char *request)
 {
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
     char *entry = NULL;
     int length = asprintf(&entry, "%lld %s", now.tv_sec * 1000LL + now.tv_nsec / 1000000, request);
-    present(length < 0 ? NULL : entry);
+    allocated(length < 0 ? NULL : entry);
     libraft_error *error = NULL;
     libraft_bytes *result = NULL;
     if (libraft_group_propose_wait(group, entry, (size_t)length, NULL, NULL, &result, &error) != 0)
@@ -616,14 +586,26 @@ static void propose(struct client *client, const char *request)
     free(entry);
 }
 
+/* Each client has a read-only connection to the database, which is its `state`. */
+static sqlite3 *reader_of(struct client *client)
+{
+    sqlite3 *db = client->state;
+    if (!db) {
+        sqlite3_open_v2(database, &db, SQLITE_OPEN_READONLY, NULL);
+        sqlite3_busy_timeout(db, BUSY_TIMEOUT_MS);
+        sqlite3_set_authorizer(db, authorize, NULL);
+    }
+    return client->state = db;
+}
+
+static void close_reader(void *db)
+{
+    sqlite3_close(db);
+}
+
 static void serve_sql(struct client *client, const char *request)
 {
-    if (!client->db) {
-        sqlite3_open_v2(database, &client->db, SQLITE_OPEN_READONLY, NULL);
-        sqlite3_busy_timeout(client->db, BUSY_TIMEOUT_MS);
-        sqlite3_set_authorizer(client->db, authorize, NULL);
-    }
-    int code = run(client->db, request, client->answer) & 0xff;
+    int code = run(reader_of(client), request, client->answer) & 0xff;
     if (code == SQLITE_OK) {
         fputs("ok\n", client->answer);
     } else if (code == SQLITE_READONLY || code == SQLITE_ERROR) {
@@ -641,13 +623,6 @@ static void linearizable(struct client *client, const char *request)
         refuse(client, error);
     else
         serve_sql(client, request);
-}
-
-static const char *role_name(int32_t role)
-{
-    static const char *const names[] = {"forming", "follower", "pre-candidate", "candidate",
-                                        "leader",  "learner",  "stopped"};
-    return (size_t)role < sizeof names / sizeof *names ? names[role] : "unknown";
 }
 
 static void status(struct client *client, const char *arguments)
@@ -678,10 +653,7 @@ static void members(struct client *client, const char *arguments)
     for (size_t i = 0; i < libraft_members_count(all); i++) {
         const libraft_member *member = libraft_members_at(all, i);
         fprintf(client->answer, "[%" PRIu64 ",\"%s\",\"%s\"]\n", member->node_id,
-                member->role == LIBRAFT_MEMBER_VOTER     ? "voter"
-                : member->role == LIBRAFT_MEMBER_LEARNER ? "learner"
-                                                         : "outgoing",
-                member->address);
+                member_role_name(member->role), member->address);
     }
     fputs("ok\n", client->answer);
     libraft_members_free(all);
@@ -701,7 +673,7 @@ static void change(struct client *client, int32_t kind, const char *arguments)
         fputs("ok\n", client->answer);
 }
 
-static void serve_line(struct client *client, char *line)
+static int serve_line(struct client *client, char *line)
 {
     static const struct {
         const char *name;
@@ -718,7 +690,7 @@ static void serve_line(struct client *client, char *line)
     const char *arguments = line[name] ? line + name + 1 : line + name;
     if (*line != '.') {
         serve_sql(client, line);
-        return;
+        return 0;
     }
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
         if (strlen(commands[i].name) == name && memcmp(line, commands[i].name, name) == 0) {
@@ -726,175 +698,34 @@ static void serve_line(struct client *client, char *line)
                 commands[i].serve(client, arguments);
             else
                 change(client, commands[i].change, arguments);
-            return;
+            return 0;
         }
-    fputs("error INVALID_ARGUMENT rejected final there are .linearizable, .status, .members, .add, "
-          ".promote, .remove and .transfer\n",
-          client->answer);
-}
-
-/* ---------------------------------------------------------------- threads and connections */
-
-static sem_t free_places; /* for clients */
-
-static int send_all(int socket, const char *bytes, size_t length)
-{
-    while (length > 0) {
-        ssize_t sent = send(socket, bytes, length, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EINTR)
-            return -1; /* the client is gone */
-        bytes += sent > 0 ? sent : 0;
-        length -= sent > 0 ? (size_t)sent : 0;
-    }
-    return 0;
-}
-
-static void *serve_client(void *context)
-{
-    int socket = (int)(intptr_t)context, on = 1, result = 0;
-    struct client client = {.in = present(fdopen(socket, "r"))};
-    char *line = present(malloc(LINE_BYTES_MAX));
-    setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    while (result == 0 && fgets(line, LINE_BYTES_MAX, client.in)) {
-        size_t length = strcspn(line, "\r\n"), answer_len = 0;
-        char *answer = NULL;
-        if (line[length] == '\0')
-            break; /* longer than any request, or cut off */
-        line[length] = '\0';
-        if (length == 0)
-            continue;
-        client.answer = present(open_memstream(&answer, &answer_len));
-        serve_line(&client, line);
-        fclose(client.answer);
-        result = send_all(socket, answer, answer_len);
-        free(answer);
-    }
-    free(line);
-    sqlite3_close(client.db);
-    fclose(client.in);
-    sem_post(&free_places);
-    return NULL;
-}
-
-static void *accept_clients(void *context)
-{
-    int listener = (int)(intptr_t)context;
-    pthread_t thread;
-    for (;;) {
-        while (sem_wait(&free_places) != 0) /* more clients wait in the kernel's queue */
-            continue;
-        int socket = accept(listener, NULL, NULL);
-        if (socket >= 0 &&
-            pthread_create(&thread, NULL, serve_client, (void *)(intptr_t)socket) == 0) {
-            pthread_detach(thread);
-            continue;
-        }
-        sem_post(&free_places);
-        if (socket >= 0)
-            close(socket);
-        else if (errno != EINTR && errno != ECONNABORTED) {
-            perror("sql: cannot accept clients any more");
-            exit(1);
-        }
-    }
-}
-
-/* `place` is a port of 127.0.0.1, or an address and a port. */
-static int listen_for_clients(const char *place)
-{
-    int on = 1, listener = socket(AF_INET, SOCK_STREAM, 0);
-    const char *port = strrchr(place, ':');
-    char host[INET_ADDRSTRLEN] = "127.0.0.1";
-    if (port)
-        snprintf(host, sizeof host, "%.*s", (int)(port - place), place);
-    struct sockaddr_in here = {.sin_family = AF_INET,
-                               .sin_port = htons((uint16_t)atoi(port ? port + 1 : place))};
-    setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (here.sin_port == 0 || inet_pton(AF_INET, host, &here.sin_addr) != 1 ||
-        bind(listener, (struct sockaddr *)&here, sizeof here) != 0 || listen(listener, 64) != 0) {
-        fprintf(stderr, "sql: cannot listen for clients on %s: %s\n", place, strerror(errno));
-        exit(1);
-    }
-    return listener;
-}
-
-static void on_log(void *context, const libraft_log_record *record)
-{
-    (void)context;
-    fprintf(stderr, "sql: %s: %s\n", record->target, record->message);
+    return refuse_request(client, "there are .linearizable, .status, .members, .add, .promote, "
+                                  ".remove and .transfer");
 }
 
 /* ---------------------------------------------------------------- the program */
 
-/* This takes a pointer to `error`, because a call in the same list of arguments sets `error`. */
-static void check(const char *what, int32_t code, libraft_error *const *error)
-{
-    if (code == LIBRAFT_OK)
-        return;
-    fprintf(stderr, "sql: cannot %s: %s (%s)\n", what, libraft_error_message(*error),
-            libraft_code_name(code));
-    exit(1);
-}
-
-static void read_options(int argc, char **argv, libraft_node_options *options,
-                         libraft_group_options *group_options, libraft_initial_member *initial,
-                         const char **clients)
-{
-    const struct {
-        const char *name;
-        uint64_t *number;
-        const char **text;
-    } known[] = {
-        {"--node", &options->node_id, NULL},
-        {"--directory", NULL, &options->directory},
-        {"--listen", NULL, &options->listen_address},
-        {"--clients", NULL, clients},
-        {"--snapshot-entries", &group_options->snapshot_entries, NULL},
-        {"--retained-entries", &group_options->retained_entries, NULL},
-    };
-    const size_t known_count = sizeof known / sizeof *known;
-    for (int i = 1; i + 1 < argc; i += 2) {
-        size_t at = 0;
-        char *end = NULL;
-        uint64_t number = strtoull(argv[i + 1], &end, 10);
-        while (at < known_count && strcmp(argv[i], known[at].name) != 0)
-            at++;
-        if (at < known_count && known[at].text)
-            *known[at].text = argv[i + 1];
-        else if (at < known_count && *end == '\0')
-            *known[at].number = number;
-        else if (strcmp(argv[i], "--member") == 0 && *end == '=' &&
-                 group_options->initial_members_count < MEMBERS_MAX)
-            initial[group_options->initial_members_count++] =
-                (libraft_initial_member){.node_id = number, .address = end + 1};
-        else
-            argc = 0; /* print the usage */
-    }
-    if (argc % 2 == 1 && options->directory && *clients &&
-        strlen(options->directory) < sizeof directory)
-        return;
-    fputs("usage: sql --node N --directory DIR --listen HOST:PORT --clients [HOST:]PORT\n"
-          "           [--member N=HOST:PORT ...] [--snapshot-entries N] [--retained-entries N]\n",
-          stderr);
-    exit(2);
-}
-
 int main(int argc, char **argv)
 {
     libraft_node_options options;
-    libraft_group_options group_options;
-    libraft_state_machine machine;
-    libraft_initial_member initial[MEMBERS_MAX] = {0};
-    libraft_error *error = NULL;
-    const char *clients = NULL;
-    char log_directory[PATH_MAX];
-
     libraft_node_options_init(&options);
     options.cluster = "sql";
-    options.cluster_key = getenv("LIBRAFT_CLUSTER_KEY"); /* NULL for plain connections */
+    libraft_group_options group_options;
     libraft_group_options_init(&group_options);
     group_options.group_id = 1;
-    group_options.initial_members = initial;
+    const char *clients = read_options(argc, argv, &options, &group_options);
+
+    char log_directory[PATH_MAX];
+    if (snprintf(directory, sizeof directory, "%s", options.directory) >= (int)sizeof directory)
+        errx(2, "the path of --directory is too long");
+    snprintf(database, sizeof database, "%s/sql.db", directory);
+    snprintf(log_directory, sizeof log_directory, "%s/raft", directory);
+    options.directory = log_directory;
+    mkdir(directory, 0777);  /* if this fails, libraft says why */
+    setenv("TZ", "UTC0", 1); /* for datetime(..., 'localtime') */
+
+    libraft_state_machine machine;
     libraft_state_machine_init(&machine);
     machine.kind = LIBRAFT_MACHINE_ON_DISK;
     machine.open = open_machine;
@@ -904,36 +735,19 @@ int main(int argc, char **argv)
     machine.save_snapshot = save_snapshot;
     machine.restore_snapshot = restore_snapshot;
     machine.release_snapshot = release_snapshot;
-    read_options(argc, argv, &options, &group_options, initial, &clients);
-    snprintf(directory, sizeof directory, "%s", options.directory);
-    snprintf(database, sizeof database, "%s/sql.db", directory);
-    snprintf(log_directory, sizeof log_directory, "%s/raft", directory);
-    options.directory = log_directory;
-    mkdir(directory, 0777);   /* if this fails, libraft says why */
-    setenv("TZ", "UTC0", 1); /* for datetime(..., 'localtime') */
 
-    /* Block these signals before any thread starts, because `sigwait` below waits for them. */
-    sigset_t ending;
-    sigemptyset(&ending);
-    sigaddset(&ending, SIGTERM);
-    sigaddset(&ending, SIGINT);
-    pthread_sigmask(SIG_BLOCK, &ending, NULL);
-    check("listen to the library",
-          libraft_set_log_callback(LIBRAFT_LOG_INFO, on_log, NULL, NULL, &error), &error);
+    libraft_node *node = NULL;
+    libraft_error *error = NULL;
+    block_stop_signals();
+    check("set the log callback",
+          libraft_set_log_callback(LIBRAFT_LOG_INFO, print_log_record, NULL, NULL, &error), &error);
     check("open the node", libraft_node_open(&options, &node, &error), &error);
     check("start the group", libraft_group_start(node, &group_options, &machine, &group, &error),
           &error);
 
-    int listener = listen_for_clients(clients);
-    pthread_t thread;
-    sem_init(&free_places, 0, CLIENTS_MAX);
-    if (pthread_create(&thread, NULL, accept_clients, (void *)(intptr_t)listener) != 0)
-        check("start a thread", LIBRAFT_ERR_INTERNAL, &error);
-    fprintf(stderr, "sql: node %" PRIu64 " serves clients on %s\n", options.node_id,
-            clients);
-
-    int signal_number;
-    sigwait(&ending, &signal_number);
+    start_server(clients, (struct service){LINE_BYTES_MAX, serve_line, close_reader});
+    fprintf(stderr, "sql: node %" PRIu64 " serves clients on %s\n", options.node_id, clients);
+    wait_for_stop_signal();
     check("close the node", libraft_node_close(node, &error), &error);
     sqlite3_close(writer); /* moves the write-ahead log into the database */
     return 0;

@@ -18,8 +18,9 @@ pub fn empty_folder(parent: &str, name: &str) -> PathBuf {
     folder
 }
 
-/// Compiles `source` to `program`, with all warnings as errors, and links libraft statically.
-pub fn compile(source: &Path, program: &Path) {
+/// Compiles `sources`, whose paths are relative to the checkout, to `program`. Warnings are errors,
+/// and libraft is linked statically.
+pub fn compile(sources: &[&str], program: &Path) {
     // The library is that of this build, whose folder lies above this program's.
     let test = env::current_exe().expect("this program");
     let build = test.parent().and_then(Path::parent).expect("the folder of the build");
@@ -32,7 +33,7 @@ pub fn compile(source: &Path, program: &Path) {
     run(Command::new(env::var_os("CC").unwrap_or("cc".into()))
         .args(["-std=c11", "-Wall", "-Wextra", "-pedantic", "-Werror"])
         .arg(format!("-I{}", checkout().join("include").display()))
-        .arg(source)
+        .args(sources.iter().map(|source| checkout().join(source)))
         .arg("-o")
         .arg(program)
         .arg(build.join("libraft.a"))

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use client::{Client, RequestError};
-use libraft_tests::c_program::{checkout as root, compile, empty_folder};
+use libraft_tests::c_program::{compile, empty_folder};
 use libraft_tests::port::Port;
 use libraft_tests::process::Process;
 
@@ -65,7 +65,7 @@ impl Kv {
 
 fn built(name: &str) -> PathBuf {
     let folder = empty_folder(env!("CARGO_TARGET_TMPDIR"), name);
-    compile(&root().join("examples/c/kv.c"), &folder.join("kv"));
+    compile(&["examples/c/kv.c", "examples/c/server.c"], &folder.join("kv"));
     folder
 }
 

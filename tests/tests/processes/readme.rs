@@ -25,7 +25,7 @@ fn the_c_program_of_the_readme_compiles_runs_and_goes_on_where_it_stopped() {
 
     let folder = empty_folder(env!("CARGO_TARGET_TMPDIR"), "readme");
     fs::write(folder.join("hello.c"), program).expect("hello.c");
-    compile(&folder.join("hello.c"), &folder.join("hello"));
+    compile(&[&folder.join("hello.c").to_string_lossy()], &folder.join("hello"));
 
     // Every run adds one to what the data directory holds.
     for expected in ["the counter is 1", "the counter is 2"] {
