@@ -1,4 +1,4 @@
-# libraft: build, try, test, install. `make help` lists the targets.
+# libraft: build, try, test, install. `make help` lists the common targets, `make help-all` all.
 
 # Where `make install` puts things; DESTDIR is prepended for packagers.
 PREFIX     ?= /usr/local
@@ -27,13 +27,22 @@ WARNINGS    := -std=c11 -Wall -Wextra -pedantic -Werror
 SYSTEM_LIBS := -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
+.PHONY: help help-all bench-chart setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
         conformance-accept exit-matrix fuzz bench bench-snapshots bench-languages sim sim-long soak soak-bindings power-cuts package-python \
         package-node package-java generate header abi-accept third-party install clean
 
-help: ## list the targets
+# What `make help` shows, in this order.
+COMMON_TARGETS = demo install package-python package-node package-java test test-all lint generate bench clean help-all
+# Prints the description of each target whose name matches the pattern.
+describe = sed -n "s/^\($(1)\):.*\#\# /  make \1|/p" $(MAKEFILE_LIST) | awk -F'|' '{printf "%-27s %s\n", $$1, $$2}'
+
+help: ## list the common targets
 	@echo "libraft $(VERSION)"
-	@sed -n 's/^\([a-z-]*\):.*## /  make \1|/p' $(MAKEFILE_LIST) | awk -F'|' '{printf "%-27s %s\n", $$1, $$2}'
+	@for target in $(COMMON_TARGETS); do $(call describe,$$target); done
+
+help-all: ## list all targets, the single parts of the tests, and the settings
+	@echo "libraft $(VERSION)"
+	@$(call describe,[a-z-]*)
 	@echo "Single parts of the tests:"
 	@tests/run --list test-all long | awk -F'|' '{printf "  make test-%-16s %s\n", $$1, $$2}'
 	@echo "Settings: PREFIX=$(PREFIX) DESTDIR= PROFILE=$(PROFILE) CC=$(CC) ROUNDS=$(ROUNDS)"
@@ -141,14 +150,19 @@ demo-mixed: ## the demo, with the key-value programs of all languages as one clu
 	@.ci/setup conformance
 	@tests/conformance/run demo
 
-# For example BENCH="--seconds 1 --sizes 16".
-BENCH ?=
-bench: build ## throughput, latency and CPU time of three replicas, and the lowest latency this machine allows
-	@$(CARGO) run --locked --quiet --profile $(PROFILE) -p raftctl -- bench $(BENCH)
+bench: bench-chart ## measure throughput, latency, snapshots and each language, and redraw the README's chart
 	@echo
 	@$(CARGO) run --locked --quiet --profile $(PROFILE) -p raftctl -- bench-snapshots $(BENCH_SNAPSHOTS)
 	@echo
 	@$(MAKE) --no-print-directory bench-languages
+
+# For example BENCH="--seconds 1 --sizes 16". Only a full run of a release build replaces the README's chart.
+BENCH ?=
+CHART ?= $(if $(BENCH)$(filter-out release,$(PROFILE)),target,docs/images)/performance.svg
+bench-chart: raftctl ## the first part of bench: throughput, latency and CPU time of three replicas, and their chart
+	@.ci/setup chart
+	@bash -o pipefail -c '$(BUILD)/raftctl bench $(BENCH) | tee target/bench.txt'
+	@target/venv/bin/python docs/chart/draw target/bench.txt $(CHART)
 
 # For example BENCH_SNAPSHOTS="--state-mib 256".
 BENCH_SNAPSHOTS ?=
