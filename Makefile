@@ -237,6 +237,7 @@ generate: ## generate the interface of every language from core/src: see docs/in
 	$(CARGO) run --locked --quiet -p libraft-generate
 	ffi/generate-header
 	ffi/check-abi --accept
+	.ci/check-readme --write
 
 header: ## generate include/libraft.h from ffi/src
 	@.ci/setup header

@@ -30,11 +30,11 @@ test('npm installs the package, and a program uses it at once', async (t) => {
   assert.deepEqual([dependencies, devDependencies], [undefined, undefined]);
 
   const [, program] = /```js\n(import [^]*?)```/.exec(readFileSync(join(installed, 'README.md'), 'utf8'));
-  writeFileSync(join(path, 'counter.mjs'), program);
+  writeFileSync(join(path, 'hello.mjs'), program);
   // Hide this checkout from the program.
   const env = { PATH: process.env.PATH, HOME: path };
-  const { stdout } = await run(process.execPath, ['counter.mjs'], { cwd: path, env });
-  assert.match(stdout, /^the counter is 1; /);
+  const { stdout } = await run(process.execPath, ['hello.mjs'], { cwd: path, env });
+  assert.equal(stdout, 'the counter is 1\n');
   const required = await run(process.execPath, ['-p', 'require("libraft").version'], { cwd: path, env });
   assert.equal(required.stdout, `${require('../package.json').version}\n`);
 });

@@ -2,7 +2,7 @@
 
 const assert = require('node:assert/strict');
 const { execFile } = require('node:child_process');
-const { readFileSync, writeFileSync, mkdirSync, symlinkSync } = require('node:fs');
+const { copyFileSync, readFileSync, writeFileSync, mkdirSync, symlinkSync } = require('node:fs');
 const { join } = require('node:path');
 const test = require('node:test');
 const { promisify } = require('node:util');
@@ -29,10 +29,10 @@ function project(t) {
 
 test('the program in the README works when it is pasted, and counts on when it is run again', async (t) => {
   const path = project(t);
-  writeFileSync(join(path, 'counter.mjs'), programs()[0].text);
+  copyFileSync(join(ROOT, 'examples/hello/hello.mjs'), join(path, 'hello.mjs'));
   for (const count of [1, 2]) {
-    const { stdout, stderr } = await run(process.execPath, ['counter.mjs'], { cwd: path });
-    assert.match(stdout, new RegExp(`^the counter is ${count}; this was entry \\d+\n$`));
+    const { stdout, stderr } = await run(process.execPath, ['hello.mjs'], { cwd: path });
+    assert.equal(stdout, `the counter is ${count}\n`);
     assert.equal(stderr, '');
   }
 });

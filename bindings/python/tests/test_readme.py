@@ -1,4 +1,4 @@
-"""The programs of the README and of docs/coming-from.md are run unchanged."""
+"""The programs of the READMEs and of docs/coming-from.md are run unchanged."""
 
 import re
 import socket
@@ -6,15 +6,16 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
+import libraft
 import pytest
 from conftest import TIMEOUT_S
 
 README = Path(__file__).resolve().parents[1] / "README.md"
 PROGRAMS = re.findall(r"^```python\n(.*?)^```", README.read_text(), re.S | re.M)
-
-
 MIGRATION = Path(__file__).resolve().parents[3] / "docs/coming-from.md"
+HELLO = Path(__file__).resolve().parents[3] / "examples/hello"
 
 
 def first_program(page: Path) -> str:
@@ -48,11 +49,11 @@ def free_ports(count: int) -> list[int]:
 
 
 class ThreeNodes:
-    """The program for three nodes, each with its output in a file."""
+    """A program for three nodes, each with its output in a file."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, program: str) -> None:
         self.folder = folder
-        program = PROGRAMS[1].replace("asyncio.sleep(1)", "asyncio.sleep(0.02)")
+        program = program.replace(".sleep(1)", ".sleep(0.02)")
         for shown, free in zip((7001, 7002, 7003), free_ports(3), strict=True):
             assert str(shown) in program
             program = program.replace(str(shown), str(free))
@@ -85,8 +86,11 @@ class ThreeNodes:
                 time.sleep(0.05)
 
 
-def test_of_three_nodes_any_one_may_be_killed_and_comes_back(tmp_path: Path) -> None:
-    nodes = ThreeNodes(tmp_path)
+@pytest.mark.parametrize(
+    "program", [(HELLO / "three_nodes.py").read_text(), PROGRAMS[1]], ids=["blocking", "asyncio"]
+)
+def test_of_three_nodes_any_one_may_be_killed_and_comes_back(tmp_path: Path, program: str) -> None:
+    nodes = ThreeNodes(tmp_path, program)
     try:
         for number in (1, 2, 3):
             nodes.start(number)
@@ -100,6 +104,20 @@ def test_of_three_nodes_any_one_may_be_killed_and_comes_back(tmp_path: Path) -> 
     finally:
         for number in list(nodes.running):
             nodes.kill(number)
+
+
+def test_the_counter_of_three_nodes_is_restored_from_a_snapshot(tmp_path: Path) -> None:
+    definitions, _ = (HELLO / "three_nodes.py").read_text().split("\nme, counter =")
+    names: dict[str, Any] = {}
+    exec(definitions, names)
+    for count in (1, 2):
+        counter = names["Counter"]()
+        with libraft.Node.open(cluster="hello", node_id=1, directory=tmp_path) as node:
+            group = node.start_group(1, counter, initial_members={1: "127.0.0.1:0"})
+            group.wait_ready(TIMEOUT_S).result()
+            group.propose(b"+1").result()
+            group.take_snapshot().result()
+        assert counter.count == count
 
 
 def test_the_other_pieces_are_python(tmp_path: Path) -> None:

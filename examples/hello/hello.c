@@ -1,0 +1,71 @@
+#include <inttypes.h>
+#include <libraft.h>
+#include <stdio.h>
+
+static uint64_t counter; /* the state: every entry adds one */
+
+static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *entries,
+                     size_t count, libraft_results *results)
+{
+    (void)user_data, (void)request, (void)entries;
+    for (size_t i = 0; i < count; i++) {
+        counter++;
+        libraft_results_set(results, i, &counter, sizeof counter, NULL);
+    }
+    return LIBRAFT_OK;
+}
+
+static int32_t save(void *user_data, libraft_request *request, void *prepared,
+                    libraft_snapshot_writer *writer)
+{
+    (void)user_data, (void)request, (void)prepared;
+    return libraft_snapshot_writer_write(writer, &counter, sizeof counter, NULL);
+}
+
+static int32_t restore(void *user_data, libraft_request *request, libraft_snapshot_reader *reader)
+{
+    (void)user_data, (void)request;
+    size_t length = 0;
+    return libraft_snapshot_reader_read(reader, &counter, sizeof counter, &length, NULL);
+}
+
+int main(void)
+{
+    libraft_node *node = NULL;
+    libraft_group *group = NULL;
+    libraft_error *error = NULL;
+
+    libraft_node_options options;
+    libraft_node_options_init(&options);
+    options.cluster = "hello";
+    options.node_id = 1;
+    options.directory = "hello-data"; /* created at the first start */
+    options.listen_address = "127.0.0.1:0";
+
+    libraft_initial_member alone = {.node_id = 1, .address = "127.0.0.1:0"};
+    libraft_group_options group_options;
+    libraft_group_options_init(&group_options);
+    group_options.group_id = 1;
+    group_options.initial_members = &alone;
+    group_options.initial_members_count = 1;
+
+    libraft_state_machine machine;
+    libraft_state_machine_init(&machine);
+    machine.apply = apply;
+    machine.save_snapshot = save;
+    machine.restore_snapshot = restore;
+
+    int failed = libraft_node_open(&options, &node, &error) ||
+                 libraft_group_start(node, &group_options, &machine, &group, &error) ||
+                 libraft_group_wait_ready(group, 10000, &error) ||
+                 libraft_group_propose_wait(group, "+1", 2, NULL, NULL, NULL, &error) ||
+                 libraft_node_close(node, &error);
+    if (failed)
+        fprintf(stderr, "%s\n", libraft_error_message(error));
+    else
+        printf("the counter is %" PRIu64 "\n", counter);
+    libraft_error_free(error);
+    libraft_group_free(group);
+    libraft_node_free(node);
+    return failed;
+}
