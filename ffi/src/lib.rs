@@ -18,6 +18,9 @@ pub mod boundary;
 pub mod callback;
 pub mod fork;
 pub mod handle;
+/// cbindgen:ignore
+#[cfg(feature = "injected-faults")]
+mod injected_faults;
 mod sanitizer;
 mod wait;
 

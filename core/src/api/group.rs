@@ -4,7 +4,6 @@ use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
 use crate::backup::Backup;
-use crate::deliberate::injected_faults;
 use crate::options::address::check_dialable;
 use crate::replica::Event;
 use crate::runtime::{refuse_on_library_thread, Batch, Call, Command, GroupHandle, NodeHandle};
@@ -86,7 +85,6 @@ impl Group {
     pub fn propose(&self, data: &[u8], completer: Completer) -> Result<()> {
         self.check_proposal(data)?;
         self.check_in_service()?;
-        assert!(!injected_faults::asks_for(data, "panic"), "injected, as the proposal asked for");
         self.handle.reserve(1, data.len())?;
         let completer = match self.node.timer(&self.handle) {
             Some(timer) => completer.after(timer),
@@ -325,6 +323,15 @@ impl Group {
     /// the room is released.
     fn command(&self, command: Command) -> Result<()> {
         self.node.command(command).inspect_err(|_| self.handle.release(1, 0))
+    }
+
+    /// Damages the node's memory so that the next entry of this group leaves a gap in the log.
+    /// Blocks until that is done.
+    #[cfg(feature = "injected-faults")]
+    pub fn inject_gap(&self) -> Result<()> {
+        let (done, injected) = std::sync::mpsc::channel();
+        self.node.command(Command::InjectGap { key: self.handle.key, done })?;
+        injected.recv().map_err(|_| Error::rejected(Code::Stopped, "the group has no log"))
     }
 
     fn check_in_service(&self) -> Result<()> {

@@ -4,11 +4,6 @@
 //! Without it, [`is_on`] is a constant `false`, and the compiler removes the code behind it. With it, a
 //! process can have one bug at a time: the one that the environment names when [`is_on`] is first called, or
 //! the one that [`switch_on`] names.
-//!
-//! The module `injected_faults` has another purpose: there a program asks for a fault, to see
-//! how the library reports it.
-
-pub(crate) mod injected_faults;
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident,)+) => {
@@ -41,12 +36,8 @@ bugs! {
     MoveBeforeTheRestIsDurable,
     /// Entries that were overwritten stay in the checkpoint.
     KeepTruncatedInTheCheckpoint,
-    /// The start prefers the checkpoint to the journal, although the journal is newer.
-    ReplayTheCheckpointOverTheJournal,
     /// A damaged batch counts as the torn end of the journal, even if valid ones follow.
     TakeDamageForATornEnd,
-    /// An append that replaces entries leaves the first of them in the log.
-    TruncateOneTooFew,
 
     // The directory and the snapshot store.
     /// A copy of a data directory takes the place of the original, although that is still running.
@@ -73,8 +64,6 @@ bugs! {
     DeleteWhatHasArrived,
     /// After a restart, blocks that no snapshot names are used without being checked.
     TrustBlocksFoundAtTheStart,
-    /// Blocks that no snapshot uses any more are never deleted.
-    KeepUnusedBlocks,
     /// What could not be deleted stays until the next snapshot, which a quiet group never takes.
     LeaveWhatCouldNotBeDeleted,
     /// A block is not checked against its name when it is read.

@@ -9,7 +9,6 @@ use super::codec::EntriesHeader;
 use super::record::LogId;
 use super::segment::Segment;
 use super::Lsn;
-use crate::deliberate::{is_on, Bug};
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::ids::Index;
 
@@ -121,7 +120,6 @@ impl Runs {
 
     /// Removes the entries from `from` on.
     fn truncate(&mut self, from: Index) {
-        let from = from + u64::from(from <= self.last() && is_on(Bug::TruncateOneTooFew));
         while self.runs.back().is_some_and(|run| run.first >= from) {
             self.runs.pop_back();
         }

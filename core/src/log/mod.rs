@@ -14,7 +14,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use crate::deliberate::injected_faults;
 use crate::disk::Disk;
 use crate::types::chain::Chain;
 use crate::types::error::{Code, Error, Result};
@@ -352,6 +351,14 @@ impl Log {
         self.appended_lsn
     }
 
+    /// Forgets, in memory only, which entries a log has. Its next entry then leaves a gap.
+    #[cfg(feature = "injected-faults")]
+    pub fn inject_gap(&self, log_id: LogId) {
+        if let Some(group) = self.groups.get(&log_id) {
+            group.lock().reset(0);
+        }
+    }
+
     fn put_entries(&mut self, group: &Arc<GroupIndex>, mut rest: &[Entry], must_sync: bool) {
         while let Some(first) = rest.first() {
             let (now, later) = rest.split_at(codec::frame_of_entries(rest));
@@ -359,8 +366,7 @@ impl Log {
             let count = now.len() as u32;
             let header = EntriesHeader { first: first.index, term: first.term, count };
             let lsn = self.appended_lsn + 1;
-            let is_injected = now.iter().any(|entry| injected_faults::asks_for(&entry.data, "gap"));
-            if is_injected || !group.lock().append(header, lsn, Location::Pending) {
+            if !group.lock().append(header, lsn, Location::Pending) {
                 let (log_id, index) = (group.log_id, first.index);
                 let message = format!("entry {index} would leave a gap in log {log_id}");
                 return self.fail(Code::Internal, message);

@@ -81,9 +81,6 @@ pub(super) fn recover(disk: Arc<dyn Disk>, folder: &dyn CheckpointFolder) -> Res
     };
     recovered.load_groups()?;
     recovered.replay(segments, unreadable)?;
-    if recovered.state.rows > 0 && is_on(Bug::ReplayTheCheckpointOverTheJournal) {
-        recovered.load_groups()?;
-    }
     recovered.verify_checkpoint()?;
     Ok(recovered)
 }

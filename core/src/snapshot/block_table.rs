@@ -44,7 +44,9 @@ impl BlockTable {
 
     /// Adds a block that the storage has, although nobody has stored it since the start.
     pub(super) fn found(&mut self, hash: BlockHash) {
-        let new = Entry { uses: 0, state: BlockState::Found, bytes: 0 };
+        let is_trusted = is_on(Bug::TrustBlocksFoundAtTheStart);
+        let state = if is_trusted { BlockState::Stored } else { BlockState::Found };
+        let new = Entry { uses: 0, state, bytes: 0 };
         if self.blocks.entry(hash).or_insert(new).uses == 0 {
             self.unused.insert(hash);
         }
@@ -75,10 +77,8 @@ impl BlockTable {
     pub(super) fn release(&mut self, hashes: &[BlockHash]) {
         for hash in hashes {
             let Some(entry) = self.blocks.get_mut(hash) else { continue };
-            entry.uses = entry.uses.saturating_sub(1);
-            if entry.uses > 0 && is_on(Bug::DeleteASharedBlock) {
-                entry.uses = 0;
-            }
+            let forgets_others = entry.uses > 1 && is_on(Bug::DeleteASharedBlock);
+            entry.uses = if forgets_others { 0 } else { entry.uses.saturating_sub(1) };
             match (entry.uses, entry.state) {
                 (0, BlockState::Missing) => {
                     self.blocks.remove(hash);
@@ -154,9 +154,6 @@ impl BlockTable {
 
     /// Takes out a block that no snapshot uses, to be removed from the storage.
     pub(super) fn take_unused(&mut self) -> Option<BlockHash> {
-        if !self.unused.is_empty() && is_on(Bug::KeepUnusedBlocks) {
-            return None;
-        }
         let hash = self.unused.pop_first()?;
         self.blocks.remove(&hash);
         Some(hash)

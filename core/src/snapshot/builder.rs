@@ -84,17 +84,14 @@ impl SnapshotBuilder {
     ///
     /// **Errors**: those of the storage; `Stopped` if the snapshot was removed in the meantime.
     pub(crate) fn finish(mut self) -> Result<Arc<Manifest>> {
-        let is_durable = !self.is_received || !is_on(Bug::AnnounceASnapshotBeforeItIsDurable);
-        if is_durable {
-            self.sync()?;
-        }
+        self.sync()?;
         let manifest = Arc::new(Manifest {
             point: self.point.clone(),
             stream_bytes: self.stream_bytes,
             blocks: Arc::new(std::mem::take(&mut self.blocks)),
         });
         let stored = self.store.put_manifest(&manifest);
-        if let Err(error) = stored.and_then(|()| if is_durable { self.sync() } else { Ok(()) }) {
+        if let Err(error) = stored.and_then(|()| self.sync()) {
             self.blocks = manifest.blocks.to_vec();
             return Err(error);
         }
@@ -109,7 +106,9 @@ impl SnapshotBuilder {
     }
 
     fn sync(&self) -> Result<()> {
-        self.store.sync()?;
+        if !(self.is_received && is_on(Bug::AnnounceASnapshotBeforeItIsDurable)) {
+            self.store.sync()?;
+        }
         let catalog = self.store.catalog();
         let message = if catalog.blocks.failed_syncs() != self.failed_syncs {
             "a sync of the snapshots failed while this one was written; it is not known to be durable"

@@ -244,10 +244,6 @@ impl SnapshotStore {
             }
             Some(BlockState::Missing | BlockState::Failed) => Ok(false),
             Some(BlockState::Stored) => Ok(true),
-            Some(BlockState::Found) if is_on(Bug::TrustBlocksFoundAtTheStart) => {
-                self.catalog().blocks.verified(block.hash);
-                Ok(true)
-            }
             Some(BlockState::Found) => Ok(self.read_block(block, &mut Vec::new()).is_ok()),
         }
     }

@@ -13,6 +13,7 @@
 
 use std::fmt::Display;
 
+use crate::deliberate::{is_on, Bug};
 use crate::types::error::Code;
 use crate::wire::frame::{self, FrameKind};
 use crate::wire::{PeerInfo, Refuse};
@@ -51,10 +52,7 @@ impl ConnectedOpening {
     ) -> Result<(), Refuse> {
         let number = ConnectedOpening::of(newcomer).number;
         let node_id = newcomer.identity.node_id;
-        if number == self.number {
-            return Ok(());
-        }
-        if crate::deliberate::is_on(crate::deliberate::Bug::LetACopyIn) {
+        if number == self.number || is_on(Bug::LetACopyIn) {
             return Ok(());
         }
         if self.answered == Some(number) {

@@ -10,6 +10,7 @@ use prost::Message as _;
 
 use super::frame::{self, Frame, FrameKind};
 use super::{sentence, WireError, PROTOCOL_MAX, PROTOCOL_MIN};
+use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::is_unprintable;
 use crate::directory::{Opening, Receipt, OPENINGS_MAX};
 use crate::types::error::{Code, Error};
@@ -259,9 +260,10 @@ fn check_cluster(peer: &PeerInfo, own: &PeerInfo) -> Result<(), Refuse> {
 
 /// Checks that a node is the one that it has proved to be. `proven` is the node that its certificate names.
 pub fn check_proof(proven: Option<NodeId>, claimed: NodeId) -> Result<(), Refuse> {
+    if proven == Some(claimed) || is_on(Bug::BelieveAnyClaim) {
+        return Ok(());
+    }
     let sentence = match proven {
-        Some(proven) if proven == claimed => return Ok(()),
-        _ if crate::deliberate::is_on(crate::deliberate::Bug::BelieveAnyClaim) => return Ok(()),
         Some(proven) => {
             format!("a node says that it is node {claimed}, but has proved to be node {proven}")
         }

@@ -2,14 +2,17 @@
  * the host with its code, and the host keeps running. See tests/c/run --asan. */
 #include "harness.h"
 
+/* See ffi/src/injected_faults.rs. */
+int32_t libraft_inject_panic(libraft_group *group, libraft_error **error);
+int32_t libraft_inject_gap(libraft_group *group, libraft_error **error);
+
 /* A panic inside of a call: the call fails, and everything else goes on. */
 static void a_panic_becomes_an_error_of_the_call(void) {
   world w = open_world();
   libraft_error *error = NULL;
-  CHECK_EQ(libraft_group_propose(w.group, "inject: panic", 13, NULL, NULL, &error),
-           LIBRAFT_ERR_PANICKED);
+  CHECK_EQ(libraft_inject_panic(w.group, &error), LIBRAFT_ERR_PANICKED);
   record_code(libraft_error_code(error));
-  CHECK(strstr(libraft_error_message(error), "injected, as the proposal asked for") != NULL);
+  CHECK(strstr(libraft_error_message(error), "injected, as the test asked for") != NULL);
   CHECK_EQ(libraft_error_outcome(error), LIBRAFT_OUTCOME_UNKNOWN);
   CHECK_EQ(libraft_error_retriable(error), 0);
   libraft_error_free(error);
@@ -25,8 +28,9 @@ static void a_broken_invariant_takes_the_node_out_of_service_and_loses_nothing(v
   libraft_node_status info;
   libraft_error *why = NULL;
   OK(libraft_group_propose_wait(w.group, "kept", 4, NULL, NULL, NULL, &failure));
+  OK(libraft_inject_gap(w.group, &failure));
   EXPECT(LIBRAFT_ERR_INTERNAL,
-         libraft_group_propose_wait(w.group, "inject: gap", 11, NULL, NULL, NULL, &failure));
+         libraft_group_propose_wait(w.group, "after the gap", 13, NULL, NULL, NULL, &failure));
   OK(libraft_node_status_init(&info));
   OK(libraft_node_get_status(w.node, &info, &failure));
   CHECK_EQ(info.failure_code, LIBRAFT_ERR_INTERNAL);

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
 use super::{Done, GroupKey};
-use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
@@ -154,7 +153,7 @@ impl GroupHandle {
         let weighed = self.pending_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let options = &self.options;
         if counted as u64 <= options.pending_count_max
-            && (weighed as u64 <= options.pending_bytes_max || is_on(Bug::AdmitAnyBytes))
+            && weighed as u64 <= options.pending_bytes_max
         {
             return Ok(());
         }

@@ -80,6 +80,12 @@ pub(crate) enum Command {
         low: Index,
         entries: Result<Vec<Entry>>,
     },
+    /// See [`crate::Group::inject_gap`].
+    #[cfg(feature = "injected-faults")]
+    InjectGap {
+        key: GroupKey,
+        done: std::sync::mpsc::Sender<()>,
+    },
     /// Close the node.
     Close,
 }

@@ -91,6 +91,13 @@ impl EventLoop {
             Command::EntriesRead { key, low, entries } => {
                 self.step(key, Event::EntriesRead { low, entries });
             }
+            #[cfg(feature = "injected-faults")]
+            Command::InjectGap { key, done } => {
+                if let Some(held) = self.groups.get(&key).and_then(|hosted| hosted.held.as_ref()) {
+                    self.log.inject_gap(held.log_id);
+                    let _ = done.send(());
+                }
+            }
             Command::Close => self.begin_closing(),
         }
     }

@@ -145,7 +145,6 @@ pub const TABLE: &[Row] = &[
             POWER_CUT,
         ],
     ),
-    row(Bug::ReplayTheCheckpointOverTheJournal, &[LOG, POWER_CUT, worlds(40)]),
     row(
         Bug::TakeDamageForATornEnd,
         &[core(
@@ -153,7 +152,6 @@ pub const TABLE: &[Row] = &[
             "a_flipped_bit_anywhere_in_a_sealed_journal_is_harmless_or_named",
         )],
     ),
-    row(Bug::TruncateOneTooFew, &[LOG, POWER_CUT]),
     row(
         Bug::LetACopyIn,
         &[
@@ -235,13 +233,6 @@ pub const TABLE: &[Row] = &[
             "snapshot::store::tests",
             "what_has_arrived_of_a_snapshot_is_there_after_a_restart_until_it_is_not_needed",
         )],
-    ),
-    row(
-        Bug::KeepUnusedBlocks,
-        &[
-            core("snapshot::store::tests", "a_writer_dropped_before_it_is_finished_leaves_nothing"),
-            worlds(40),
-        ],
     ),
     row(Bug::LeaveWhatCouldNotBeDeleted, &[worlds(40)]),
     row(
