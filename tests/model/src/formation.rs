@@ -27,7 +27,7 @@ pub fn steps(state: &State, to: NodeId, steps: &mut Vec<Step>) {
 pub fn introduce(state: &mut State, from: NodeId, to: NodeId) -> Option<()> {
     let theirs = match &state.node(from).directory.phase {
         Phase::Forming(forming) => forming.places(),
-        // A member that has formed the group answers the incarnations that it has formed it with.
+        // A founder replies only to the incarnations with which it formed the group.
         Phase::Member(replica) if replica.is_founder && replica.stop.is_none() => {
             let founders = &state.formations[replica.formation].founders;
             founders.contains(&state.place(to)).then(|| founders.clone())?
@@ -59,7 +59,7 @@ fn try_form(state: &mut State, node: NodeId) {
     }
 }
 
-/// Initial members get their raft ids in the order of their nodes.
+/// Raft ids are assigned to the initial members in node order.
 pub fn begin_group(state: &mut State, node: NodeId, founders: &[Place]) {
     let raft_id = founders.iter().take_while(|place| place.node != node).count() as u8;
     let replica = Replica {
@@ -80,7 +80,7 @@ impl Forming {
         items(self.list).filter_map(place).collect()
     }
 
-    /// `None` until the incarnations of all are stored.
+    /// `None` until the incarnations of all initial members are stored.
     pub fn all_places(&self) -> Option<Vec<Place>> {
         Some(self.places()).filter(|places| places.len() == self.list.count_ones() as usize)
     }

@@ -1,11 +1,15 @@
-//! A model of identity and membership, whose every state within some bounds `stateright` visits.
+//! A model of identity and membership. `stateright` explores its state space
+//! exhaustively, within bounds.
 //!
-//! It restates the rules of `docs/protocol.md` for forming a group, emptied directories and their return, removal, forgetting and
-//! recovery. It shares no code with the library: when a rule changes there, change it here. Each step names the file that it follows.
+//! It restates the rules of `docs/protocol.md` for forming a group, emptied directories and their
+//! return, removal, forgetting and recovery. It shares no code with the library: when a rule
+//! changes there, change it here. Each step names the file that it follows.
 //!
-//! Raft itself is coarse. An election is one step. An append copies the leader's whole log, so it also stands for a snapshot. The
-//! entry of a new leader stands for all writes of its term. Every record is durable at once. There is no clock: whatever a timeout
-//! would allow may happen at any time. No step is forced to happen, which covers lost messages, partitions and nodes that are down.
+//! Raft itself is modelled coarsely. An election is one step. An append copies the leader's whole
+//! log, so it also stands for a snapshot. The entry of a new leader stands for all writes of its
+//! term. Every record is durable at once. There is no clock: whatever a timeout would allow may
+//! happen at any time. No step is forced to happen, which covers lost messages, partitions and
+//! nodes that are down.
 
 mod formation;
 mod membership;
@@ -33,7 +37,7 @@ fn items(set: Set) -> impl Iterator<Item = u8> {
     (0..8).filter(move |item| set & 1 << item != 0)
 }
 
-/// The rules that can be switched off, to see that the model finds what they prevent.
+/// Rules that can be disabled, to verify that the model finds the failures they prevent.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
     /// A leader with a list of one adds no members.
@@ -42,7 +46,7 @@ pub struct Rules {
     pub list_of_one_refuses_to_start: bool,
     /// Forgetting a group leaves a tombstone.
     pub tombstones: bool,
-    /// A message is only for the incarnation that it names.
+    /// A message is delivered only to the incarnation it is addressed to.
     pub incarnations: bool,
 }
 
@@ -55,7 +59,7 @@ impl Rules {
     };
 }
 
-/// What an operator does, or what happens to a disk.
+/// An operator action or a disk failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// A node starts with an empty directory, and the same options.
@@ -74,20 +78,21 @@ pub enum Operation {
     SwitchList,
 }
 
-/// Where the search begins, and how far it goes.
+/// The initial state and the bounds of the search.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub rules: Rules,
     /// The `initial_members` in the options of each node.
     pub lists: &'static [&'static [NodeId]],
-    /// If not empty, these nodes have formed the group, and the first one leads. Otherwise all directories are empty.
+    /// If not empty, these nodes have formed the group, and the first one leads. Otherwise all
+    /// directories are empty.
     pub formed_by: &'static [NodeId],
     /// Each may happen on any node, at any time.
     pub operations: &'static [Operation],
     pub operations_max: u8,
     /// Elections that a single voter wins by itself are not counted.
     pub elections_max: u8,
-    /// What must be reached, so that the scenario is known to test something.
+    /// States that must be reachable, so that the scenario does not pass vacuously.
     pub reaches: &'static [Sometimes],
 }
 
@@ -107,11 +112,11 @@ pub enum Step {
         candidate: NodeId,
         votes: Set,
     },
-    /// A leader counts who has its log, and acknowledges it.
+    /// A leader counts the replicas that have its log, and acknowledges the entries.
     Commit {
         leader: NodeId,
     },
-    /// A leader begins or continues a change by itself.
+    /// A leader begins or continues a change automatically.
     Propose {
         leader: NodeId,
         change: Change,

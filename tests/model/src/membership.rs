@@ -12,7 +12,8 @@ pub struct Place {
     pub incarnation: u8,
 }
 
-/// The incarnation of a member whose node has forgotten the group. No directory has it, and it counts as earlier than all.
+/// The incarnation of a member whose node has forgotten the group. No directory has it, and it
+/// counts as earlier than all.
 pub const LOST: u8 = u8::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -21,7 +22,8 @@ pub enum Change {
     Nothing,
     /// Changes of learners leave all quorums as they are, so their joint configuration is left out.
     AddLearner(Place),
-    /// Marks a member as lost, and adds its directory as a learner unless the node has two members already.
+    /// Marks a member as lost, and adds its directory as a learner unless the node has two
+    /// members already.
     MarkLost(RaftId),
     /// Enters a joint configuration.
     Enter {

@@ -1,4 +1,4 @@
-//! What an operator does, on any node and at any time, and what the library refuses of it.
+//! Operator actions, on any node and at any time, and the cases in which the library refuses them.
 
 use std::sync::Arc;
 
@@ -21,8 +21,8 @@ pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<S
     }
 }
 
-/// The additions or removals that a node accepts. The checks that a new majority answers are left out, as with `force`: they keep
-/// a group available, and safety must not depend on them.
+/// The additions or removals that a node accepts. The checks that the new majority is reachable are
+/// omitted, as with `force`: they protect availability, and safety must not depend on them.
 fn changes(rules: Rules, state: &State, operation: Operation, leader: NodeId) -> Vec<Change> {
     let is_ready = |own: &&Replica| own.leads && own.committed == own.log.len();
     let Some(own) = state.running(leader).filter(is_ready) else { return Vec::new() };
@@ -115,7 +115,7 @@ fn recover(state: &mut State, node: NodeId) -> Option<()> {
     raft::lead_alone(state, node)
 }
 
-/// `initial_members.rs`. If the start is refused, the operator goes back to the options that worked.
+/// `initial_members.rs`. If the start is refused, the operator reverts to the options that worked.
 fn switch_list(scenario: &Scenario, state: &mut State, node: NodeId) -> Option<()> {
     let configured = set_of(scenario.lists[usize::from(node)].iter().copied());
     let list = state.node(node).list ^ configured;

@@ -1,4 +1,4 @@
-//! What must hold in every state, and what some state must show.
+//! Invariants that must hold in every state, and conditions that some state must reach.
 
 use stateright::Property;
 
@@ -13,9 +13,11 @@ pub enum Always {
     /// Not even lost disks or a recovery excuse a loss within one formation.
     NothingAcknowledgedIsLost,
     OneLeaderPerTerm,
-    /// Of two groups that were formed separately and have acknowledged writes, one has lost the majority of its disks.
+    /// Of two groups that were formed separately and have acknowledged writes, one has lost the
+    /// majority of its disks.
     OneGroup,
-    /// The manual warns that a former formation goes on if a majority of it starts again as it was. Nothing less may do.
+    /// The manual warns that a former formation keeps running if a majority of it restarts
+    /// unchanged. A minority must never be enough.
     NoFormerGroupWithoutItsMajority,
     OnlyTheLaterFormationStops,
 }
@@ -148,7 +150,7 @@ fn acknowledged(state: &State) -> impl Iterator<Item = (&Formation, Membership)>
         .map(|(id, formation)| (formation, state.membership_after(id, &formation.acknowledged)))
 }
 
-/// A member that was forgotten counts as one that has its disk: forgetting excuses nothing.
+/// A forgotten member counts as having its disk, so forgetting never excuses a violation.
 fn keeps_majority(state: &State, membership: &Membership) -> bool {
     let has_disk = |id: &u8| {
         let place = membership.place(*id);
@@ -157,7 +159,7 @@ fn keeps_majority(state: &State, membership: &Membership) -> bool {
     membership.is_quorum(set_of(items(membership.members()).filter(has_disk)))
 }
 
-/// Whether a change has been completed that gave a vote to a member which is not an initial one.
+/// Whether a completed change has made a non-initial member a voter.
 fn has_later_voter(state: &State, is_it: impl Fn(&Formation, &Membership, u8) -> bool) -> bool {
     acknowledged(state).any(|(formation, last)| {
         let mut later =

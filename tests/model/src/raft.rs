@@ -1,4 +1,5 @@
-//! What members do: Raft, the checks of `receive.rs` in front of it, and the changes that a leader makes by itself.
+//! Member behaviour: Raft, the checks that `receive.rs` applies before it, and a leader's
+//! automatic changes.
 
 use std::sync::Arc;
 
@@ -47,7 +48,7 @@ fn reached(rules: Rules, state: &State, sender: &Replica, holds: impl Fn(&Replic
     }))
 }
 
-/// Whether a node takes a message that is addressed to this directory.
+/// Whether a node accepts a message that is addressed to this directory.
 fn is_at(rules: Rules, state: &State, place: Place) -> bool {
     state.place(place.node) == place || !rules.incarnations
 }
@@ -83,7 +84,8 @@ pub fn send(rules: Rules, state: &mut State, from: NodeId, to: RaftId) -> Option
     Some(())
 }
 
-/// A node without a replica takes the raft id that a leader or a candidate has for it, unless it has forgotten that member.
+/// A node without a replica adopts the raft id that a leader or candidate has for it, unless it has
+/// forgotten that member.
 fn join(state: &mut State, sender: &Replica, to: RaftId, node: NodeId) -> Option<()> {
     let formation = &state.formations[sender.formation];
     let directory = &state.node(node).directory;
@@ -180,7 +182,8 @@ pub fn commit(rules: Rules, state: &mut State, leader: NodeId) -> Option<()> {
     Some(())
 }
 
-/// The changes that a leader may make without being asked: `change.rs`, `returning.rs` and `tombstone.rs`.
+/// The changes that a leader may make automatically: `change.rs`, `returning.rs`
+/// and `tombstone.rs`.
 fn own_changes(rules: Rules, state: &State, own: &Replica, membership: &Membership) -> Vec<Change> {
     if membership.outgoing != 0 {
         return vec![Change::Leave];
@@ -203,7 +206,7 @@ fn own_changes(rules: Rules, state: &State, own: &Replica, membership: &Membersh
             (Some(id), _) if state.held(node).is_none() && has_forgotten(state, node, own, id) => {
                 changes.push(Change::MarkLost(id));
             }
-            // It takes the place of the node's other member, or completes `raftctl add`.
+            // The learner replaces the node's other member, or completes `raftctl add`.
             (Some(id), _) if in_step & 1 << id != 0 && (gone != 0 || !membership.votes(id)) => {
                 let gets_vote = gone == 0 || gone & membership.voters != 0;
                 changes.push(Change::Enter { promoted: u8::from(gets_vote) << id, removed: gone });

@@ -1,4 +1,4 @@
-//! What the nodes hold, and what an observer has seen.
+//! The state of the nodes, and the history that an observer records.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ pub struct State {
     pub(crate) elections: u8,
     /// A leader lacked an entry that its formation had acknowledged.
     pub(crate) has_lost_an_entry: bool,
-    /// A formation acknowledged writes after a recovery, with the help of a member that had forgotten it.
+    /// A formation acknowledged writes after a recovery, with the help of a member that
+    /// had forgotten it.
     pub(crate) has_revived_a_formation: bool,
 }
 
@@ -27,7 +28,7 @@ pub struct Node {
     /// Its `initial_members`.
     pub list: Set,
     pub directory: Directory,
-    /// The directory that it had before, if that can come back.
+    /// The node's previous directory, if it can be remounted.
     pub unmounted: Option<Arc<Directory>>,
     pub incarnations: u8,
 }
@@ -53,7 +54,7 @@ pub struct Forming {
     pub list: Set,
     /// The incarnations of the initial members, by node.
     pub stored: [Option<u8>; NODES_MAX],
-    /// The nodes that have stored the same, and all of them.
+    /// The nodes that have stored the same, complete set of incarnations.
     pub complete: Set,
 }
 
@@ -61,7 +62,7 @@ pub struct Forming {
 pub struct Replica {
     pub formation: FormationId,
     pub raft_id: RaftId,
-    /// It has formed the group, and did not join it or recover it.
+    /// The replica formed the group, rather than joining or recovering it.
     pub is_founder: bool,
     /// The formations that this replica has left by a recovery.
     pub former_formations: Set,
@@ -70,12 +71,12 @@ pub struct Replica {
     pub leads: bool,
     /// Empty until a replica that was added has its first snapshot.
     pub log: Log,
-    /// How many entries it knows to be committed. Their changes are in force.
+    /// The number of entries known to be committed. Their changes are in effect.
     pub committed: usize,
     pub stop: Option<Stop>,
 }
 
-/// Why a replica has stopped for good.
+/// Why a replica has stopped permanently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Stop {
     /// A leader of this formation listed its node under an earlier incarnation.
@@ -88,7 +89,7 @@ pub type Log = Arc<Vec<Entry>>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
     pub term: u8,
-    /// Tells the entries of two leaders apart, should they ever have the same term.
+    /// Distinguishes the entries of two leaders, should they ever have the same term.
     pub author: NodeId,
     pub change: Change,
 }
@@ -98,11 +99,12 @@ pub const FIRST_ENTRY: Entry = Entry { term: 0, author: 0, change: Change::Nothi
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Formation {
-    /// The initial members, and for a recovery also [`Formation::recovered`], are what the id is a hash of.
+    /// The formation id is a hash of the initial members and, after a recovery, of
+    /// [`Formation::recovered`].
     pub founders: Vec<Place>,
     /// The former formation, the directory, and the length of its log.
     pub recovered: Option<(FormationId, Place, usize)>,
-    /// Only the observer knows this and what follows.
+    /// This field and the following ones are known only to the observer.
     pub acknowledged: Log,
     /// The raft ids whose replica was forgotten.
     pub forgotten: Set,
@@ -210,7 +212,8 @@ impl State {
         membership
     }
 
-    /// The membership that is in force on a replica. As in raft-rs, a change takes effect when it is applied.
+    /// The membership that is in force on a replica. As in raft-rs, a change takes effect
+    /// when it is applied.
     pub(crate) fn membership(&self, replica: &Replica) -> Membership {
         self.membership_after(replica.formation, &replica.log[..replica.committed])
     }

@@ -1,6 +1,8 @@
-//! Visits every state of some scenarios. With all rules nothing goes wrong; without one, the model finds what that rule prevents.
+//! Explores every state of several scenarios. With all rules enabled the properties hold; with one
+//! disabled, the model finds the failure that it prevents.
 //!
-//! `cargo test -p libraft-model -- --nocapture` prints the number of states, and the steps to each failure.
+//! `cargo test -p libraft-model -- --nocapture` prints the number of states, and the steps
+//! to each failure.
 
 use libraft_model::Operation::{Add, Empty, Forget, Recover, Remount, Remove, SwitchList};
 use libraft_model::Sometimes::*;
@@ -9,8 +11,8 @@ use stateright::{Checker, HasDiscoveries, Model};
 
 const THREE: &[u8] = &[0, 1, 2];
 
-/// Three initial members, which have formed their group. A return alone takes three configuration entries, so few operations give
-/// long histories.
+/// Three initial members that have formed their group. An emptied node needs three configuration
+/// entries to rejoin, so even a few operations give long histories.
 const FORMED: Scenario = Scenario {
     rules: Rules::ALL,
     lists: &[THREE, THREE, THREE],
@@ -30,7 +32,8 @@ const LIST_OF_ONE: Scenario = Scenario {
     ..FORMED
 };
 
-/// Asserts that a scenario reaches what it should, and that these properties hold in all of its states.
+/// Asserts that a scenario reaches its required states, and that these properties hold in
+/// all of its states.
 fn assert_holds(scenario: Scenario, properties: &[Always]) {
     let reaches = scenario.reaches;
     let checker = scenario.checker().spawn_dfs().join();
@@ -41,7 +44,7 @@ fn assert_holds(scenario: Scenario, properties: &[Always]) {
     }
 }
 
-/// Asserts that a scenario breaks a property, and prints the steps that lead there.
+/// Asserts that a scenario violates a property, and prints the counterexample.
 fn assert_breaks(scenario: Scenario, always: Always) {
     let name = always.property().name;
     let found = HasDiscoveries::AnyOf([name].into());
@@ -111,7 +114,8 @@ fn a_group_that_began_with_a_list_of_one_grows_safely() {
     assert_holds(Scenario { reaches, ..LIST_OF_ONE }, &Always::ALL);
 }
 
-/// No node can notice this in time: the list is first passed to an empty directory. The manual warns of it.
+/// No node can detect this in time: the list is first passed to an empty directory. The manual
+/// warns about this.
 #[test]
 fn a_list_of_one_on_an_emptied_member_forms_a_second_group_which_stops_when_the_two_meet() {
     let scenario =
@@ -121,7 +125,8 @@ fn a_list_of_one_on_an_emptied_member_forms_a_second_group_which_stops_when_the_
     assert_holds(Scenario { reaches: &[ASecondFormationStops], ..scenario }, &others);
 }
 
-/// Neither can this be noticed: no node that is left knows of the emptied ones. The manual says to keep the list up to date.
+/// This is undetectable too: no remaining node knows about the emptied ones. The manual says to
+/// keep the list up to date.
 #[test]
 fn an_outdated_list_forms_a_second_group_once_all_of_its_nodes_are_emptied() {
     let scenario = Scenario {

@@ -1,4 +1,4 @@
-//! Every call completes exactly once, and its result is true.
+//! Every call completes exactly once, with the correct result.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use super::{broken, Verdict};
 use crate::observation::{Answer, CallId, Operation, Place, Violation};
 use crate::registers::Payload;
 
-/// Counts the observations of a world, so that their order is known.
+/// The sequence number of an observation.
 pub type Moment = u64;
 
 /// See the module.
@@ -38,12 +38,12 @@ struct Call {
     history: History,
     operation: Operation,
     called: Moment,
-    /// What had been acknowledged before the call, if its replica had a history then.
+    /// The highest index acknowledged before the call, if its replica had a history then.
     acknowledged: Index,
     fate: Fate,
 }
 
-/// What the client knows.
+/// The outcome as the client knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
     Pending,
@@ -75,7 +75,7 @@ impl Calls {
         }
     }
 
-    /// A pending call completes. Returns it, and its effect in the history of its replica.
+    /// Completes a pending call. Returns the call and its effect in the history of its replica.
     fn end(
         &mut self,
         call: CallId,
@@ -141,7 +141,7 @@ impl Calls {
         }
     }
 
-    /// A state machine is the first one to apply this entry.
+    /// Records the first time that any state machine applies this entry.
     pub fn took_effect(&mut self, history: History, entry: &AppliedEntry, result: u64) -> Verdict {
         let group_id = history.group_id;
         let payload = Payload::decode(&entry.data);
@@ -169,7 +169,8 @@ impl Calls {
                 )
             });
         }
-        // The end of a recovered log may hold a swap that a later leader of the old history has dropped.
+        // The end of a recovered log may hold a swap that a later leader of the old
+        // history has dropped.
         if known.fate == Fate::Rejected && known.history == history {
             return broken("rejected", || {
                 format!(
@@ -182,7 +183,7 @@ impl Calls {
         Ok(())
     }
 
-    /// A history begins with the swaps that another one has up to `kept`.
+    /// Starts a history with the swaps of `parent` up to `kept`.
     pub fn branch(&mut self, parent: History, history: History, kept: Index) {
         let effects = self.effects.range((parent, 0)..=(parent, CallId::MAX));
         let effects = effects.filter(|(_, (index, ..))| *index <= kept);
@@ -191,7 +192,7 @@ impl Calls {
         self.effects.extend(effects);
     }
 
-    /// No client waits at this place any more.
+    /// Abandons the calls that are pending at this place.
     pub fn crashed(&mut self, place: Place) {
         self.pending.retain(|_, of| *of != place);
     }
@@ -216,8 +217,8 @@ impl Calls {
 
     /// What clients wrote to the registers, and what they read.
     ///
-    /// If no client of a history knows the outcome of a swap, the swap counts only if it took effect, which may happen at any time
-    /// after the call.
+    /// If no client of a history knows the outcome of a swap, the swap counts only if it took
+    /// effect, which may happen at any time after the call.
     pub fn by_register(&self) -> BTreeMap<(History, u8), Vec<Timed>> {
         let mut registers: BTreeMap<(History, u8), Vec<Timed>> = BTreeMap::new();
         let answered = self.calls.iter().filter_map(|(call, known)| match known.fate {
@@ -274,8 +275,8 @@ impl Call {
         Ok(())
     }
 
-    /// Checks that the client got the result that the swap really had, and that the machine of its node had
-    /// applied the entry.
+    /// Checks that the client received the actual result of the swap, and that its node's state
+    /// machine had applied the entry.
     fn require_true(
         &self,
         call: CallId,
@@ -313,7 +314,7 @@ impl Call {
         })
     }
 
-    /// A read covers every write that was acknowledged before it began, to whichever register.
+    /// A read reflects every write that was acknowledged before it began, in any register.
     fn require_fresh(&self, call: CallId, completion: &Completion) -> Verdict {
         let (index, acknowledged) = (completion.index, self.acknowledged);
         if index >= acknowledged {

@@ -1,4 +1,5 @@
-//! What is committed, and who votes. Whatever one node proves to be committed must stay so for ever.
+//! Tracks committed entries and voters. An entry that any node proves committed
+//! must stay committed.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -15,7 +16,7 @@ use super::state::{LogState, Position};
 use super::{broken, Verdict};
 use crate::observation::{Place, Violation};
 
-/// A group begins as if it had been compacted here.
+/// A new group's log begins as if it had been compacted at this position.
 pub const FORMATION: Position = Position { index: 1, term: 1 };
 
 /// See the module.
@@ -68,7 +69,7 @@ impl Commits {
         group.flat_map(|group| group.configurations.of_leader(group.last(), group.last()))
     }
 
-    /// A group at this place starts again, or has ended.
+    /// Called when a group at this place restarts or stops.
     pub fn ended(&mut self, place: Place, history: History) {
         self.running.remove(&(place, history));
     }
@@ -77,7 +78,7 @@ impl Commits {
         self.running.retain(|(of, _), _| *of != place);
     }
 
-    /// A record was appended, which may show what is committed. `before` is the hard state before it.
+    /// Handles an appended record, which may prove a commit. `before` is the previous hard state.
     pub fn appended(
         &mut self,
         place: Place,
@@ -127,13 +128,14 @@ impl Commits {
                 }
                 self.prove(place, history, hard_state.commit, logs)
             }
-            // The entry that it names is committed, because the machine continues from there.
+            // The entry that it names is committed, because the state machine resumes from there.
             Record::Restoring { index, .. } => self.prove(place, history, *index, logs),
             Record::Meta(_) | Record::Restored { .. } => Ok(()),
         }
     }
 
-    /// A history begins with the whole log of this place, and only it votes. Returns up to which index it equals its `parent`.
+    /// Starts a history with the whole log of this place, which is its only voter. Returns the last
+    /// index that it shares with `parent`.
     pub fn recovered(
         &mut self,
         place: Place,
@@ -160,7 +162,7 @@ impl Commits {
         Ok(kept)
     }
 
-    /// A history begins with the entries of another one up to `kept`, but not with its voters.
+    /// Starts a history with the entries of `parent` up to `kept`, but without its voters.
     pub fn branch(&mut self, parent: History, history: History, kept: Index) {
         let terms = &self.groups.entry(parent).or_default().terms;
         let terms = terms.iter().copied().take(kept as usize + 1).collect();
@@ -180,8 +182,8 @@ impl Commits {
         self.groups.get(&history)?.configurations.at(Index::MAX)
     }
 
-    /// Only the quorums of neighbouring configurations overlap. So a replica must not run with one that is two steps older
-    /// than its own log.
+    /// Only the quorums of consecutive configurations overlap, so a replica must not run with a
+    /// configuration two steps older than the one in its log.
     pub fn require_recent_configuration(
         &self,
         place: Place,
@@ -296,7 +298,7 @@ impl Commits {
         let group = self.groups.entry(history).or_default();
         let common = index.min(group.last());
         if let (Some(term), Some(at)) = (log.term_at(common), group.position(common)) {
-            // Since logs match, everything before this entry is the same as well.
+            // By the Log Matching property, all earlier entries are equal as well.
             if common > 0 && term != at.term {
                 return broken("committed log", || {
                     format!(
@@ -335,7 +337,7 @@ impl Commits {
         })
     }
 
-    /// A leader has everything that was committed in terms below its own.
+    /// Leader Completeness: a leader has every entry committed in earlier terms.
     pub fn require_complete(
         &self,
         place: Place,

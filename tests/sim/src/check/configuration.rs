@@ -1,4 +1,4 @@
-//! Who votes in a group, and what a quorum of them is.
+//! The voters and quorums of a group.
 
 use libraft::ids::{Index, RaftId};
 use libraft::replica::{ConfiguredRole, Membership};
@@ -8,7 +8,8 @@ use crate::observation::Place;
 /// The voters of a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Electorate {
-    /// The incoming half and the outgoing half. The outgoing one is empty if the configuration is not joint.
+    /// The incoming half and the outgoing half. The outgoing one is empty if the
+    /// configuration is not joint.
     halves: [Vec<(RaftId, Place)>; 2],
 }
 
@@ -35,7 +36,7 @@ impl Electorate {
         })
     }
 
-    /// The places that vote here, and did not `before`.
+    /// The places that vote in this configuration but not in `before`.
     pub fn new_voters<'a>(&'a self, before: &'a Electorate) -> impl Iterator<Item = Place> + 'a {
         let is_new = |(raft_id, _): &&(RaftId, Place)| {
             before.halves.iter().flatten().all(|(id, _)| id != raft_id)
@@ -73,17 +74,18 @@ impl Configurations {
         Some(electorate)
     }
 
-    /// All configurations that may be in force at a node which knows only that the commit index is between
-    /// `low` and `high`.
+    /// All configurations that may be in effect at a node which knows only that the commit index is
+    /// between `low` and `high`.
     pub fn between(&self, low: Index, high: Index) -> impl Iterator<Item = &Electorate> {
         let first = self.position(low).saturating_sub(1);
         let known = self.known[first..self.position(high).max(first)].iter();
         known.map(|(_, electorate)| &**electorate)
     }
 
-    /// The configurations that may be in force at a leader whose log has everything up to `index`: the newest
-    /// one, and the one before it. A leader proposes a change only when the last one is in force there. And
-    /// no node can hold the entry of a change without knowing that the previous change is committed.
+    /// The configurations that may be in effect on a leader whose log is complete up to `index`:
+    /// the newest and its predecessor. A leader proposes a change only after the previous one has
+    /// taken effect locally, and no node can hold a change's entry without knowing that the
+    /// previous change is committed.
     pub fn of_leader(&self, index: Index, high: Index) -> impl Iterator<Item = &Electorate> {
         let first = self.position(index).saturating_sub(2);
         let known = self.known[first..self.position(high).max(first)].iter();

@@ -23,7 +23,7 @@ pub struct Elections {
 }
 
 impl Elections {
-    /// A replica appends a hard state to its log.
+    /// Called when a replica appends a hard state to its log.
     pub fn promise(
         &self,
         place: Place,
@@ -46,7 +46,7 @@ impl Elections {
         Ok(())
     }
 
-    /// A hard state is durable.
+    /// Called when a hard state becomes durable.
     pub fn promised(&mut self, place: Place, history: History, hard_state: HardState) {
         if hard_state.vote == 0 {
             return;
@@ -57,7 +57,7 @@ impl Elections {
         }
     }
 
-    /// A group at this place starts again, or has ended.
+    /// Called when a group at this place restarts or stops.
     pub fn ended(&mut self, place: Place, history: History) {
         self.terms.remove(&(place, history));
     }
@@ -111,8 +111,8 @@ impl Elections {
         }
     }
 
-    /// Checks that a quorum has voted for a new leader, durably. The leader's own vote may still be on its
-    /// way to the disk, as long as no other node needs to know of it.
+    /// Checks that a quorum has durably voted for a new leader. The leader's own vote need not be
+    /// durable yet, as long as no other node depends on it.
     fn require_votes(
         &self,
         place: Place,

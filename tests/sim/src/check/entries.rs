@@ -1,5 +1,5 @@
-//! Every entry that any log of a group ever held, by index and term. Entries with the same index and term
-//! must be equal everywhere, and must follow the same entry.
+//! Every entry that any log of a group ever held, by index and term. Entries with the same index
+//! and term must be equal everywhere, and must follow the same entry.
 
 use std::rc::Rc;
 
@@ -18,11 +18,11 @@ use crate::registers::Payload;
 /// What an entry is for.
 #[derive(Clone, Debug)]
 pub enum Meaning {
-    /// No state has its effect: the empty entry of a new leader, or one that the group must skip.
+    /// Affects no state: the empty entry of a new leader, or an entry that the group must skip.
     Empty,
-    /// The state machine gets this payload.
+    /// The payload is passed to the state machine.
     Payload(Bytes),
-    /// These voters vote from this entry on.
+    /// The voters from this entry on.
     Configuration(Rc<Electorate>),
 }
 
@@ -35,13 +35,12 @@ pub struct Known {
     data: Bytes,
     context: Bytes,
     pub meaning: Meaning,
-    /// Only this place has appended the entry, and its term was not yet durable there. That happens with a
-    /// lone voter. After a crash the entry may be gone, and another one may take its place.
+    /// Set if only this place has appended the entry, before its term was durable there, which
+    /// happens with a single voter. After a crash the entry may be lost and replaced by another.
     loose_at: Option<Place>,
 }
 
-/// The entries of one group. Every index has few of them: at most one for each leader that appended something
-/// there.
+/// The entries of one group. Each index has only a few: at most one per leader that appended there.
 #[derive(Debug, Default)]
 pub struct Entries {
     known: Vec<Vec<Known>>,
@@ -52,13 +51,13 @@ impl Entries {
         self.known.get(at.index as usize)?.iter().find(|known| known.term == at.term)
     }
 
-    /// Whether state machines get this entry.
+    /// Whether this entry is passed to state machines.
     pub fn is_shown(&self, at: Position) -> bool {
         self.get(at).is_some_and(|known| matches!(known.meaning, Meaning::Payload(_)))
     }
 
-    /// A log holds this entry, after one of `previous_term`. `loose_at` names its place if the term of the
-    /// entry is not durable there.
+    /// Records an entry whose predecessor has `previous_term`. `loose_at` names its place if the
+    /// entry's term is not durable there.
     pub fn note(
         &mut self,
         history: History,
@@ -95,14 +94,15 @@ impl Entries {
         Ok(())
     }
 
-    /// The log of a place was opened. What it did not hold any more, nobody else has.
+    /// Called when the log of a place is opened. A loose entry that it lost exists
+    /// on no other node.
     pub fn forget_loose(&mut self, place: Place) {
         for known in &mut self.known {
             known.retain(|known| known.loose_at != Some(place));
         }
     }
 
-    /// A copy without the entries behind an index.
+    /// A copy without the entries after an index.
     pub fn until(&self, index: Index) -> Entries {
         Entries { known: self.known.iter().take(index as usize + 1).cloned().collect() }
     }
@@ -153,7 +153,7 @@ fn meaning_of(entry: &Entry) -> libraft::Result<Meaning> {
         let (_, membership) = ConfChange::from_bytes(&entry.data)?;
         return Ok(Meaning::Configuration(Rc::new(Electorate::of(&membership))));
     }
-    // No proposal begins with 0. That is how a leader asks for a comparison of states.
+    // No proposal begins with 0, which marks a leader's request for a state comparison.
     if entry.data.first().is_none_or(|first| *first == 0) {
         return Ok(Meaning::Empty);
     }
@@ -162,7 +162,7 @@ fn meaning_of(entry: &Entry) -> libraft::Result<Meaning> {
     Ok(if Payload::is_poison(&payload) { Meaning::Empty } else { Meaning::Payload(payload) })
 }
 
-/// Who votes according to a membership in a record.
+/// The voters of the membership in a record.
 pub fn electorate_in(membership: &[u8]) -> Option<Electorate> {
     Membership::from_bytes(membership).ok().map(|membership| Electorate::of(&membership))
 }

@@ -1,7 +1,8 @@
 //! Which history of a group each replica belongs to.
 //!
-//! A group has one history, until an operator recovers or restores it. Then a second one branches off, and the first may go on
-//! among the members that know nothing of that. All rules hold within each history. Nothing else may begin one.
+//! A group has one history until an operator recovers or restores it. Then a second one branches
+//! off, and the first may continue among the members that are unaware of it. All rules hold within
+//! each history. Nothing else may start one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -38,7 +39,7 @@ impl fmt::Display for History {
 pub struct Histories {
     counts: BTreeMap<GroupId, u32>,
     of_formations: BTreeMap<(GroupId, Uuid), History>,
-    /// A replica that forms, or waits to be added, is missing here.
+    /// Excludes replicas that are forming or waiting to be added.
     of_replicas: BTreeMap<(Place, GroupId), History>,
     /// The first record of each history that initial members have formed.
     beginnings: Vec<(History, Position, Option<Electorate>)>,
@@ -46,7 +47,7 @@ pub struct Histories {
     restores: BTreeMap<GroupId, Option<(History, Index)>>,
     /// Members whose votes and entries were deleted.
     forgotten: BTreeSet<(History, RaftId)>,
-    /// Directories whose node knows that they lack votes and entries.
+    /// Directories whose node knows that they were rolled back and lack votes and entries.
     rolled_back: BTreeSet<Place>,
 }
 
@@ -64,7 +65,7 @@ impl Histories {
         self.of_replicas.get(&(place, group_id)).copied()
     }
 
-    /// A replica without a history has no entries, so any history will do for it.
+    /// A replica without a history has no entries, so any history can be returned.
     pub fn of(&self, place: Place, group_id: GroupId) -> History {
         self.find(place, group_id).unwrap_or(History { group_id, number: 0 })
     }
@@ -75,7 +76,7 @@ impl Histories {
         History { group_id, number: *count - 1 }
     }
 
-    /// A replica without a history writes the first record of its log.
+    /// Called when a replica without a history writes the first record of its log.
     pub fn form(
         &mut self,
         place: Place,
@@ -101,7 +102,8 @@ impl Histories {
         Ok(Formed::First(history, restore.flatten()))
     }
 
-    /// A replica records who it is. An initial member names its formation for the first time here.
+    /// Called when a replica records its identity. This is where an initial member first
+    /// names its formation.
     pub fn named(&mut self, place: Place, group_id: GroupId, meta: &Bytes) {
         let Some(formation) = identity_in(meta).map(|held| held.formation) else { return };
         let key = (place, group_id);
@@ -114,14 +116,14 @@ impl Histories {
         }
     }
 
-    /// A log was opened. A replica whose last records were lost may be without a history again.
+    /// Called when a log is opened. A replica that lost its last records may have no history again.
     pub fn all_named(&mut self, place: Place, held: &[Held]) {
         let is_held = |group_id: GroupId| held.iter().any(|held| held.group.group_id == group_id);
         self.of_replicas.retain(|(of, group_id), _| *of != place || is_held(*group_id));
         held.iter().for_each(|held| self.named(place, held.group.group_id, &held.group.meta));
     }
 
-    /// The operator recovers a replica. Returns its new history.
+    /// Called when the operator recovers a replica. Returns its new history.
     pub fn branch(&mut self, place: Place, group_id: GroupId) -> History {
         let history = self.add(group_id);
         self.of_replicas.insert((place, group_id), history);
@@ -136,7 +138,7 @@ impl Histories {
         self.restores.insert(group_id, backup);
     }
 
-    /// The operator deletes the log of a replica, whose identity was `meta`.
+    /// Called when the operator deletes the log of a replica whose identity was `meta`.
     pub fn forget(&mut self, place: Place, group_id: GroupId, meta: &Bytes) {
         let history = self.of_replicas.remove(&(place, group_id));
         self.forgotten.extend(history.zip(identity_in(meta).map(|held| held.raft_id)));
@@ -146,7 +148,7 @@ impl Histories {
         self.rolled_back.insert(place);
     }
 
-    /// A member that has forgotten its votes never takes part again under the same raft id.
+    /// A member that has forgotten its votes never participates again under the same raft id.
     pub fn require_memory(&self, place: Place, history: History, status: &GroupStatus) -> Verdict {
         let takes_part = !matches!(status.role, Role::Forming | Role::Stopped);
         let has_forgotten = self.forgotten.contains(&(history, status.raft_id))

@@ -1,17 +1,19 @@
-//! Checks whether an order of all operations explains what the clients of a register saw. In this order each
-//! operation takes effect at some moment between its call and its completion.
+//! Checks that the history of a register is linearizable: some total order of the
+//! operations explains what the clients saw, with each operation taking effect between its
+//! call and its completion.
 
 use super::calls::Moment;
 use super::histories::History;
 use super::{broken, order, Verdict};
 use crate::observation::CallId;
 
-/// What a client did with a register.
+/// A client operation on a register.
 #[derive(Clone, Copy, Debug)]
 pub struct Operation {
     pub call: CallId,
     pub called: Moment,
-    /// `None` if the client got no answer: the operation may have taken effect at any time after the call.
+    /// `None` if the client got no answer: the operation may have taken effect at any
+    /// time after the call.
     pub ended: Option<Moment>,
     /// The value that was in the register.
     pub saw: u64,
@@ -19,7 +21,7 @@ pub struct Operation {
     pub puts: Option<u64>,
 }
 
-/// See the module: the operations on the register `key` of a group.
+/// Checks the operations on the register `key` of a group for linearizability.
 pub fn require(history: History, key: u8, operations: &[Operation]) -> Verdict {
     if order::exists(operations) {
         return Ok(());
@@ -30,7 +32,7 @@ pub fn require(history: History, key: u8, operations: &[Operation]) -> Verdict {
     })
 }
 
-/// An operation that saw a value which had already been replaced, or which nobody had written.
+/// Finds an operation that saw a value that was already overwritten, or never written.
 fn culprit(operations: &[Operation]) -> Option<&Operation> {
     operations.iter().find(|operation| {
         let putter = operations.iter().find(|other| other.puts == Some(operation.saw));

@@ -1,4 +1,4 @@
-//! What every log of a world holds, and must hold when it is opened again.
+//! Tracks the contents of every log, and checks them when the log is reopened.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -23,7 +23,7 @@ pub struct Logs {
 #[derive(Default)]
 struct Journal {
     groups: BTreeMap<GroupId, GroupLog>,
-    /// Records that were appended but need not be durable yet.
+    /// Records that were appended but are not known to be durable yet.
     tail: VecDeque<(Lsn, GroupId, Change)>,
     is_lost: bool,
 }
@@ -34,8 +34,8 @@ struct GroupLog {
     current: LogState,
     /// The state after all records that are durable.
     durable: LogState,
-    /// The states that were durable when the place was lost, or the operator changed the log. Votes and
-    /// acknowledgements that were based on them still count.
+    /// The states that were durable when the place was lost, or the operator changed the log. Votes
+    /// and acknowledgements that relied on them still count.
     remembered: Vec<LogState>,
 }
 
@@ -94,7 +94,8 @@ impl Logs {
         Ok(())
     }
 
-    /// Everything up to a position is durable. Calls `promised` for every hard state that became durable.
+    /// Marks everything up to a position as durable. Calls `promised` for every hard state
+    /// that became durable.
     pub fn durable(
         &mut self,
         place: Place,
@@ -121,20 +122,21 @@ impl Logs {
         }
     }
 
-    /// A history begins with the entries that another one has up to `last`.
+    /// Starts a history with the entries of `parent` up to `last`.
     pub fn branch(&mut self, parent: History, history: History, last: Index) {
         let entries = self.entries.entry(parent).or_default().until(last);
         self.entries.insert(history, entries);
     }
 
-    /// The operator has changed the log of a stopped node. `held` is what it has of the group now.
+    /// Called when the operator has edited the log of a stopped node. `held` is the
+    /// group's log afterwards.
     pub fn rewritten(&mut self, place: Place, group_id: GroupId, held: Option<&Held>) {
         let log = self.journals.entry(place).or_default().groups.entry(group_id).or_default();
         log.current = held.map(|held| LogState::of(&held.group)).unwrap_or_default();
         log.remembered.push(std::mem::replace(&mut log.durable, log.current.clone()));
     }
 
-    /// A log was opened. Everything that it holds counts as durable from now on.
+    /// Called when a log is opened. All its contents count as durable from now on.
     pub fn opened(&mut self, place: Place, held: &[Held], histories: &Histories) -> Verdict {
         for held in held {
             self.note_held(place, histories.of(place, held.group.group_id), held)?;
@@ -159,8 +161,8 @@ impl Logs {
         Ok(())
     }
 
-    /// Checks that the entries in a log agree with the log's summary, and with the same entries in other
-    /// logs.
+    /// Checks that the entries in a log agree with the log's summary, and with the same
+    /// entries in other logs.
     fn note_held(&mut self, place: Place, history: History, held: &Held) -> Verdict {
         let (group, state) = (&held.group, LogState::of(&held.group));
         let indexes = held.entries.iter().map(|entry| entry.index);
@@ -179,8 +181,8 @@ impl Logs {
     }
 }
 
-/// Records consecutive entries of a log. `before` is the term of the entry before them, if it is known.
-/// `durable_term` is the term that is certainly durable in the log.
+/// Records consecutive entries of a log. `before` is the term of the entry before them, if it is
+/// known. `durable_term` is the term that is certainly durable in the log.
 fn note_all(
     known: &mut Entries,
     place: Place,
@@ -207,8 +209,8 @@ fn note_all(
 }
 
 impl Journal {
-    /// Checks that the log that was found results from the first records up to some point, and that these
-    /// include all durable ones.
+    /// Checks that the recovered log results from a prefix of the records, and that this prefix
+    /// includes all durable ones.
     fn require(&self, place: Place, found: &BTreeMap<GroupId, LogState>) -> Verdict {
         let durable = |(group_id, log): (&GroupId, &GroupLog)| (*group_id, log.durable.clone());
         let mut expected: BTreeMap<GroupId, LogState> = self.groups.iter().map(durable).collect();
@@ -249,7 +251,7 @@ impl Journal {
     }
 }
 
-/// Whether a log holds only the first entries of a change.
+/// Whether a log holds only a prefix of the entries of a change.
 fn is_cut_within(state: &LogState, change: &Change, found: &LogState) -> bool {
     let Change::Entries { runs, last } = change else { return false };
     let first = runs.first().map_or(0, |run| run.index);

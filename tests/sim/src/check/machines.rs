@@ -1,4 +1,5 @@
-//! State machines: all get the same entries, in order and without a gap, and reach the same states.
+//! State Machine Safety: all state machines apply the same entries, in order and without gaps, and
+//! reach the same states.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,23 +20,23 @@ use crate::registers::Registers;
 pub struct Machines {
     groups: BTreeMap<History, Reference>,
     lives: BTreeMap<(Place, History), Life>,
-    /// The last index that the machines of a place ever reached.
+    /// The highest index that any state machine of a place has reached.
     reached: BTreeMap<(Place, History), Index>,
-    /// What machines have saved at each index: the hashes of all bytes.
+    /// The content hashes of the states saved at each index.
     saves: BTreeMap<(History, Index), BTreeSet<String>>,
 }
 
-/// The checks' own machine, which is always as far as the furthest other one.
+/// The reference state machine, which keeps up with the most advanced replica.
 #[derive(Default)]
 struct Reference {
     registers: Registers,
-    /// By index; `None` for entries that no machine gets.
+    /// By index; `None` for entries that are not passed to state machines.
     steps: Vec<Option<Step>>,
-    /// What it has applied.
+    /// The entries that it has applied.
     entries: Vec<AppliedEntry>,
 }
 
-/// What an entry does to a machine.
+/// The effect of an entry on a state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Step {
     term: Term,
@@ -44,7 +45,7 @@ struct Step {
     hash: u64,
 }
 
-/// A machine that runs.
+/// A running state machine.
 #[derive(Default)]
 struct Life {
     applied: Index,
@@ -57,7 +58,7 @@ impl Reference {
         *self.steps.get(index as usize)?
     }
 
-    /// The hash of the state after an entry; `None` if no machine can be at that index.
+    /// The hash of the state after an entry; `None` if no state machine can be at that index.
     fn hash(&self, applied: Index) -> Option<u64> {
         match applied {
             0 => Some(0),
@@ -80,7 +81,7 @@ impl Reference {
 }
 
 impl Machines {
-    /// The last index that a machine of a place ever reached.
+    /// The highest index that any state machine of a place has reached.
     pub fn reached(&self, place: Place, history: History) -> Index {
         self.reached.get(&(place, history)).copied().unwrap_or(0)
     }
@@ -89,7 +90,7 @@ impl Machines {
         self.lives.retain(|(of, _), _| *of != place);
     }
 
-    /// A history begins with the state that another one had at `kept`.
+    /// Starts a history with the state that `parent` had at `kept`.
     pub fn branch(&mut self, parent: History, history: History, kept: Index) {
         let mut reference = Reference::default();
         let entries = self.groups.entry(parent).or_default().entries.iter();
@@ -100,12 +101,12 @@ impl Machines {
         self.saves.extend(saves);
     }
 
-    /// The machine of this place lacks nothing of the beginning of a history.
+    /// Records that this place already has the initial state of a history.
     pub fn begins_with_state(&mut self, place: Place, history: History) {
         self.reached.entry((place, history)).or_default();
     }
 
-    /// Whether a machine of this place ever had a state of this history.
+    /// Whether a state machine of this place ever had a state of this history.
     pub fn had_state(&self, place: Place, history: History) -> bool {
         self.reached.contains_key(&(place, history))
     }
@@ -121,8 +122,8 @@ impl Machines {
         Ok(())
     }
 
-    /// A machine applied an entry, which is known to be committed. Returns whether it is the first one to do
-    /// so.
+    /// Called when a state machine has applied an entry that is known to be committed. Returns
+    /// whether it was the first to apply it.
     pub fn applied(
         &mut self,
         place: Place,
@@ -159,7 +160,7 @@ impl Machines {
         Ok(is_first)
     }
 
-    /// The state of a machine is saved.
+    /// Called when a state machine is saved.
     pub fn saved(
         &mut self,
         place: Place,
@@ -180,7 +181,8 @@ impl Machines {
         })
     }
 
-    /// What a machine is restored from must equal, byte for byte, what one of its group has saved at that index.
+    /// The restored data must equal, byte for byte, what some state machine of the group
+    /// saved at that index.
     pub fn was_saved(
         &self,
         place: Place,
@@ -197,7 +199,7 @@ impl Machines {
         })
     }
 
-    /// The state of a machine is replaced by a saved one.
+    /// Called when a state machine is restored from a saved state.
     pub fn restored(
         &mut self,
         place: Place,
@@ -224,8 +226,8 @@ impl Machines {
         let reached = self.reached.entry((place, history)).or_default();
         *reached = applied.max(*reached);
         if is_first {
-            // The machine is opening. Meanwhile a snapshot of another member may have arrived, which is
-            // restored next.
+            // The state machine is opening. Meanwhile a snapshot of another member may have
+            // arrived, which is restored next.
             return Ok(());
         }
         let unrestored = logs.current(place, history).and_then(|log| log.unrestored);
@@ -241,7 +243,7 @@ impl Machines {
     }
 }
 
-/// An entry between two others that machines must get.
+/// Finds an entry between two indexes that state machines must apply.
 fn lacking(
     history: History,
     after: Index,
@@ -254,8 +256,8 @@ fn lacking(
     shown.next()
 }
 
-/// Checks that an entry is the next one that a machine must get after another one, and that it is the one in
-/// the log.
+/// Checks that an entry is the next one that a state machine must apply, and that it
+/// matches the log.
 fn require_next(
     place: Place,
     history: History,

@@ -1,8 +1,8 @@
-//! The rules that must hold at every step of a world.
+//! The invariants that must hold at every step of a world.
 //!
-//! There is one file for each family of rules. They share what they know: `logs` knows what every log holds,
-//! `commits` what is committed, and `machines` what every state machine has applied. They keep that apart
-//! for each of a group's `histories`.
+//! There is one file for each family of rules. They share state: `logs` tracks the contents of
+//! every log, `commits` the committed entries, and `machines` what every state machine has applied.
+//! Each of a group's `histories` is tracked separately.
 
 use std::collections::BTreeSet;
 
@@ -79,14 +79,14 @@ impl Checks {
         Ok(())
     }
 
-    /// Nothing runs at this place any more.
+    /// Called when all groups at this place have stopped.
     fn all_ended(&mut self, place: Place) {
         self.elections.all_ended(place);
         self.commits.all_ended(place);
         self.machines.all_ended(place);
     }
 
-    /// A group at this place starts again, or has ended.
+    /// Called when a group at this place restarts or stops.
     fn ended(&mut self, place: Place, group_id: GroupId) {
         let history = self.histories.of(place, group_id);
         self.elections.ended(place, history);
@@ -144,7 +144,7 @@ impl Checks {
         })
     }
 
-    /// An initial member writes the first record of its log.
+    /// Called when an initial member writes the first record of its log.
     fn form(&mut self, place: Place, group_id: GroupId, at: Position, members: &[u8]) -> Verdict {
         let voters = electorate_in(members);
         let formed = self.histories.form(place, group_id, at, voters.clone())?;
@@ -169,7 +169,7 @@ impl Checks {
         });
     }
 
-    /// A history begins that lacks only what the log of this place lacks.
+    /// Starts a history that has exactly the entries in the log of this place.
     fn recovered(&mut self, place: Place, records: &[Record], held: &Held) -> Verdict {
         let group_id = held.group.group_id;
         let parent = self.histories.of(place, group_id);
@@ -311,7 +311,8 @@ impl Judge for Checks {
             }
             Observation::GrantsVote { place, group_id, term, to } => {
                 let history = self.histories.of(*place, *group_id);
-                // A vote that was overtaken by a later term has no record of its own. That term rules out a second vote just as well.
+                // A vote that was superseded by a later term has no record of its own. The later
+                // term prevents a second vote just as well.
                 if self.logs.durable_hard_state(*place, history).term > *term {
                     let vote = libraft::log::HardState { term: *term, vote: *to, commit: 0 };
                     self.elections.promised(*place, history, vote);

@@ -1,17 +1,17 @@
-//! Searches for an order of the operations on a register, with the algorithm of Wing and Gong and Lowe's
-//! improvement, which remembers the states that were tried.
+//! Searches for a linearization of the operations on a register, using the algorithm of Wing and
+//! Gong with Lowe's memoization of visited states.
 
 use std::collections::HashSet;
 
 use super::calls::Moment;
 use super::linearizability::Operation;
 
-/// Whether the operations can have taken effect one after the other, each at some moment between its call and
-/// its end.
+/// Whether the operations have a sequential order in which each takes effect between its call
+/// and its completion.
 pub fn exists(operations: &[Operation]) -> bool {
     let mut events = Events::new(operations);
     let mut happened = Happened(vec![0; operations.len().div_ceil(64)]);
-    // The states that were tried. The rest of the search depends on nothing else.
+    // The visited states. The rest of the search depends on nothing else.
     let mut tried = HashSet::new();
     let mut order: Vec<(usize, u64)> = Vec::new();
     let mut value = 0;
@@ -20,8 +20,8 @@ pub fn exists(operations: &[Operation]) -> bool {
         let number = event.operation;
         let operation = &operations[number];
         if event.is_end {
-            // This operation has ended, so it must have taken effect before this point: the last choice was
-            // wrong.
+            // This operation has completed, so it must have taken effect before this
+            // point: backtrack.
             let Some((last, before)) = order.pop() else { return false };
             happened.flip(last);
             value = before;
@@ -62,13 +62,13 @@ struct Event {
     is_end: bool,
 }
 
-/// Calls and ends of the operations that are not yet part of the order, sorted by time. It is a linked list,
-/// whose head is 0.
+/// Calls and ends of the operations that are not yet part of the order, sorted by time. It is a
+/// linked list, whose head is 0.
 struct Events {
     events: Vec<Event>,
     next: Vec<usize>,
     previous: Vec<usize>,
-    /// The places of the call and the end of each operation.
+    /// The list positions of each operation's call and end.
     places: Vec<[usize; 2]>,
 }
 
@@ -79,7 +79,7 @@ impl Events {
             sorted.push((operation.called, false, number));
             sorted.push((operation.ended.unwrap_or(Moment::MAX), true, number));
         }
-        // At the same moment calls come first, because such operations overlap.
+        // On a tie, calls sort first, because such operations overlap.
         sorted.sort_unstable();
         let mut places = vec![[0; 2]; operations.len()];
         for (place, (_, is_end, operation)) in sorted.iter().enumerate() {
@@ -118,7 +118,7 @@ impl Events {
         }
     }
 
-    /// Operations must be put back in the opposite order.
+    /// Operations must be reinserted in reverse order.
     fn put_back(&mut self, operation: usize) {
         for place in self.places[operation].into_iter().rev() {
             let (previous, next) = (self.previous[place], self.next[place]);

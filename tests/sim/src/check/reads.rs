@@ -1,8 +1,8 @@
 //! The contexts with which a leader confirms reads.
 //!
-//! An answer to a heartbeat confirms every read that was queued before the heartbeat's context. If a context is used again, an
-//! old answer confirms newer reads. That makes a read stale only when the leader was deposed at just that moment, so the cause is
-//! checked as well as the effect.
+//! A heartbeat response confirms every read that was queued before the heartbeat's context. If a
+//! context is reused, an old response confirms newer reads. That causes a stale read only if the
+//! leader was deposed at exactly that moment, so the cause is checked as well as the effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,8 @@ pub struct Reads {
 }
 
 impl Reads {
-    /// A leader repeats its newest context until that is confirmed, and never returns to an earlier one.
+    /// A leader repeats its newest context until that is confirmed, and never returns
+    /// to an earlier one.
     pub fn asked(&mut self, history: History, term: Term, to: RaftId, context: &Bytes) -> Verdict {
         let (last, all) = self.sent.entry((history, term, to)).or_default();
         if std::mem::replace(last, context.clone()) == context || all.insert(context.clone()) {

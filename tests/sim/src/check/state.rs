@@ -14,7 +14,7 @@ pub struct Position {
 /// A record, without the contents of entries.
 #[derive(Clone, Debug)]
 pub enum Change {
-    /// Where each term begins among the entries, and the last one.
+    /// The start of each term among the entries, and the last index.
     Entries {
         runs: Vec<Position>,
         last: Index,
@@ -77,10 +77,10 @@ impl Change {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogState {
     pub hard_state: HardState,
-    /// The entry before the first one that the log holds.
+    /// The entry before the first one in the log.
     pub compacted: Position,
     pub last: Index,
-    /// Where each term begins among the entries that are held.
+    /// The start of each term among the entries in the log.
     runs: Vec<Position>,
     membership_index: Index,
     membership: Bytes,

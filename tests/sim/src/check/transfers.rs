@@ -1,4 +1,4 @@
-//! Transfers of snapshots: what has arrived is not sent again.
+//! Snapshot transfers: a block that has arrived is not sent again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,24 +13,26 @@ use crate::observation::Place;
 #[derive(Default)]
 pub struct Transfers {
     arriving: BTreeMap<(Place, GroupId), Arriving>,
-    /// The last state that a replica has saved. It need not keep the blocks of one that is no newer.
+    /// The index of the last state that a replica saved. It need not keep the blocks of a snapshot
+    /// that is no newer.
     saved: BTreeMap<(Place, GroupId), Index>,
 }
 
-/// What has arrived of the last snapshot that was sent to a replica.
+/// The blocks received of the last snapshot sent to a replica.
 struct Arriving {
     snapshot: Uuid,
-    /// The last transfer of it.
+    /// The latest transfer of the snapshot.
     transfer: u64,
     blocks: BTreeSet<BlockHash>,
-    /// What had arrived before that transfer began.
+    /// The blocks received before that transfer began.
     before: BTreeSet<BlockHash>,
-    /// A block that this transfer has sent again. It may have arrived a moment before the last one was interrupted.
+    /// A block that this transfer has resent. It may have arrived just before the previous transfer
+    /// was interrupted.
     again: Option<BlockHash>,
 }
 
 impl Transfers {
-    /// A block has arrived as a whole.
+    /// Called when a complete block has arrived.
     pub fn arrived(&mut self, place: Place, transfer: u64, arrived: Arrived) -> Verdict {
         let Arrived { group_id, snapshot, index, block } = arrived;
         if self.saved.get(&(place, group_id)).is_some_and(|saved| index <= *saved) {
@@ -63,7 +65,7 @@ impl Transfers {
         }
     }
 
-    /// The replica has a newer state, so it need not keep what has arrived.
+    /// The replica has a newer state, so it need not keep the received blocks.
     pub fn saved(&mut self, place: Place, group_id: GroupId, index: Index) {
         self.arriving.remove(&(place, group_id));
         self.saved.insert((place, group_id), index);
@@ -74,7 +76,7 @@ impl Transfers {
         self.saved.remove(&(place, group_id));
     }
 
-    /// A fault may have taken blocks that had arrived.
+    /// A fault may have destroyed received blocks.
     pub fn may_be_lost(&mut self, place: Place) {
         self.arriving.retain(|(of, _), _| *of != place);
         self.saved.retain(|(of, _), _| *of != place);

@@ -144,8 +144,8 @@ fn at_the_end_nothing_waits_but_what_crashed() {
     breaks("completion", trial.complete(0, failed(Outcome::Unknown)));
 }
 
-/// Makes 20 swaps of one register, one after the other, and then a read that sees the value of the swap
-/// `saw`.
+/// Makes 20 swaps of one register, one after the other, and then a read that sees the value
+/// of the swap `saw`.
 fn read_after_swaps(saw: u64) -> Verdict {
     let mut trial = Trial::begun();
     trial.lead(1, 2);
@@ -194,7 +194,8 @@ fn a_swap_of_which_nobody_knows_happens_at_any_time_after_its_call() {
         trial.call(1, call, Operation::Read { key: 1 }).unwrap();
         trial.complete(call, value(saw, 2, 0))
     };
-    // The client's node crashes. The swap takes effect much later, and can be seen only from then on.
+    // The client's node crashes. The swap takes effect much later, and can be seen
+    // only from then on.
     let crashed = || {
         let mut trial = begun();
         trial.see(Observation::Crashed { place: place(1) }).unwrap();

@@ -71,7 +71,7 @@ fn a_new_configuration_counts_once_it_is_committed() {
     }
     trial.replicate(1, &[2, 3], &[change(2, 2, &[1, 4, 5])]);
     trial.commit(1, 2).unwrap();
-    // The configuration before it may still be in force at its leader, but not the one before that.
+    // The previous configuration may still be in effect on the leader, but not the one before that.
     trial.replicate(1, &[2, 3], &[change(3, 2, &[1, 4, 6])]);
     trial.commit(1, 3).unwrap();
     trial.replicate(1, &[2, 3], &[empty(4, 2)]);
@@ -90,7 +90,7 @@ fn a_commit_index_never_goes_back() {
     let (two, three) = (status(&trial, 2), status(&trial, 3));
     trial.says(2, &three).unwrap();
     breaks("commit index", trial.says(2, &two));
-    // A group that is started again may have to learn the commit index again.
+    // A restarted group may have to relearn the commit index.
     trial.says(3, &three).unwrap();
     trial.open_machine(3, 0).unwrap();
     trial.says(3, &two).unwrap();
@@ -182,7 +182,7 @@ fn the_voters_are_those_of_the_configuration_that_is_in_force() {
         status.applied_index = applied_index;
         trial.says_with(2, &status, [voters.to_vec(), vec![]])
     };
-    // Until the change is applied, the configuration before it may still be in force.
+    // Until the change is applied, the previous configuration may still be in effect.
     says(0, &[3, 2, 1]).unwrap();
     says(0, &[2, 1]).unwrap();
     says(2, &[2, 1]).unwrap();

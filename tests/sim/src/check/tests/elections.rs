@@ -85,7 +85,7 @@ fn a_term_never_goes_back_while_a_replica_runs_nor_below_what_is_durable() {
     trial.says(3, &fifth).unwrap();
     breaks("term", trial.says(3, &fourth));
 
-    // When the group starts again, it may forget a term that it only reported, but not a durable one.
+    // After a restart, the group may forget a term that it only reported, but not a durable one.
     let mut trial = Trial::begun();
     trial.says(3, &fifth).unwrap();
     trial.vote(3, 4, 1).unwrap();

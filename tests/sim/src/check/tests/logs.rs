@@ -113,8 +113,8 @@ fn groups_of_a_node_lose_what_was_appended_from_the_same_point_on() {
         };
         [held, Held { group, entries: Vec::new() }]
     };
-    // The record of the second group follows the entry of the first one, so it cannot be there without that
-    // entry.
+    // The record of the second group follows the entry of the first, so it cannot survive
+    // without that entry.
     let mut trial = Trial::begun();
     trial.append(3, &[empty(2, 2)]).unwrap();
     second(&mut trial, 100).unwrap();

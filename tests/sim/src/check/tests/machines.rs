@@ -5,8 +5,8 @@ use super::*;
 use crate::observation::Operation;
 use crate::registers::Payload;
 
-/// Entries 2 and 4 belong to the library. Entries 3, 5 and 6 are swaps of the calls 0 to 2. Node 1 has
-/// applied all of them.
+/// Entries 2 and 4 belong to the library. Entries 3, 5 and 6 are swaps of the calls 0 to 2. Node 1
+/// has applied all of them.
 fn begun() -> Trial {
     let mut trial = Trial::begun();
     for call in 0..3 {
@@ -145,7 +145,7 @@ fn a_machine_that_was_used_is_not_restored_to_what_was_before() {
     breaks("snapshot", trial.restored(2, 3, early));
     trial.restored(2, 6, late).unwrap();
     breaks("snapshot", trial.restored(2, 3, early));
-    // An on-disk machine may be ahead of the snapshot from which it must be restored.
+    // An on-disk state machine may be ahead of the snapshot from which it must be restored.
     trial.open_machine(2, 6).unwrap();
     trial.restored(2, 3, early).unwrap();
 }

@@ -1,4 +1,4 @@
-//! For every rule: a history that keeps it, and one that breaks only this rule.
+//! For every rule, one history that satisfies it and one that violates only that rule.
 
 use super::*;
 
@@ -13,7 +13,7 @@ mod trial;
 
 use trial::{entry, place, Trial, GROUP};
 
-/// Checks that the last step of a history breaks exactly this rule.
+/// Checks that the last step of a history violates exactly this rule.
 fn breaks(rule: &str, verdict: Verdict) {
     match verdict {
         Err(violation) => assert_eq!(violation.rule, rule, "{}", violation.what),

@@ -1,5 +1,5 @@
-//! A small world, which reports its steps to the checks: three places, and one group with an in-memory
-//! machine on each.
+//! A small world, which reports its steps to the checks: three places, and one group with an
+//! in-memory state machine on each.
 
 use std::collections::BTreeMap;
 
@@ -70,7 +70,7 @@ struct Node {
     registers: Registers,
 }
 
-/// The hash of the bytes that a machine writes if its state has this one.
+/// The content hash of a saved state whose state hash is `hash`.
 pub fn content(hash: u64) -> String {
     format!("{hash:x}")
 }
@@ -158,7 +158,7 @@ impl Trial {
         self.record(node, Record::HardState(HardState { term, vote, commit }))
     }
 
-    /// Makes everything durable that a node has appended.
+    /// Makes all of a node's appended records durable.
     pub fn sync(&mut self, node: u64) {
         let lsn = self.node(node).lsn;
         self.see(Observation::Durable { place: place(node), lsn }).unwrap();
@@ -224,7 +224,7 @@ impl Trial {
         self.see(Observation::MachineOpened { place, group_id, kind, applied })
     }
 
-    /// A node's machine applies an entry of its log correctly, and is saved.
+    /// A node's state machine applies an entry of its log correctly, and is saved.
     pub fn apply(&mut self, node: u64, index: Index) -> Verdict {
         let entry = self.node(node).entries[&index].clone();
         let (_, id_bytes) = ProposalId::read(&entry.data).unwrap();
@@ -241,7 +241,7 @@ impl Trial {
         self.see(Observation::Applied { place, group_id, entry, result, hash })
     }
 
-    /// The state of a node's machine after the last entry that it applied correctly.
+    /// The state of a node's state machine after the last entry that it applied correctly.
     pub fn registers(&self, node: u64) -> &Registers {
         &self.nodes[&node].registers
     }
@@ -265,8 +265,8 @@ impl Trial {
         self.see(Observation::Completed { call, answer })
     }
 
-    /// A complete swap: from its call at the leader to its completion, with the entry on all disks and in the
-    /// leader's machine.
+    /// A complete swap: from its call at the leader to its completion, with the entry on all disks
+    /// and in the leader's state machine.
     pub fn swap(&mut self, leader: u64, call: CallId, key: u8, value: u64) {
         let term = self.node(leader).hard_state.term;
         let index = self.node(leader).entries.keys().max().map_or(2, |index| index + 1);
