@@ -1,5 +1,5 @@
-//! How the program's callbacks behave in a world: fast or slow, answering at once or later, calling the
-//! library, failing.
+//! How the application's callbacks behave in a world: fast or slow, synchronous or deferred,
+//! reentrant, failing.
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use crate::random::Random;
 use crate::settings::Fault;
 use crate::system::sleep;
 
-/// How often something happens: once in this many times, or never for 0.
+/// Frequencies: each behaviour occurs once in this many calls, or never if 0.
 #[derive(Clone, Debug, Default)]
 pub struct Behaviour {
     pub slow_once_in: u64,
     pub failing_once_in: u64,
     pub pending_once_in: u64,
     pub reentrant_once_in: u64,
-    /// `apply` does not fail at the command that makes it fail elsewhere.
+    /// `apply` succeeds on the poisoned command that makes it fail on other nodes.
     pub applies_poison: bool,
 }
 
@@ -66,7 +66,7 @@ impl Behaviour {
         !life.is_over() && Behaviour::draw(life, self.reentrant_once_in, "re-entrant calls")
     }
 
-    /// How long it takes until a request is answered; `None` if it is answered at once.
+    /// The delay until a request is answered; `None` if it is answered immediately.
     pub fn answers_after(&self, life: &Life) -> Option<Time> {
         let pending = Behaviour::draw(life, self.pending_once_in, "pending callbacks");
         pending.then(|| life.hub.core().random.skewed(1, 1_000) * MS / 2)
@@ -78,9 +78,9 @@ impl Behaviour {
 pub struct MachineShape {
     pub kind: MachineKind,
     pub quick: bool,
-    /// The size of the padding that a saved state has behind the registers.
+    /// The size of the padding after the registers in a saved state.
     pub padding: usize,
-    /// Each save writes some bytes that no other one writes, although the state is the same.
+    /// Each save writes some unique bytes, even if the state is the same.
     pub varies: bool,
     /// A state that is streamed begins with this much filler: see `large_state.rs`.
     pub filler_mib: u64,

@@ -1,5 +1,5 @@
-//! The calls of a world: those of the clients, one after the other, and those that the program's callbacks
-//! make.
+//! The calls in a world: the sequential calls of clients, and those made from the
+//! application's callbacks.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -17,12 +17,12 @@ use crate::observation::{Answer, CallId, Observation, Operation};
 use crate::random::Random;
 use crate::registers::Payload;
 
-/// The registers that are in use.
+/// The number of registers in use.
 const KEYS: u64 = 5;
-/// The ids of clients for calls that callbacks make begin at this number.
+/// The first client id for calls made from callbacks.
 const CALLBACK_CLIENTS: u64 = 1 << 32;
 
-/// A group that runs in one life of a node, with the registers of its machine.
+/// A group in one run of a node, with the registers of its state machine.
 #[derive(Clone)]
 pub struct Running {
     pub group: Group,
@@ -36,11 +36,12 @@ pub struct Running {
 pub struct Load {
     /// The longest time between two calls of a client.
     pause_max_ms: u64,
-    /// So many of ten calls are reads.
+    /// The number of reads in every ten calls.
     reads: u64,
-    /// A client waits for the end of a call before it makes the next one. Then all clients soon wait at a node that hangs.
+    /// A client waits for each call to complete before it makes the next. All clients then soon
+    /// block on a node that hangs.
     waits: bool,
-    /// Most proposals take a block of the journal or two, so that many barriers are written in pieces.
+    /// Most proposals fill one or two journal blocks, so that many barriers are written in pieces.
     is_heavy: bool,
 }
 
@@ -55,12 +56,12 @@ impl Load {
 /// A call of the operator.
 pub struct Call {
     pub what: &'static str,
-    /// `None` if it takes as long as its work does.
+    /// `None` if the call has no time limit.
     pub timeout: Option<Time>,
     pub done: Done,
 }
 
-/// When a call must have ended, in the running time of its node.
+/// The deadline of a call, in the running time of its node.
 struct Deadline {
     life: Life,
     group_id: GroupId,
@@ -72,8 +73,7 @@ struct Table {
     running: BTreeMap<(LifeId, GroupId), Running>,
     next_call: CallId,
     next_value: u64,
-    /// Calls that have not completed: the life of the node in which they were made, and the client that
-    /// waits.
+    /// Pending calls, each with the run of the node in which it was made and the waiting client.
     pending: BTreeMap<CallId, (LifeId, Option<usize>)>,
     deadlines: BTreeMap<CallId, Deadline>,
     /// When a swap of a group was last acknowledged.
@@ -111,7 +111,7 @@ impl Caller {
         lock(&self.table).running.remove(&(life, group_id))
     }
 
-    /// Drops the handles of the groups of a life that is about to end.
+    /// Drops the group handles of a run that is about to end.
     pub fn forget_groups(&self, life: LifeId) {
         let mut table = lock(&self.table);
         let groups = std::mem::take(&mut table.running).into_iter();
@@ -122,7 +122,7 @@ impl Caller {
         drop(gone);
     }
 
-    /// A life has ended, so its clients stop waiting.
+    /// Called when a run of a node has ended. Its clients stop waiting.
     pub fn life_over(&self, life: LifeId) {
         self.forget_groups(life);
         let mut table = lock(&self.table);
@@ -144,7 +144,7 @@ impl Caller {
         lock(&self.table).written_at.get(&group_id).copied().unwrap_or(0)
     }
 
-    /// Reports a call that has outlived its timeout, in a group that runs on a node that `serves`.
+    /// Reports a call that has exceeded its timeout, in a group that runs on a node that `serves`.
     pub fn overdue(&self, serves: impl Fn(usize) -> bool) -> Option<String> {
         let Table { deadlines, pending, running, .. } = &mut *lock(&self.table);
         deadlines.retain(|call, _| pending.contains_key(call));
@@ -166,7 +166,7 @@ impl Caller {
         lock(&self.table).deadlines.insert(call, Deadline { life: life.clone(), group_id, at });
     }
 
-    /// Lets a client make its next call after a while.
+    /// Schedules a client's next call.
     fn next_turn_of(&self, client: Option<usize>) {
         let Some(client) = client else { return };
         let mut core = self.hub.core();
@@ -194,8 +194,8 @@ impl Caller {
             self.set_timeout(call, life, group_id, timeout);
         }
         let place = life.place;
-        // The calls of a batch overlap, but a client makes only one call at a time. So each call counts as
-        // another client's.
+        // The calls of a batch overlap, but a client makes only one call at a time. So each call
+        // counts as another client's.
         let client = client.map_or(CALLBACK_CLIENTS + call, |client| client as u64);
         self.hub.count("calls");
         life.tell(move |see| {
@@ -232,7 +232,7 @@ impl Caller {
         });
     }
 
-    /// A call has completed. After the end of its life, no client gets the result.
+    /// Handles a completed call. If the node's run has ended, no client gets the result.
     fn completed(&self, life: &Life, call: CallId, answer: Answer) -> bool {
         if life.is_over() {
             return false;
@@ -312,7 +312,7 @@ impl Caller {
         self.swap_padded(life, group_id, client, done, self.drawn_padding())
     }
 
-    /// Does the same with additional padding in the proposal.
+    /// Like `swap`, with additional padding in the proposal.
     pub fn swap_padded(
         &self,
         life: &Life,
@@ -357,7 +357,7 @@ impl Caller {
         let count = 2 + self.draw(8) as usize;
         let (mut calls, mut data, mut offsets) = (Vec::new(), Vec::new(), vec![0]);
         for position in 0..count {
-            // The client goes on when the last swap has completed.
+            // The client continues when the last swap has completed.
             let waits = client.filter(|_| position + 1 == count);
             let (call, payload) = self.begin_swap(life, group_id, None, self.drawn_padding());
             lock(&self.table).pending.insert(call, (life.id, waits));
@@ -441,20 +441,20 @@ impl Caller {
         }
     }
 
-    /// Makes a call from inside a callback of the program.
+    /// Makes a call from inside an application callback.
     pub fn call_back(&self, life: &Life, group_id: GroupId) {
         match self.draw(3) {
             0 => drop(self.swap(life, group_id, None, None)),
             1 => drop(self.read(life, group_id, None, None)),
             _ => {
                 let Some(running) = self.running(life.id, group_id) else { return };
-                // Their results do not matter here. They only must not block.
+                // The results do not matter here; the calls just must not block.
                 drop((running.group.status(), running.group.members()));
             }
         }
     }
 
-    /// Makes the next call of a client, to a group that runs in this life.
+    /// Makes a client's next call, to a group in this run of the node.
     pub fn next_call(&self, life: &Life, group_id: GroupId, client: usize) {
         let waiting = self.load.waits.then_some(client);
         match self.draw(10) {

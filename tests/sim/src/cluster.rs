@@ -1,4 +1,4 @@
-//! The lives of nodes: they open, run, close and crash.
+//! The lifecycle of nodes: open, run, close and crash.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -25,10 +25,10 @@ use crate::world::World;
 
 pub const CLUSTER: &str = "simulated";
 const FRAME_BYTES_MAX: usize = 4 << 20;
-/// Small, so that the snapshots of a world have many.
+/// Small, so that snapshots consist of many blocks.
 const BLOCK_SIZES: BlockSizes =
     BlockSizes { bytes_min: 512, bytes_average: 2048, bytes_max: 8192, chunk_bytes: 128 };
-/// How long the production code's worker waits for a barrier before the standby thread steps in.
+/// How long the production code's worker waits for a barrier before the standby thread takes over.
 const STANDBY_AFTER: Time = 20 * MS;
 /// More threads for state machines than a world has groups.
 const APPLY_THREADS_MAX: usize = 8;
@@ -137,7 +137,8 @@ impl World {
         })
     }
 
-    /// A node could not be opened. That is right only if its files were damaged, or if its disk is full.
+    /// Handles a failure to open a node, which is legitimate only if its files were damaged or
+    /// its disk is full.
     fn not_opened(&mut self, node: usize, error: &Error) {
         self.hub.note(|| format!("node {} does not open: {error}", node + 1));
         match error.code {
@@ -219,8 +220,8 @@ impl World {
         let mut core = self.hub.core();
         let drawn = core.random.skewed(20, longest);
         let length = if hangs { 3600 * SECOND } else { drawn };
-        // The data is written either at the beginning or at the end of the barrier. So a crash in between
-        // leaves all of it, or nothing.
+        // The data is written either at the start or at the end of the barrier, so a crash in
+        // between leaves all of it or none.
         let at_once = core.random.once_in(2);
         let standby_from = core.now + STANDBY_AFTER;
         core.after(length, Event::BarrierEnd { node, life });
@@ -258,7 +259,7 @@ impl World {
     pub fn pump(&mut self, node: usize) {
         let threads = match self.nodes[node].machines_are_stuck {
             true => 0,
-            // The node starts more threads when machines wait for a storage.
+            // The node starts more threads when state machines wait for a storage.
             false if self.nodes[node].storage.is_some() => APPLY_THREADS_MAX,
             false => self.nodes[node].options.apply_threads as usize,
         };
@@ -287,7 +288,7 @@ impl World {
         }
     }
 
-    /// Continues a task of a node.
+    /// Resumes a task of a node.
     pub fn go_on(&mut self, pause: Pause) {
         let Some((node, life)) = self.tasks.owner(pause.task) else { return };
         let ended = self.tasks.resume(pause);
@@ -344,8 +345,8 @@ impl World {
         self.hub.core().after(reopen_after, Event::Open { node });
     }
 
-    /// The log could not be closed. That is right only if the node was out of service, or if its disk has
-    /// just failed.
+    /// Handles a failure to close the log, which is legitimate only if the node was out of service
+    /// or its disk has just failed.
     fn end_failed(&self, node: usize, failed: bool, error: &Error) {
         self.hub.note(|| format!("node {} did not close its log: {error}", node + 1));
         if !failed && !matches!(error.code, Code::Io | Code::NoSpace | Code::StorageFailed) {
@@ -354,7 +355,7 @@ impl World {
         }
     }
 
-    /// The process of a node dies, or its machine loses power.
+    /// Kills the process of a node, or cuts its host's power.
     pub fn crash(&mut self, node: usize, power: bool, reopen_after: Time) {
         let Some(running) = self.nodes[node].running.take() else { return };
         let Running { life, stepped, barrier, .. } = running;
@@ -388,7 +389,7 @@ impl World {
         self.hub.core().after(reopen_after, Event::Open { node });
     }
 
-    /// A life has ended. Its remaining tasks run to their end, but no longer affect the world.
+    /// Ends a run of a node. Its remaining tasks run to completion, but no longer affect the world.
     fn over(&mut self, node: usize, life: LifeId) {
         self.hub.core().set_life(node, 0);
         self.forget_tasks(life);
@@ -410,15 +411,15 @@ impl World {
         }
     }
 
-    /// A fault may take blocks of snapshots that have arrived at a node. If it `lasts`, it may also take those that arrive until
-    /// the next call of this.
+    /// Reports that a fault may destroy snapshot blocks that a node has received. If it `lasts`,
+    /// this includes blocks that arrive until the next call.
     pub fn may_lose_blocks(&mut self, node: usize, lasts: bool) {
         self.hub.core().nodes[node].may_lose_blocks = lasts;
         let place = self.nodes[node].place();
         self.hub.tell(move |see| see(&Observation::BlocksMayBeLost { place }));
     }
 
-    /// From now on, nothing that was durable in a node's directory has to be there.
+    /// Marks a node's directory as lost: its durable data no longer has to survive.
     pub fn lose(&mut self, node: usize) {
         let place = self.nodes[node].place();
         if self.lost.insert(place) {

@@ -1,4 +1,4 @@
-//! The program `sim`.
+//! The `sim` program.
 
 use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
@@ -17,10 +17,10 @@ sim --seed N [--steps K] [--without KIND,KIND] [--quiet]            one world, w
 sim --seeds A..B [--steps K] [--without KIND,KIND] [--failures N]   many worlds, on all cores
 sim --seed N --state-mib M [--quiet]                                a state of this size goes to a new member
 sim --long [--minutes M] [--steps K]                                worlds until stopped, or for so long";
-/// If many worlds fail, smaller ones are searched only for this many of them.
+/// The maximum number of failed worlds to minimise.
 const MINIMISED: usize = 3;
 
-/// The arguments of the command line.
+/// The command-line arguments.
 struct Order {
     seeds: Range<u64>,
     steps: u64,
@@ -134,7 +134,7 @@ fn show_many(order: &Order) -> ExitCode {
     exit_code(sum.failed.is_empty())
 }
 
-/// Looks for a smaller world that breaks the same rule, and prints the command that runs it.
+/// Searches for a smaller world that violates the same rule, and prints the command that runs it.
 fn show_smaller(report: &Report) {
     let smaller = Report { settings: minimise(report), ..report.clone() };
     let rule = report.violation.as_ref().map_or("", |violation| violation.rule);
@@ -147,7 +147,7 @@ fn tell(report: &Report) {
     }
 }
 
-/// Shows the progress: often and in place on a terminal, now and then as a line in a file.
+/// Shows progress: frequently and in place on a terminal, as occasional lines in a file.
 fn progress(sum: &Sum, begun: Instant) {
     let mut errors = std::io::stderr().lock();
     let (every, end) = if errors.is_terminal() { (20, '\r') } else { (1_000, '\n') };

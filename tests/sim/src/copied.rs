@@ -1,8 +1,8 @@
-//! Runs a copy of a node's directory beside the original, in a world that is healed.
+//! Runs a copy of a node's directory alongside the original, in a healed world.
 //!
-//! The copy has the name and the votes of the original, so no node that is connected to the original may
-//! accept it. For the checks the copy is a separate node that votes nowhere: whatever it achieves in a group
-//! lacks a quorum.
+//! The copy has the identity and the votes of the original, so no node that is connected to the
+//! original may accept it. The checks treat the copy as a separate node that is not a voter, so
+//! anything it achieves in a group lacks a quorum.
 
 use libraft::error::Code;
 use libraft::NodeStatus;
@@ -18,9 +18,10 @@ use crate::world::World;
 const TRIES_FOR: u64 = 5 * SECOND;
 
 impl World {
-    /// Runs a copy of a node beside it. All nodes must refuse the copy, and all others must serve.
+    /// Runs a copy alongside a node. All nodes must refuse the copy, and all but the copy
+    /// must keep serving.
     pub fn run_beside(&mut self, original: usize, judge: &mut dyn Judge) {
-        // By then all nodes have met, and what they know of each other is durable.
+        // By then all nodes have connected, and their records of each other are durable.
         let settled_at = self.now() + SETTLED_AFTER;
         let demands: [&Demand<'_>; 2] =
             [&|world| world.not_yet(settled_at), &|world| world.not_at_rest()];
@@ -42,23 +43,23 @@ impl World {
         self.demand(&demands, until + 60 * SECOND, judge);
     }
 
-    /// Whether a node is the only voter of a group. Its copy elects itself, and no node can notice before the
-    /// two meet.
+    /// Whether a node is the only voter of a group. Its copy elects itself, which is undetectable
+    /// until the two connect.
     fn votes_alone(&self, node: usize) -> bool {
         let place = self.nodes[node].place();
         let mut views = self.nodes.iter().flat_map(|node| node.views.values());
         views.any(|view| view.has_lone_voter(place))
     }
 
-    /// Copies the directory of a node, and opens the copy at another address. Returns the number of the new
-    /// node, and whether the copy is an older one. An older copy is refused like a directory that was put
-    /// back.
+    /// Copies the directory of a node, and opens the copy at another address. Returns the number of
+    /// the new node, and whether the copy is an older one. An older copy is refused like a
+    /// rolled-back directory.
     fn copy(&mut self, original: usize) -> (usize, bool) {
         let known = &self.nodes[original];
         let now = known.stores.iter().map(|(id, store)| (*id, store.after_crash(None))).collect();
         let mut copied = (known.disk.image(), now);
-        // If the node was once the only voter of a group, an old copy of it may elect itself. No node can
-        // notice that before the two meet.
+        // If the node was once the only voter of a group, an old copy of it may elect itself. That
+        // is undetectable until the two connect.
         let old = known.image.as_ref().filter(|_| !known.has_voted_alone);
         let old = old.filter(|_| self.random.once_in(2));
         let is_old = old.is_some();
@@ -106,7 +107,7 @@ impl World {
         self.nodes[node].running.as_ref()?.node.status().ok()
     }
 
-    /// Reports a node that was down a moment ago. It could meet the copy before the original.
+    /// Reports a node that was down recently. It could connect to the copy before the original.
     fn not_at_rest(&mut self) -> Option<String> {
         let now = self.now();
         let restless =

@@ -1,4 +1,4 @@
-//! Counts what happens in a world, which shows whether the world does anything at all.
+//! Event counters, which show whether a world exercises anything at all.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -33,7 +33,7 @@ impl Counters {
         }
     }
 
-    /// Counts once what has happened in another world, however often.
+    /// Adds one for each event that occurred in another world, however often it did.
     pub fn count_each(&mut self, other: &Counters) {
         other.0.keys().for_each(|what| self.count(what));
     }

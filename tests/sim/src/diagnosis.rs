@@ -1,4 +1,4 @@
-//! Compares what nodes say about their health with what the world knows.
+//! Compares the health that nodes report with the ground truth.
 
 use libraft::ids::GroupId;
 use libraft::{Code, GroupStatus, MemberRole, Role};
@@ -9,11 +9,12 @@ use crate::observation::{Judge, Violation};
 use crate::truth::place_of;
 use crate::world::World;
 
-/// A machine that fails may have been handed so many entries beyond those that it has applied.
+/// A failing state machine may have been given this many entries beyond those it applied.
 const BATCH_ENTRIES: u64 = 10;
 
 impl World {
-    /// A healthy node can take the place of another one. So in every group it is a member, and the only one of its node.
+    /// A healthy node can replace another one, so in every group it must be a member, and its
+    /// node's only one.
     pub fn require_honest_health(&self, node: usize) {
         let Some(running) = &self.nodes[node].running else { return };
         if !running.node.health().is_ok_and(|health| health.healthy) {
@@ -36,7 +37,8 @@ impl World {
         }
     }
 
-    /// Where a group has several formations, they get time to meet before the operator does away with all but one.
+    /// If a group has several formations, gives them time to discover each other before the
+    /// operator removes all but one.
     pub fn let_formations_meet(&mut self, judge: &mut dyn Judge) {
         if (0..self.groups.len()).any(|group| self.in_other_formation(group).is_some()) {
             self.hub.count("formations that meet");
@@ -88,7 +90,8 @@ impl World {
         })
     }
 
-    /// Reports a member that is not healthy, or that does not know how many failures its group tolerates, although nothing is wrong.
+    /// Reports a member that is not healthy, or that does not know how many failures its group
+    /// tolerates, although nothing is wrong.
     pub fn not_healthy(&self) -> Option<String> {
         (0..self.groups.len()).find_map(|group| {
             let group_id = self.groups[group].options.group_id;
@@ -102,7 +105,8 @@ impl World {
         })
     }
 
-    /// Reports what members say wrongly about ill ones, or do wrongly to them. They have `known` of them since then.
+    /// Reports members that misjudge or mishandle faulty members, which they have known
+    /// about since `known`.
     pub fn not_diagnosed(&self, ward: &Ward, known: Time) -> Option<String> {
         ward.serving().find_map(|(group_id, _)| {
             self.member_nodes(group_id).ok()?.into_iter().find_map(|node| {
@@ -127,7 +131,7 @@ impl World {
     ) -> Option<&'static str> {
         let group = status.group_id as usize - 1;
         let has_no_machine = match illness {
-            // A quick machine applies on the event loop, which is not stuck.
+            // A quick state machine applies on the event loop, which is not stuck.
             Illness::StuckMachines => !self.groups[group].shape.quick,
             _ => matches!(illness, Illness::FailedMachines | Illness::Opening),
         };
@@ -149,7 +153,8 @@ impl World {
         }
     }
 
-    /// Whether a log is more than twice as long as the options allow, and a healthy majority has left its beginning behind.
+    /// Whether a log is more than twice as long as the options allow, although a healthy majority
+    /// has advanced past its start.
     fn keeps_useless_log(&self, status: &GroupStatus, ward: &Ward) -> bool {
         let (group, failed_at) =
             (status.group_id as usize - 1, status.applied_index + BATCH_ENTRIES);
@@ -178,7 +183,7 @@ impl World {
         }
     }
 
-    /// How many more voters than a majority may still store entries.
+    /// How many voters beyond a majority can still store entries.
     fn spare_voters(&self, group_id: GroupId, ward: &Ward) -> u64 {
         let voters = self.voters(group_id as usize - 1);
         let stores_nothing = |voter: &&usize| {

@@ -1,4 +1,4 @@
-//! A folder of a node's disk: the core's disk in memory, with every change recorded in the trace.
+//! A folder on a node's disk: the core's in-memory disk, with every change recorded in the trace.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The events that are still to happen in a world, in the order of simulated time.
+//! The pending events of a world, ordered by simulated time.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,17 @@ pub type Time = u64;
 pub const MS: Time = 1_000;
 pub const SECOND: Time = 1_000_000;
 
-/// One opening of a node. A number is never used twice in a world, and 0 means none.
+/// Identifies a *life*: one run of a node, from open to close or crash. Ids are never reused in a
+/// world, and 0 means none.
 pub type LifeId = u64;
 
-/// Something that happens to one life of a node, or to the world.
+/// An event for one run of a node, or for the world.
 pub enum Event {
     /// The event loop of a node runs one turn. Only the newest number counts.
     Turn { node: usize, life: LifeId, number: u64 },
     /// The barrier that runs on a node has ended.
     BarrierEnd { node: usize, life: LifeId },
-    /// A task of a node continues: see [`crate::tasks`].
+    /// A task of a node resumes: see [`crate::tasks`].
     Task { task: u64, wait: u64 },
     /// Something arrives at a node.
     Arrival { node: usize, life: LifeId, arrival: Arrival },
@@ -28,21 +29,21 @@ pub enum Event {
     Chunk { pipe: u64, side: usize, bytes: Vec<u8> },
     /// A pipe breaks, at both ends.
     CutPipe { pipe: u64 },
-    /// A state machine or a completion does something that it has postponed.
+    /// A state machine or a completion runs deferred work.
     Later { node: usize, life: LifeId, body: Box<dyn FnOnce() + Send> },
     /// A client makes its next call.
     Client { client: usize },
-    /// The operator of a group does the next thing.
+    /// The operator of a group takes the next action.
     Operator { group: usize },
     /// The next fault begins.
     Trouble,
     /// A fault hits a node that has reached a short-lived state.
     Strike { moment: Moment, node: usize },
-    /// The next fault of a storage of the program begins.
+    /// The next fault of an application storage begins.
     StorageTrouble,
-    /// A fault that lasted for a while ends.
+    /// A temporary fault ends.
     Relief(Relief),
-    /// A node that was down comes back.
+    /// A node that was down restarts.
     Open { node: usize },
     /// A group starts on a node, for the first time or again.
     StartGroup { node: usize, life: LifeId, group: usize },
@@ -60,7 +61,7 @@ pub enum Relief {
     Clock {
         node: usize,
     },
-    /// The copy of a running node's directory is put back.
+    /// The copy of a running node's directory is restored.
     Backup {
         node: usize,
     },
@@ -79,7 +80,7 @@ pub enum Relief {
     },
 }
 
-/// Events by time. Events of the same moment are in the order in which they were added.
+/// Events ordered by time, with ties in insertion order.
 #[derive(Default)]
 pub struct Queue {
     events: BTreeMap<(Time, u64), Event>,

@@ -1,4 +1,4 @@
-//! The faults of nodes, links, disks and clocks: how they begin, and how they end.
+//! Starts and ends faults of nodes, links, disks and clocks.
 
 use crate::event::{Event, Relief, Time, MS, SECOND};
 use crate::network::{Link, Weather};
@@ -6,7 +6,7 @@ use crate::settings::{Family, Fault};
 use crate::world::{World, BARRIER_MAX};
 
 impl World {
-    /// Decides what the network does to messages all the time.
+    /// Chooses the network's permanent message faults.
     pub fn set_weather(&mut self) {
         let often = [10, 30, 100, 300];
         let mut drawn = || self.random.pick(&often).copied().unwrap_or(100);
@@ -95,7 +95,8 @@ impl World {
         *end = until.max(*end);
     }
 
-    /// The process stands still. What is sent to it meanwhile arrives afterwards, on each connection at its own pace.
+    /// Pauses the process. Messages sent to it meanwhile arrive afterwards, at a different pace on
+    /// each connection.
     fn pause(&mut self, node: usize, lasts: Time) {
         let mut core = self.hub.core();
         let now = core.now;
@@ -143,7 +144,7 @@ impl World {
         known.disk.fail_writes(false);
         known.disk.fail_syncs(false);
         known.disk.set_capacity(None);
-        // A storage of the program may still be out of order.
+        // An application storage may still be failing.
         if known.storage.is_none() || self.healing {
             self.may_lose_blocks(node, false);
         }
@@ -166,7 +167,7 @@ impl World {
         self.crash(node, power, lasts);
     }
 
-    /// Closes a node in order. Returns whether the close could begin.
+    /// Closes a node gracefully. Returns whether the close could begin.
     pub fn close(&mut self, node: usize, reopen_after: Time) -> bool {
         let known = &mut self.nodes[node];
         if !known.serves() {
@@ -175,7 +176,7 @@ impl World {
         let Some(running) = &mut known.running else { return false };
         running.reopen_after = reopen_after;
         self.hub.core().nodes[node].is_closing = true;
-        // The callback does nothing, because the world sees the end by itself.
+        // The callback does nothing, because the world detects the close itself.
         running.node.close_async(Box::new(|_| {}));
         true
     }
@@ -254,7 +255,7 @@ impl World {
         core.turn_at(node, now);
     }
 
-    /// Flips a bit in a file of a node that was closed in order.
+    /// Flips a bit in a file of a node that was closed gracefully.
     pub fn flip_bit(&mut self, node: usize) {
         if !std::mem::take(&mut self.nodes[node].flip) || !self.can_lose(node) {
             return;

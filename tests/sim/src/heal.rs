@@ -19,11 +19,11 @@ use crate::world::World;
 
 /// How long a healed world may take until every group has made progress.
 pub const PROGRESS_WITHIN: Time = 300 * SECOND;
-/// How large the swaps beside an ill node are.
+/// The size of the swaps proposed while a node is faulty.
 const PADDING_BESIDE: usize = 12_000;
 /// How many calls of one probe may be pending.
 const UNDERWAY_MAX: u64 = 2;
-/// This long after a membership change, its end is durable everywhere.
+/// This long after a membership change, its completion is durable on all nodes.
 pub const SETTLED_AFTER: Time = 3 * SECOND;
 /// How many events happen between two checks.
 const LOOK_EVERY: u64 = 100;
@@ -36,7 +36,7 @@ struct Probed {
     swaps: u64,
     reads: u64,
     underway: u64,
-    /// The life of the node in which these calls were made. Calls of an earlier life ended with it.
+    /// The run of the node in which these calls were made. Calls from an earlier run ended with it.
     life: Option<LifeId>,
 }
 
@@ -51,7 +51,7 @@ impl Probe {
     }
 }
 
-/// A condition that a healed world must reach. Returns what is still missing, if anything is.
+/// A condition that a healed world must reach. Returns what is still unmet, if anything.
 pub type Demand<'a> = dyn Fn(&mut World) -> Option<String> + 'a;
 
 impl World {
@@ -94,7 +94,8 @@ impl World {
         self.nodes.iter().map(|_| self.groups.iter().map(|_| Probe::new(1)).collect()).collect()
     }
 
-    /// Every member must complete a swap and a read. Then the clients stop, and all states must be equal.
+    /// Every member must complete a swap and a read. Then the clients stop, and all
+    /// states must be equal.
     pub fn wait_until_all_serve(&mut self, judge: &mut dyn Judge) {
         let probes = self.probes();
         let not_served = |world: &mut World| {
@@ -114,7 +115,7 @@ impl World {
         self.demand(&[demand], self.now() + PROGRESS_WITHIN, judge);
     }
 
-    /// Runs the world until nothing is missing.
+    /// Runs the world until all demands are met.
     pub fn demand(&mut self, demands: &[&Demand<'_>], until: Time, judge: &mut dyn Judge) {
         for missing in demands {
             let mut last = None;
@@ -166,7 +167,7 @@ impl World {
         }
     }
 
-    /// Reports a node that has not begun a new life.
+    /// Reports a node that has not restarted.
     fn not_restarted(&mut self, last_life: LifeId) -> Option<String> {
         let lives_on = |node: &&Node| node.life().is_none_or(|life| life.id <= last_life);
         let node = self.nodes.iter().find(lives_on)?;
@@ -231,7 +232,7 @@ impl World {
         missing
     }
 
-    /// Whether the leader's log begins behind the end of a member's.
+    /// Whether the leader's log begins after the end of a member's log.
     fn needs_snapshot(&self, node: &Node, group_id: u64) -> bool {
         let status =
             |node: &Node| self.caller.running(node.life()?.id, group_id)?.group.status().ok();
@@ -269,7 +270,8 @@ impl World {
         }
     }
 
-    /// Reports two members whose machines hold different states, or calls that have not completed.
+    /// Reports two members whose state machines hold different states, or calls that
+    /// have not completed.
     pub fn not_equal(&mut self) -> Option<String> {
         let pending = self.caller.pending();
         if pending > 0 {
@@ -304,8 +306,9 @@ impl World {
         None
     }
 
-    /// Reports a leader that does not know that all members have the same state, although they compare them. Other members that were
-    /// restarted since then learn it with the next comparison, after the next write.
+    /// Reports a leader that has not confirmed that all members have the same state, although
+    /// comparisons are enabled. Other members that have restarted since learn the result at the
+    /// next comparison, after the next write.
     fn not_compared(&mut self) -> Option<String> {
         for plan in &self.groups {
             let group_id = plan.options.group_id;
@@ -341,7 +344,7 @@ impl World {
         Some(format!("group {} does not use version {version}", group + 1))
     }
 
-    /// Reports a block that no snapshot needs any more, or a storage that may still get one.
+    /// Reports a block that no snapshot needs any more, or a storage that may still receive one.
     pub fn not_deleted(&mut self) -> Option<String> {
         let is_busy = |node: &&Node| node.storage.as_ref().is_some_and(|store| !store.is_idle());
         if let Some(node) = self.nodes.iter().find(is_busy) {
@@ -366,8 +369,8 @@ impl World {
     }
 }
 
-/// Reports a block that none of the node's snapshots names. After an interrupted transfer such blocks are kept, and the node has
-/// a mark of it.
+/// Reports a block that none of the node's snapshots references. After an interrupted transfer such
+/// blocks are kept, and the node has a marker for that.
 fn unnamed_block(node: &Node) -> Option<String> {
     let objects = node.snapshot_objects();
     let below = |folder| objects.iter().filter_map(move |(name, _)| name.strip_prefix(folder));

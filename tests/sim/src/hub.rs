@@ -1,8 +1,8 @@
-//! What all parts of a world share: its time, its queue of events, its random numbers, and the observations
-//! for the judge.
+//! State shared by all parts of a world: time, the event queue, random numbers, and the
+//! observations for the judge.
 //!
-//! A world runs in one thread. The mutex exists because the traits of the core require it. No thread ever
-//! waits for it, because it is never held while code of the core or a judge runs.
+//! A world runs in one thread. The mutex exists because the traits of the core require it. No
+//! thread ever waits for it, because it is never held while code of the core or a judge runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -18,8 +18,8 @@ use crate::observation::{Judge, Observation, Place, Violation};
 use crate::random::Random;
 use crate::trace::Trace;
 
-/// An observation that has not been shown to the judge yet. It is called with a function that receives the
-/// observation.
+/// An observation not yet delivered to the judge. It is called with a function that receives
+/// the observation.
 pub type Told = Box<dyn FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send>;
 
 #[derive(Clone)]
@@ -38,34 +38,34 @@ pub struct Core {
     pub aim: Aim,
     /// When the leadership of a group was last offered to a node.
     pub offered_leadership: BTreeMap<(usize, GroupId), Time>,
-    /// The entries at which a machine has failed because they are poisoned.
+    /// The poisoned entries at which a state machine has failed.
     pub poisoned: BTreeSet<(GroupId, Index)>,
     told: Vec<(Time, Told)>,
-    /// The lines of the transcript, if one is wanted.
+    /// The lines of the transcript, if enabled.
     lines: Option<Vec<String>>,
     pub violation: Option<Violation>,
 }
 
 /// A node as the rest of the world knows it.
 pub struct NodeClock {
-    /// The life that runs now, or 0.
+    /// The current run, or 0.
     pub life: LifeId,
     /// When the next turn of its loop is due, and its number.
     turn_at: Time,
     turn_number: u64,
-    /// The node's clock: the time that it showed at a moment of simulated time, and its speed in millionths.
+    /// The node's clock: its reading at a point in simulated time, and its rate in millionths.
     shown: Time,
     shown_at: Time,
     rate: u64,
-    /// A fault may take blocks of snapshots that arrive now.
+    /// A fault may destroy snapshot blocks that arrive now.
     pub may_lose_blocks: bool,
-    /// It was told to close, so it has no use for what it still reads.
+    /// The node is closing, so it discards what it still reads.
     pub is_closing: bool,
     /// Its process is paused until then.
     pub paused_until: Time,
-    /// The length of all its pauses, the present one included.
+    /// The total length of its pauses, including the current one.
     paused_for: Time,
-    /// Its next barrier holds a change of the membership.
+    /// Its next barrier contains a membership change.
     pub writes_change: bool,
     pub apply_fails: bool,
 }
@@ -100,19 +100,19 @@ impl Hub {
         self.core().counters.count(what);
     }
 
-    /// Shows an observation to the judge before the next event of the world.
+    /// Queues an observation, which the judge receives before the next event.
     pub fn tell(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
         let mut core = self.core();
         let now = core.now;
         core.told.push((now, Box::new(told)));
     }
 
-    /// Writes a line of the transcript, if one is wanted.
+    /// Writes a line of the transcript, if enabled.
     pub fn note(&self, line: impl FnOnce() -> String) {
         self.core().note(line);
     }
 
-    /// Shows the waiting observations to the judge. The first broken rule is kept.
+    /// Delivers the queued observations to the judge, and keeps the first violation.
     pub fn show(&self, judge: &mut dyn Judge) {
         loop {
             let told = std::mem::take(&mut self.core().told);
@@ -139,7 +139,7 @@ impl Hub {
         }
     }
 
-    /// A rule is broken, so the world ends.
+    /// Records a violation, which ends the world.
     pub fn break_rule(&self, violation: Violation) {
         let mut core = self.core();
         core.note(|| format!("BROKEN {}: {}", violation.rule, violation.what));
@@ -193,7 +193,7 @@ impl Core {
         due
     }
 
-    /// Begins a node's life, with no turn due. 0 ends a life.
+    /// Begins a run of a node, with no turn due. 0 ends the run.
     pub fn set_life(&mut self, node: usize, life: LifeId) {
         let clock = &mut self.nodes[node];
         (clock.life, clock.is_closing) = (life, false);
@@ -203,7 +203,7 @@ impl Core {
 }
 
 impl NodeClock {
-    /// The clock of a node that does not run. It shows 0.
+    /// The clock of a stopped node. It reads 0.
     pub fn new(now: Time) -> NodeClock {
         NodeClock {
             life: 0,
@@ -226,7 +226,7 @@ impl NodeClock {
         self.paused_for += length;
     }
 
-    /// The simulated time without that in which the node was paused.
+    /// The simulated time, excluding the node's pauses.
     pub fn running_time(&self, now: Time) -> Time {
         now.max(self.paused_until).saturating_sub(self.paused_for)
     }
@@ -235,7 +235,7 @@ impl NodeClock {
         self.shown + ((now - self.shown_at) as u128 * self.rate as u128 / EVEN_RATE as u128) as Time
     }
 
-    /// How long a duration of this clock is in simulated time.
+    /// Converts a duration on this clock to simulated time.
     pub fn in_world_time(&self, length: Duration) -> Time {
         let length = length.as_micros().min(1 << 40);
         (length * EVEN_RATE as u128).div_ceil(self.rate as u128) as Time
@@ -253,15 +253,15 @@ impl NodeClock {
     }
 }
 
-/// The instant at which all clocks showed 0. Only differences between instants matter, so the start of the
-/// process will do.
+/// The instant at which all clocks showed 0. Only differences between instants matter, so the start
+/// of the process will do.
 #[allow(clippy::disallowed_methods)] // There is no other way to make an instant.
 pub fn instant(shown: Time) -> Instant {
     static BASE: OnceLock<Instant> = OnceLock::new();
     *BASE.get_or_init(Instant::now) + Duration::from_micros(shown)
 }
 
-/// One life of a node, as its parts know it. After its end, nothing that they report reaches the judge.
+/// A handle to one run of a node. After the run ends, its observations no longer reach the judge.
 #[derive(Clone)]
 pub struct Life {
     pub hub: Hub,
@@ -275,14 +275,14 @@ impl Life {
         self.hub.core().nodes[self.node].life != self.id
     }
 
-    /// Shows the judge an observation of this life.
+    /// Reports an observation from this run to the judge.
     pub fn tell(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
         if !self.is_over() {
             self.hub.tell(told);
         }
     }
 
-    /// Runs `body` later in this life, or never if the life has ended.
+    /// Runs `body` after a delay, unless this run of the node has ended by then.
     pub fn later(&self, delay: Time, body: impl FnOnce() + Send + 'static) {
         let (node, life) = (self.node, self.id);
         self.hub.core().after(delay, Event::Later { node, life, body: Box::new(body) });

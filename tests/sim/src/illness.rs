@@ -1,6 +1,8 @@
-//! Some nodes are dead or ill, each in a different way, and stay so. Every group that has a majority without them must go on.
+//! Some nodes are down or faulty, each in a different way, and stay so. Every group that has a
+//! majority without them must make progress.
 //!
-//! The other faults of a world begin and end. These stay until the other nodes have served.
+//! The other faults of a world are temporary. These persist until the remaining nodes have
+//! served requests.
 
 use std::path::Path;
 
@@ -12,33 +14,34 @@ use crate::heal::{Probe, SETTLED_AFTER};
 use crate::observation::{Judge, Violation};
 use crate::world::World;
 
-/// With a healthy majority, no more election timeouts pass without a write.
+/// With a healthy majority, at most this many election timeouts pass without a write.
 const RESUMES_WITHIN_ELECTIONS: u64 = 10;
-/// After so many election timeouts all members know who is ill, and it lasts for so many.
+/// In election timeouts: when all members know which nodes are faulty, and how long
+/// the faults last.
 const KNOWN_AFTER_ELECTIONS: u64 = 4;
 const LASTS_ELECTIONS: u64 = 8;
-/// How many swaps one healthy member proposes: more than an ill leader has room for.
+/// How many swaps one healthy member proposes: more than a faulty leader can buffer.
 const SWAPS_BESIDE: u64 = 24;
 
-/// What can be wrong with a node.
+/// A persistent fault of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Illness {
     Dead,
     CutOff,
-    /// Its disk does not answer.
+    /// Its disk hangs.
     HungDisk,
     FullDisk,
-    /// The callbacks of its machines do not return.
+    /// The callbacks of its state machines do not return.
     StuckMachines,
     /// `apply` fails.
     FailedMachines,
-    /// It has just started, and its machines are still opening or being restored.
+    /// It has just started, and its state machines are still opening or being restored.
     Opening,
-    /// Its machines have lost the state that they kept on the disk.
+    /// Its state machines have lost the state that they kept on the disk.
     WithoutState,
     /// Files of its snapshots are damaged or lost.
     DamagedSnapshots,
-    /// It has just started, while the storages are silent.
+    /// It has just started, while the storages are unresponsive.
     Restarted,
 }
 
@@ -75,19 +78,20 @@ impl Illness {
 pub enum Damage {
     None,
     Lost,
-    /// One bit changes.
+    /// One bit is flipped.
     Flipped,
 }
 
-/// What is wrong at the same time.
+/// A set of simultaneous faults.
 #[derive(Clone, Debug, Default)]
 pub struct Ward {
     patients: Vec<(usize, Illness)>,
-    /// No storage of the program answers, on any node.
+    /// No application storage responds, on any node.
     pub has_silent_storages: bool,
-    /// The healthy nodes end once, perhaps while they are asked for their state.
+    /// The healthy nodes stop once, possibly while their state is being requested.
     pub kills_others: bool,
-    /// The groups that must serve, and whether they have a healthy majority. The others need the votes of ill members.
+    /// The groups that must serve, and whether they have a healthy majority. The others need the
+    /// votes of faulty members.
     serving: Vec<(GroupId, bool)>,
 }
 
@@ -107,14 +111,16 @@ impl Ward {
 }
 
 impl World {
-    /// Makes nodes ill until the others have served, and then well again.
+    /// Keeps some nodes faulty until the others have served requests, and then heals them.
     pub fn serve_beside_ill_nodes(&mut self, judge: &mut dyn Judge) {
-        // A node that restarts must know the end of the last membership change. Otherwise it needs the majority before it.
+        // A restarting node must know that the last membership change completed. Otherwise it needs
+        // a majority of the previous configuration.
         self.run_for(SETTLED_AFTER, judge);
         let ward = self.drawn_ward();
         self.fall_ill(&ward);
         let (begun, election) = (self.now(), self.election_timeout());
-        // A machine in memory waits for the storage for half a minute, and may do so once for each of a few calls.
+        // An in-memory state machine waits for the storage for half a minute, and may do so once
+        // for each of a few calls.
         let within = if ward.has_silent_storages { 120 * SECOND } else { 40 * SECOND };
         let mut swaps = SWAPS_BESIDE;
         while self.now() < begun + LASTS_ELECTIONS * election && !self.is_broken() {
@@ -132,7 +138,8 @@ impl World {
         self.get_well(&ward);
     }
 
-    /// A minority of the first group's voters is ill. If one of them can still vote, another node may be dead as well.
+    /// A minority of the first group's voters is faulty. If one of them can still vote, another
+    /// node may be down as well.
     fn drawn_ward(&mut self) -> Ward {
         let mut nodes = self.random.sample((0..self.nodes.len()).collect(), self.nodes.len());
         let leader =
@@ -267,7 +274,7 @@ impl World {
         }
     }
 
-    /// Damages blocks and manifests of a node. What happens to each is one of `damages`.
+    /// Damages a node's blocks and manifests, each with one of `damages`.
     pub fn damage_snapshots(&mut self, node: usize, damages: &[Damage]) {
         let lasts = self.hub.core().nodes[node].may_lose_blocks;
         self.may_lose_blocks(node, lasts);

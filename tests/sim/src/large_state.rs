@@ -1,7 +1,9 @@
-//! A world in which a state of any size goes to a new member, over a slow link, while clients write.
+//! A world in which a state of any size is sent to a new member, over a slow link,
+//! while clients write.
 //!
-//! The state does not fit into memory, so most of it is *filler*: bytes that the sender makes up and the receiver checks. They are
-//! nearly all zero, and the storage of the receiver keeps only the others. No two blocks of them are equal.
+//! The state does not fit into memory, so most of it is *filler*: bytes that the sender generates
+//! and the receiver verifies. Nearly all are zero, and the receiver's storage keeps only the rest.
+//! No two blocks are equal.
 
 use std::io::{self, Read, Write};
 
@@ -21,13 +23,14 @@ const MIB: usize = 1 << 20;
 const RECEIVER: usize = 2;
 /// The link is so slow that a transfer takes at least this long: several times the longest timeout.
 const TRANSFER_NS_MIN: u64 = 200_000_000_000;
-/// And it is no faster than 1 Gbit/s.
+/// The link is also no faster than 1 Gbit/s.
 const BYTE_NS_MIN: u64 = 8;
-/// The storage leaves out pages of this size that are all zero.
+/// The storage omits pages of this size that are all zero.
 const PAGE_BYTES: usize = 512;
 
 impl World {
-    /// Turns a world that has not begun into one without faults, with one group of three on-disk machines.
+    /// Turns a world that has not begun into one without faults, with one group of three
+    /// on-disk state machines.
     pub fn give_large_state(&mut self, state_mib: u64) {
         (self.swarm, self.hub.core().aim) = Default::default();
         self.groups.truncate(1);
@@ -51,7 +54,8 @@ impl World {
         self.groups[0].shape.filler_mib > 0
     }
 
-    /// The transfer is interrupted once. The state must arrive once, and the log behind it must still be there.
+    /// The transfer is interrupted once. The state must arrive exactly once, and the log after the
+    /// snapshot must be retained.
     pub fn send_large_state(&mut self, judge: &mut dyn Judge) {
         let state_bytes = self.groups[0].shape.filler_mib * MIB as u64;
         let byte_ns = (TRANSFER_NS_MIN / state_bytes).max(BYTE_NS_MIN);
@@ -70,7 +74,7 @@ impl World {
         self.wait_until_all_serve(judge);
         let counted = |what| self.hub.core().counters.get(what);
         let (installed, sent) = (counted("snapshots installed"), counted("snapshot bytes sent"));
-        // The interruption costs the block that was on its way.
+        // The interruption costs the block that was in flight.
         let sent_max = state_bytes + state_bytes / 100 + 16 * MIB as u64;
         if installed != 1 || !(state_bytes..sent_max).contains(&sent) {
             let what = format!(
@@ -86,7 +90,7 @@ impl World {
     }
 }
 
-/// Calls `take` with each MiB of the filler. It begins with its number.
+/// Calls `take` with each MiB of the filler. Each begins with its sequence number.
 fn for_each_mib(count: u64, mut take: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
     let mut part = Vec::new();
     (1..=count).try_for_each(|number| {
@@ -112,7 +116,7 @@ pub fn check_filler(reader: &mut impl Read, filler_mib: u64) -> io::Result<()> {
     })
 }
 
-/// Keeps of each object its length, and then the number and the bytes of each page that is not all zero.
+/// Stores each object as its length, followed by the number and contents of each nonzero page.
 pub struct SparseStore(pub CalledStore);
 
 impl Storage for SparseStore {

@@ -23,13 +23,13 @@ use crate::trace::Trace;
 
 /// The padding of a saved state consists of sections of this size.
 const SECTION_BYTES: usize = 4096;
-/// What `apply` says when it fails at [`Payload::POISON`].
+/// The error message of `apply` for [`Payload::POISON`].
 pub const POISONED: &str = "the command is poisoned";
 
-/// The registers of a running machine, which clients may read.
+/// The registers of a running state machine, which clients may read.
 pub type Shared = Arc<Mutex<Registers>>;
 
-/// The state that an on-disk machine keeps on its own disk.
+/// The state that an on-disk state machine keeps on its own disk.
 #[derive(Clone, Default)]
 pub struct Store {
     states: Arc<Mutex<Vec<Registers>>>,
@@ -52,7 +52,7 @@ impl Store {
         states.push(registers);
     }
 
-    /// After a sync, only the newest state can be there after a crash.
+    /// After a sync, a crash can leave only the newest state.
     fn sync(&self) {
         let newest = self.newest();
         *self.lock() = vec![newest];
@@ -130,7 +130,7 @@ impl RegisterMachine {
         Bytes::copy_from_slice(&result.to_le_bytes())
     }
 
-    /// What is saved of the present state.
+    /// Serializes the current state.
     fn save(&self) -> Vec<u8> {
         let registers = self.registers();
         let bytes = self.saved_bytes(&registers);
@@ -142,12 +142,13 @@ impl RegisterMachine {
         bytes
     }
 
-    /// The registers, and padding behind them. A quarter of the padding changes with every entry, and the rest never.
+    /// The registers, followed by padding. A quarter of the padding changes with every entry; the
+    /// rest is constant.
     fn saved_bytes(&self, registers: &Registers) -> Vec<u8> {
         let state = registers.encode();
         let mut bytes = (state.len() as u32).to_le_bytes().to_vec();
         bytes.extend_from_slice(&state);
-        // At both ends, so that a mixture of two saves is neither of them.
+        // Written at both ends, so that a mixture of two saves matches neither.
         let of_this_save = (self.life.id << 40 ^ self.life.hub.core().now).to_le_bytes();
         let of_this_save = if self.shape.varies { &of_this_save[..] } else { &[] };
         bytes.extend(of_this_save);
@@ -276,7 +277,7 @@ fn hash_of(bytes: &[u8]) -> String {
     trace.hash()
 }
 
-/// What to write: the padding may differ from member to member, so it is left out of a comparison.
+/// The bytes to write. The padding may differ between members, so it is omitted for a comparison.
 fn wanted<'a>(bytes: &'a [u8], writer: &dyn SnapshotWriter) -> &'a [u8] {
     let length = bytes.first_chunk().map_or(0, |length| u32::from_le_bytes(*length) as usize);
     if writer.is_comparison() {

@@ -1,7 +1,7 @@
 //! Short-lived states, and faults that are aimed at them.
 //!
-//! A fault at a random time hardly ever hits a state that lasts for a millisecond. So the world reports when a node reaches one,
-//! and each seed picks some of them to strike at.
+//! A fault at a random time hardly ever hits a state that lasts for a millisecond. So the world
+//! reports when a node reaches one, and each seed picks some of them to target.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -53,17 +53,19 @@ moments! {
     Offer => "while an offered state waits",
 }
 
-/// Few worlds get to these, so every world aims at them each time. They last only while the node does not know what is committed.
+/// Few worlds reach these states, so every world targets them each time. They last only while the
+/// node does not know the commit index.
 const RARE: [Moment; 2] = [Moment::Search, Moment::Offer];
-/// These faults keep a node in its state while the others go on. Every world that aims has them.
+/// These faults hold a node in its state while the others advance. Every world with targeted
+/// faults has them.
 const HOLDS: [Fault; 4] = [Fault::Stall, Fault::LateCommit, Fault::Partition, Fault::Pause];
 /// A barrier in one piece is a write and a sync.
 const ONE_PIECE_OPERATIONS: u64 = 2;
 
-/// The states that a world strikes at.
+/// The states that a world targets.
 #[derive(Default)]
 pub struct Aim {
-    /// Each with the time until which it is not struck. Without such a rest, a group would never get to its next state.
+    /// Each with the end of its cooldown. Without one, a group would never reach its next state.
     moments: BTreeMap<Moment, Time>,
     rest_max: Time,
 }
@@ -78,7 +80,7 @@ impl Aim {
 }
 
 impl Core {
-    /// A node has reached a short-lived state.
+    /// Called when a node reaches a short-lived state.
     pub fn reach(&mut self, moment: Moment, node: usize) {
         self.counters.count(moment.counters()[0]);
         if self.aims_at(moment) && RARE.contains(&moment) {
@@ -98,7 +100,7 @@ impl Core {
         self.aim.moments.insert(moment, self.now + self.random.below(self.aim.rest_max));
     }
 
-    /// A node sends a message.
+    /// Called when a node sends a message.
     pub fn watch_message(&mut self, node: usize, to: NodeId, envelope: &Envelope) {
         let moment = match &envelope.body {
             PeerMessage::Formation { .. } => Moment::Forming,
@@ -116,7 +118,7 @@ impl Core {
         self.reach(moment, node);
     }
 
-    /// A node appends a record to its log.
+    /// Called when a node appends a record to its log.
     pub fn watch_record(&mut self, node: usize, record: &Record) {
         match record {
             Record::Entries(entries)
@@ -169,8 +171,8 @@ impl World {
         }
     }
 
-    /// Runs a barrier. No event happens between its pieces, so this decides beforehand whether the node dies there. Returns
-    /// `None` if it has died.
+    /// Runs a barrier. No event happens between its pieces, so this decides in advance whether the
+    /// node crashes there. Returns `None` if it crashed.
     pub fn run_barrier(&mut self, node: usize, barrier: Barrier) -> Option<FinishedBarrier> {
         let disk = self.nodes[node].disk.clone();
         let mut core = self.hub.core();

@@ -1,4 +1,4 @@
-//! One node. The work of its threads is divided into pieces, which the world runs when it wants.
+//! One node. The work of its threads is split into steps, which the world schedules.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -31,7 +31,7 @@ pub struct Node {
     pub index: usize,
     pub incarnation: Uuid,
     pub disk: MemoryDisk,
-    /// The states that on-disk machines keep on their own disks.
+    /// The states that on-disk state machines keep on their own disks.
     pub stores: BTreeMap<GroupId, Store>,
     /// Where it keeps its snapshots, if not on its disk.
     pub storage: Option<ObjectStore>,
@@ -42,26 +42,28 @@ pub struct Node {
     pub running: Option<Running>,
     /// How long a barrier may take at most.
     pub barrier_max: Time,
-    /// A barrier that begins now never ends.
+    /// A barrier that begins now hangs forever.
     pub disk_hangs: bool,
     /// Its apply threads do no work.
     pub machines_are_stuck: bool,
     /// Its disk is set to fail writes or syncs.
     pub disk_fails: bool,
     pub behaviour: Behaviour,
-    /// The `machine_version` of its program, once that was upgraded.
+    /// The `machine_version` of its program, after an upgrade.
     pub machine_version: u64,
-    /// The time since which it is not open.
+    /// When it went down.
     pub down_since: Time,
     /// A file was damaged while it was down, so it may refuse to open.
     pub damaged: bool,
-    /// An older image of its directory was put back. The directory counts as lost, and will be emptied.
+    /// An older image of its directory was restored. The directory counts as lost, and
+    /// will be emptied.
     pub set_back: bool,
-    /// When it is closed in order, a bit of its files will be flipped.
+    /// A bit in its files will be flipped when it is closed gracefully.
     pub flip: bool,
     /// An older image of the directory.
     pub image: Option<(MemoryDisk, BTreeMap<GroupId, Store>)>,
-    /// Set if the image was taken while the node ran: in which life, and the position of the journal.
+    /// Set if the image was taken while the node ran: in which run, and the
+    /// position of the journal.
     pub image_of: Option<(LifeId, Lsn)>,
     /// Its directory is a copy of the directory of a running node, so its peers must refuse it.
     pub is_copy: bool,
@@ -70,10 +72,10 @@ pub struct Node {
     pub views: BTreeMap<GroupId, View>,
 }
 
-/// A life of a node.
+/// One run of a node.
 pub struct Running {
     pub life: Life,
-    /// What the program holds. Dropping the last clone closes the node.
+    /// The application's handle. Dropping the last clone closes the node.
     pub node: libraft::Node,
     pub stepped: SteppedNode,
     /// Functions that wait for a thread.
@@ -86,11 +88,11 @@ pub struct Running {
     pub stage: Stage,
     pub groups: BTreeMap<GroupId, HostedGroup>,
     pub turns: u64,
-    /// It has done its last work, and only its log is open.
+    /// Its final work is done, and only its log is still open.
     pub has_finished: bool,
     /// It will be killed soon.
     pub killed: bool,
-    /// How long after its end it is opened again.
+    /// The delay before it is reopened.
     pub reopen_after: Time,
 }
 
@@ -99,7 +101,7 @@ pub enum Stage {
     Turning,
     /// The loop should end, but a barrier is still running.
     Closing,
-    /// The machines are being dropped.
+    /// The state machines are being dropped.
     Ending,
 }
 
@@ -116,7 +118,7 @@ pub struct HostedGroup {
     pub stopping: bool,
 }
 
-/// The parts of a group's status whose change is worth an observation.
+/// The parts of a group's status whose change triggers an observation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Seen {
     numbers: [u64; 7],
@@ -193,7 +195,7 @@ impl Node {
         Some(content)
     }
 
-    /// The running life, if it has this number.
+    /// The current run, if it has this id.
     pub fn in_life(&mut self, life: LifeId) -> Option<&mut Running> {
         self.running.as_mut().filter(|running| running.life.id == life)
     }
@@ -205,7 +207,7 @@ impl Node {
 }
 
 impl Running {
-    /// Takes over the work that waits for apply threads and for the completion thread.
+    /// Collects the work that is queued for apply threads and for the completion thread.
     pub fn gather(&mut self) {
         while let Some(work) = self.stepped.next_machine_work() {
             self.visits.push_back(work);
@@ -215,7 +217,7 @@ impl Running {
         }
     }
 
-    /// Whether none of its work is left.
+    /// Whether it has no work left.
     pub fn is_idle(&self) -> bool {
         let none_wait = self.visits.is_empty() && self.deliveries.is_empty();
         none_wait && self.visiting == 0 && !self.delivering

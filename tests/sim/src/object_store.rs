@@ -1,6 +1,6 @@
-//! A storage of the program: an object store in memory, which may be out of order, slow or silent.
+//! An application storage: an in-memory object store that may fail, be slow or hang.
 //!
-//! What it has stored stays when a node crashes. Which objects are lost or damaged, the world decides.
+//! Its objects survive a node's crash. The world decides which objects are lost or damaged.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -17,10 +17,10 @@ use crate::observation::Place;
 use crate::random::Random;
 use crate::system::sleep;
 
-/// How often a slow store does not answer a call at all: once in this many times.
+/// A slow store never answers one in this many calls.
 const LOST_ONCE_IN: u64 = 8;
 
-/// Clones are the same store.
+/// Clones share the same store.
 #[derive(Clone)]
 pub struct ObjectStore(Arc<Mutex<State>>);
 
@@ -74,7 +74,7 @@ impl ObjectStore {
         self.lock().keeps_blocks = keeps_blocks;
     }
 
-    /// Whether it has answered all calls. Nodes give up on a call that takes long, but it may still take effect.
+    /// Whether it has answered all calls. Nodes abandon a slow call, but it may still take effect.
     pub fn is_idle(&self) -> bool {
         self.lock().running == 0
     }
@@ -84,7 +84,7 @@ impl ObjectStore {
         (state.fails_until, state.slow_until, state.is_silent) = (0, 0, false);
     }
 
-    /// The objects of a place, by their names without what the names of all of them begin with.
+    /// The objects of a place, by name without the common prefix.
     pub fn objects_of(&self, place: Place) -> BTreeMap<String, Vec<u8>> {
         let prefix = prefix_of(place);
         let state = self.lock();
@@ -95,12 +95,12 @@ impl ObjectStore {
         .collect()
     }
 
-    /// The store forgets an object.
+    /// Loses an object.
     pub fn lose(&self, place: Place, name: &str) {
         self.lock().objects.remove(&format!("{}{name}", prefix_of(place)));
     }
 
-    /// A bit of an object changes.
+    /// Flips a bit in an object.
     pub fn damage(&self, place: Place, name: &str, offset: u64, bit: u32) {
         let mut state = self.lock();
         let object = state.objects.get_mut(&format!("{}{name}", prefix_of(place)));
@@ -109,7 +109,7 @@ impl ObjectStore {
         }
     }
 
-    /// A call begins. Returns how long it takes, and whether it fails.
+    /// Begins a call. Returns its duration, and whether it fails.
     fn begin(&self, now: Time) -> (Time, bool) {
         let mut state = self.lock();
         state.running += 1;
@@ -123,12 +123,12 @@ impl ObjectStore {
     }
 }
 
-/// What the library puts before the names of a node's objects.
+/// The prefix that the library adds to the names of a node's objects.
 fn prefix_of(Place { node_id, incarnation }: Place) -> String {
     format!("snapshots/{CLUSTER}/{node_id}-{incarnation}/")
 }
 
-/// An object store as one life of a node calls it.
+/// An object store as seen by one run of a node.
 pub struct CalledStore {
     pub store: ObjectStore,
     pub life: Life,
@@ -154,7 +154,7 @@ impl CalledStore {
         }
         let fails = fails || self.life.is_over();
         let mut state = self.store.lock();
-        // A call that fails may have taken effect all the same.
+        // A failed call may still have taken effect.
         let acts = !fails || state.random.once_in(2);
         let result = acts.then(|| act(&mut state.objects));
         state.running -= 1;

@@ -1,7 +1,7 @@
-//! What a world shows to its judges.
+//! The observations that a world reports to its judges.
 //!
-//! The world does not know the rules, and the checks do not know how a world is made. These observations
-//! connect the two, in the order in which they happened.
+//! The world does not know the rules, and the checks do not know how a world is made. These
+//! observations connect the two, in the order in which they happened.
 
 use bytes::Bytes;
 use libraft::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
@@ -38,7 +38,7 @@ impl Place {
 #[derive(Clone, Debug)]
 pub struct Held {
     pub group: RecoveredGroup,
-    /// All entries behind `group.compacted_index`.
+    /// All entries after `group.compacted_index`.
     pub entries: Vec<Entry>,
 }
 
@@ -54,13 +54,14 @@ impl Held {
     }
 }
 
-/// What a client requests from a group. The state machine is a map of registers, which are all 0 at first.
+/// What a client requests from a group. The state machine is a map of registers, which
+/// are all 0 at first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Puts a value into a register, and returns the previous one. No other swap of the world uses the same
-    /// value.
+    /// Puts a value into a register, and returns the previous one. No other swap of the world
+    /// uses the same value.
     Swap { key: u8, value: u64 },
-    /// Makes a read index, and then reads the register of the node that was asked.
+    /// Requests a read index, and then reads the register on the same node.
     Read { key: u8 },
     /// A membership change, a transfer of leadership or a snapshot. It changes no register.
     Other(&'static str),
@@ -85,26 +86,28 @@ pub enum Observation<'a> {
     Appended { place: Place, group_id: GroupId, lsn: Lsn, record: &'a Record },
     /// A barrier has ended: everything appended below this position is durable.
     Durable { place: Place, lsn: Lsn },
-    /// The node's process was killed, or its machine lost power. What was not durable may be lost, and
-    /// pending calls may never complete.
+    /// The node's process was killed, or its host lost power. Data that was not durable may be
+    /// lost, and pending calls may never complete.
     Crashed { place: Place },
-    /// The node was closed in order. Every call that was made at it has completed.
+    /// The node was closed gracefully. All its calls have completed.
     Closed { place: Place },
-    /// The directory is lost for good, or was replaced by an older image. Nothing that was durable has to be
-    /// there.
+    /// The directory is permanently lost, or was replaced by an older image. Its durable data no
+    /// longer has to survive.
     Lost { place: Place },
     /// A member has told a node that its directory is an older image.
     ToldOfRollback { place: Place },
-    /// The operator has made a stopped node the only member of a group, with these records. `held` is its log afterwards.
+    /// The operator has made a stopped node the only member of a group, with these records. `held`
+    /// is its log afterwards.
     Recovered { place: Place, records: Vec<Record>, held: Held },
     /// The operator has deleted a group on a stopped node. `held` is what is left of it.
     Forgot { place: Place, group_id: GroupId, held: Option<Held> },
-    /// The operator wants the initial members to form a group again: empty, or from the backup of a formation at an index.
+    /// The operator wants the initial members to form a group again: empty, or from the backup of a
+    /// formation at an index.
     FormsAnew { group_id: GroupId, backup: Option<(Uuid, Index)> },
     /// The operator forces a change of the membership that names this node.
     Forced { group_id: GroupId, node_id: NodeId },
-    /// The status of a group after a turn of its node, and its voters there: the incoming and the outgoing
-    /// half.
+    /// The status of a group after a turn of its node, and its voters there: the incoming and
+    /// the outgoing half.
     Status { place: Place, group_id: GroupId, status: &'a GroupStatus, voters: [Vec<RaftId>; 2] },
     /// A leader asks a member to confirm its reads, with a heartbeat that has this context.
     ConfirmsRead { place: Place, group_id: GroupId, term: Term, to: RaftId, context: Bytes },
@@ -113,25 +116,26 @@ pub enum Observation<'a> {
     /// A group was stopped on a node, and its data deleted there if `removed`.
     Stopped { place: Place, group_id: GroupId, removed: bool },
 
-    /// A state machine was opened, and reports the last entry that it has applied: always 0, except for an
-    /// on-disk machine.
+    /// A state machine was opened, and reports the last entry that it has applied: always 0, except
+    /// for an on-disk state machine.
     MachineOpened { place: Place, group_id: GroupId, kind: MachineKind, applied: Index },
-    /// A state machine has applied an entry. `result` is its answer. `hash` is the hash of its state, which
-    /// covers every entry since the beginning, in order.
+    /// A state machine has applied an entry. `result` is its return value. `hash` is the hash of
+    /// its state, which covers every entry since the beginning, in order.
     Applied { place: Place, group_id: GroupId, entry: &'a AppliedEntry, result: u64, hash: u64 },
-    /// A state machine was saved. `hash` is the hash of its state, and `applied` is the last entry that it
-    /// got. `content` is the hash of all bytes that it writes.
+    /// A state machine was saved. `hash` is the hash of its state, and `applied` is the last entry
+    /// that it applied. `content` is the hash of all bytes that it writes.
     Saved { place: Place, group_id: GroupId, applied: Index, hash: u64, content: String },
-    /// A state machine's state was replaced by a saved one. `content` is the hash of all bytes that it read.
+    /// A state machine's state was replaced by a saved one. `content` is the hash of all
+    /// bytes that it read.
     Restored { place: Place, group_id: GroupId, applied: Index, hash: u64, content: String },
-    /// A block of a snapshot has arrived as a whole, with this transfer.
+    /// A complete snapshot block has arrived in this transfer.
     BlockArrived { place: Place, transfer: u64, arrived: Arrived },
-    /// A fault may have taken blocks that had arrived at a node.
+    /// A fault may have destroyed blocks that a node had received.
     BlocksMayBeLost { place: Place },
 
     /// A client makes a call. Each `client` makes one call at a time.
     Called { call: CallId, client: u64, place: Place, group_id: GroupId, operation: Operation },
-    /// The call was refused at once: no completion follows.
+    /// The call was rejected immediately, so no completion follows.
     Refused { call: CallId, error: &'a libraft::Error },
     /// The completion of a call was delivered.
     Completed { call: CallId, answer: Answer },
@@ -139,7 +143,7 @@ pub enum Observation<'a> {
     Bound { place: Place, what: &'static str, used: u64, limit: u64 },
 }
 
-/// A rule that was broken.
+/// A violated rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The name of the rule, in one or two words, such as `leader completeness`.
@@ -150,10 +154,10 @@ pub struct Violation {
 
 /// Judges a world.
 pub trait Judge {
-    /// **Errors**: the first rule that the observation breaks. The world then ends.
+    /// **Errors**: the first rule that the observation violates. The world then ends.
     fn observe(&mut self, now: WorldTime, observation: &Observation<'_>) -> Result<(), Violation>;
 
-    /// The world has ended and is healed. Every call must have completed, and the histories of the clients
-    /// must be linearizable.
+    /// The world has ended and is healed. Every call must have completed, and the histories of the
+    /// clients must be linearizable.
     fn finish(&mut self, now: WorldTime) -> Result<(), Violation>;
 }

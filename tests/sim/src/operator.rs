@@ -1,7 +1,9 @@
-//! The operator, who makes every public call and follows every recipe of the manual: at any time, on any node, twice, or halfway.
+//! The operator, who makes every public call and follows every procedure in the manual: at any
+//! time, on any node, twice, or halfway.
 //!
-//! To add an action, give it a name in `settings.rs`, and a line in [`World::act`]. If it leaves something to clean up, do that
-//! in `repairs.rs`, which is all that the operator does in a healed world.
+//! To add an action, give it a name in `settings.rs`, and a line in [`World::act`]. If it
+//! leaves something to clean up, do that in `repairs.rs`, which is all that the operator does
+//! in a healed world.
 
 mod calls;
 mod directories;
@@ -28,7 +30,7 @@ pub struct Notebook(Arc<Mutex<Notes>>);
 
 #[derive(Default)]
 pub struct Notes {
-    /// The lives in which changes were requested that have not completed.
+    /// The node runs with pending change requests.
     changing: Vec<Life>,
     /// A change was refused because the founder runs with a list of only itself.
     founder_refuses: bool,
@@ -48,7 +50,7 @@ impl Notebook {
     }
 }
 
-/// A replica, and what it reports.
+/// A replica and its reported status.
 pub struct Asked {
     life: Life,
     pub status: GroupStatus,
@@ -56,13 +58,13 @@ pub struct Asked {
 }
 
 impl World {
-    /// The operator of a group does the next thing.
+    /// Performs the next operator action for a group.
     pub fn operate(&mut self, group: usize) {
         let idle_max = if self.healing { 1_000 * MS } else { self.swarm.idle_max };
         let delay = self.random.between(100 * MS, idle_max);
         self.hub.core().after(delay, Event::Operator { group });
         self.require_timeouts();
-        // Once a node has its state again, another one may lose it.
+        // Once a node has recovered its state, another one may lose its own.
         self.not_recovered();
         if self.now() < self.groups[group].created_at || self.is_left_alone {
             return;
@@ -84,10 +86,10 @@ impl World {
         }
     }
 
-    /// Does something, whether or not it makes sense now.
+    /// Performs an action, whether or not it makes sense now.
     pub fn act(&mut self, action: Fault, group: usize, node: usize) {
         self.hub.note(|| format!("operator: {action} at node {}, group {}", node + 1, group + 1));
-        // What ends a history happens less often, so that the next one gets somewhere.
+        // Actions that end a history are rarer, so that the next history can make progress.
         let is_due = self.random.once_in(3);
         match action {
             Fault::Membership => self.change_members(group, node, false),
@@ -129,8 +131,8 @@ impl World {
         Some(Asked { life, status: group.status().ok()?, members: group.members().ok()? })
     }
 
-    /// The leader of the formation that the operator goes on with. If several nodes believe that they lead, the one with the
-    /// highest term counts.
+    /// The leader of the formation that the operator keeps. If several nodes claim leadership, the
+    /// one with the highest term counts.
     pub fn led(&self, group: usize) -> Option<Asked> {
         let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
         let term = |node: usize| -> Option<Term> {

@@ -1,4 +1,4 @@
-//! What must happen in groups in which nobody proposes anything any more. No new snapshot helps there.
+//! Requirements for idle groups, where no new snapshot can hide a defect.
 
 use crate::event::SECOND;
 use crate::illness::Damage;
@@ -6,8 +6,8 @@ use crate::observation::Judge;
 use crate::world::{Plan, World};
 
 impl World {
-    /// Replaces a node by a new one, which then loses its snapshots. It gets a snapshot from before it joined, in several
-    /// attempts, and later the same one again.
+    /// Replaces a node by a new one, which then loses its snapshots. It gets a snapshot from before
+    /// it joined, in several attempts, and later the same one again.
     pub fn join_and_lose_state(&mut self, node: usize, judge: &mut dyn Judge) {
         if !self.can_lose(node) {
             return;
@@ -29,8 +29,8 @@ impl World {
         self.wait_until_equal(judge);
     }
 
-    /// Storages of the program refuse to delete blocks while new snapshots take the place of older ones. Soon after they do so
-    /// again, the blocks must be gone.
+    /// Application storages refuse to delete blocks while new snapshots replace older ones. Soon
+    /// after deletes work again, the blocks must be gone.
     pub fn delete_later(&mut self, judge: &mut dyn Judge) {
         if self.nodes.iter().all(|node| node.storage.is_none()) {
             return;

@@ -21,7 +21,7 @@ impl Random {
         self.next() % limit
     }
 
-    /// A number of `from..=to`.
+    /// A number in `from..=to`.
     pub fn between(&mut self, from: u64, to: u64) -> u64 {
         from + self.below(to - from + 1)
     }
@@ -44,7 +44,8 @@ impl Random {
         (0..count).map(|_| choices.swap_remove(self.below(choices.len() as u64) as usize)).collect()
     }
 
-    /// Mostly small numbers, and rarely large ones up to `most`: 2 to the power of an evenly drawn number.
+    /// Mostly small numbers, and rarely large ones up to `most`: 2 to the power of a
+    /// uniformly random number.
     pub fn skewed(&mut self, least: u64, most: u64) -> u64 {
         let magnitude = self.below(u64::from((most - least + 1).ilog2()) + 1);
         least + self.below(1 << magnitude)

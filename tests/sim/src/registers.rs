@@ -52,13 +52,13 @@ pub struct Registers {
     pub hash: u64,
     /// The last entry that was applied.
     pub applied: Index,
-    /// The last one that was not [`Payload::POISON`]. That leaves no trace but in its register, so the checks can follow a
-    /// machine whether or not it has applied it.
+    /// The last entry that was not [`Payload::POISON`]. The poison affects only its own register,
+    /// so the checks can follow a state machine whether or not it applied it.
     pub swapped: Index,
 }
 
 impl Registers {
-    /// Applies an entry and returns what was in its register before.
+    /// Applies an entry and returns the previous value of its register.
     pub fn apply(&mut self, index: Index, term: Term, payload: &[u8]) -> u64 {
         self.applied = index;
         if Payload::is_poison(payload) {
@@ -98,7 +98,7 @@ impl Registers {
         bytes.freeze()
     }
 
-    /// `None` for bytes that `encode` does not make.
+    /// `None` for bytes that `encode` does not produce.
     pub fn decode(mut bytes: &[u8]) -> Option<Registers> {
         if bytes.len() < 24 || bytes.len() % 9 != 24 % 9 {
             return None;
@@ -116,8 +116,8 @@ impl Registers {
     }
 }
 
-/// Extends `hash` by a word, with the finalizer of SplitMix64, which maps different words to different
-/// hashes.
+/// Extends `hash` by a word, with the finalizer of SplitMix64, which maps different words to
+/// different hashes.
 fn mixed(hash: u64, word: u64) -> u64 {
     let mut mixed = (hash.rotate_left(5) ^ word).wrapping_add(0x9e37_79b9_7f4a_7c15);
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -8,20 +8,21 @@ use crate::settings::Settings;
 #[derive(Clone, Debug)]
 pub struct Report {
     pub settings: Settings,
-    /// How many steps were made. If a rule was broken, there are fewer than requested.
+    /// The number of steps run, which is fewer than requested after a violation.
     pub steps: u64,
     /// Milliseconds of simulated time.
     pub world_ms: u64,
     pub counters: Counters,
-    /// The hash of every byte of every message and disk write, and of every observation, if it was wanted.
+    /// The hash of every byte of every message and disk write, and of every
+    /// observation, if enabled.
     pub trace_hash: String,
     pub violation: Option<Violation>,
-    /// The transcript, if one was wanted.
+    /// The transcript, if enabled.
     pub lines: Vec<String>,
 }
 
 impl Report {
-    /// The report of a world that ended in a panic. Nothing else is known of it.
+    /// The report of a world that ended in a panic. No other details are available.
     pub fn of_panic(settings: Settings, violation: Violation) -> Report {
         Report {
             settings,

@@ -18,11 +18,11 @@ pub struct Sum {
     pub counters: Counters,
     /// In how many worlds each counter was not 0.
     pub worlds_with: Counters,
-    /// The worlds that broke a rule, in the order in which they ended.
+    /// The worlds that violated a rule, in the order in which they ended.
     pub failed: Vec<Report>,
 }
 
-/// Runs one world. A panic of the world itself breaks a rule as well.
+/// Runs one world. A panic in the world itself also counts as a violation.
 pub fn run_one(settings: &Settings) -> Report {
     let result = catch_unwind(AssertUnwindSafe(|| crate::run(settings, &mut Checks::new())));
     result.unwrap_or_else(|panic| {
@@ -33,8 +33,8 @@ pub fn run_one(settings: &Settings) -> Report {
     })
 }
 
-/// Runs worlds on all cores, until none are left or `failures_max` have broken a rule. Calls `seen` after
-/// each world.
+/// Runs worlds on all cores, until none are left or `failures_max` have broken a rule. Calls `seen`
+/// after each world.
 pub fn run_many(
     worlds: impl Iterator<Item = Settings> + Send,
     failures_max: usize,
@@ -69,7 +69,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }
 
-/// Looks for a smaller world that breaks the same rule: with fewer kinds of faults, and fewer steps.
+/// Searches for a smaller world that violates the same rule, with fewer kinds of faults
+/// and fewer steps.
 pub fn minimise(report: &Report) -> Settings {
     let Some(violation) = &report.violation else { return report.settings.clone() };
     let fails = |settings: &Settings| {
@@ -98,7 +99,8 @@ pub fn minimise(report: &Report) -> Settings {
     smallest
 }
 
-/// The worlds that once broke a rule, from `tests/sim/once_failed.txt`, each with the bug that it found.
+/// The worlds that once broke a rule, from `tests/sim/once_failed.txt`, each with the
+/// bug that it found.
 pub fn once_failed() -> impl Iterator<Item = (Settings, &'static str)> {
     let lines = include_str!("../once_failed.txt").lines();
     let told = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));

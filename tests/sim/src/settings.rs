@@ -1,4 +1,4 @@
-//! What a world is made from: a seed, and the kinds of faults to leave out.
+//! The inputs of a world: a seed, and the kinds of faults to exclude.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,20 +8,20 @@ use std::fmt;
 pub enum Family {
     /// All the time.
     Constant,
-    /// It begins at some moment: see `faults.rs`.
+    /// Begins at some point in time: see `faults.rs`.
     Trouble,
-    /// The operator does it: see `operator.rs`.
+    /// An operator action: see `operator.rs`.
     Action,
     /// Faults are aimed at short-lived states: see `moments.rs`.
     Aim,
-    /// Only where nodes have a storage of the program: see `storages.rs`.
+    /// Only on nodes with an application storage: see `storages.rs`.
     Storage,
 }
 
 macro_rules! faults {
     ($($family:ident: $($fault:ident)+;)+) => {
-        /// A kind of fault, or of action of the operator. The seed decides which of them a world has. A failing
-        /// world can be made smaller by leaving some out.
+        /// A kind of fault or operator action. The seed decides which of them a world has. A
+        /// failing world can be minimised by excluding some.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Fault {
             $($($fault,)+)+
@@ -83,13 +83,14 @@ pub struct Settings {
     pub seed: u64,
     /// How many events happen before the world is healed.
     pub steps: u64,
-    /// Kinds of faults that are left out. All other random choices stay the same.
+    /// Kinds of faults that are excluded. All other random choices stay the same.
     pub without: BTreeSet<Fault>,
     /// Whether to keep a transcript.
     pub transcript: bool,
     /// Whether to hash everything that happens. It takes a third of a world's time.
     pub trace: bool,
-    /// If not 0, the world has no faults, and sends a state of this size to a new member: see `large_state.rs`.
+    /// If not 0, the world has no faults, and sends a state of this size to a new member: see
+    /// `large_state.rs`.
     pub state_mib: u64,
 }
 

@@ -1,7 +1,8 @@
-//! Nodes that keep their snapshots in a storage of the program, and the faults of such storages.
+//! Nodes that keep their snapshots in an application storage, and the faults of such storages.
 //!
-//! A storage may cost snapshots, but never a state. So at most a minority loses objects, as with everything else that a node
-//! remembers, until these nodes have got their state from another member.
+//! A storage fault may destroy snapshots, but never the group's state. So, as with all other
+//! persistent data, at most a minority loses objects until those nodes have received their state
+//! from another member.
 
 use std::collections::BTreeMap;
 
@@ -17,15 +18,15 @@ use crate::random::Random;
 use crate::settings::{Family, Fault};
 use crate::world::World;
 
-/// A node whose snapshots or on-disk states are lost or damaged. It notices that when it starts again.
+/// A node whose snapshots or on-disk states are lost or damaged. It detects this when it restarts.
 pub struct LostState {
-    /// The life in which they were lost.
+    /// The run in which they were lost.
     life: LifeId,
-    /// What it knew to be committed by then.
+    /// Its commit indexes at that time.
     committed: BTreeMap<GroupId, Index>,
 }
 
-/// Gives some nodes a storage: all the same one, or each another. Returns whether there is one.
+/// Gives some nodes a storage, either shared or one each. Returns whether any node has one.
 pub fn give_storages(nodes: &mut [Node], random: &mut Random) -> bool {
     let (are_used, is_shared) = (random.once_in(4), random.once_in(2));
     let shared = ObjectStore::new(Random::new(random.next()));
@@ -71,7 +72,8 @@ impl World {
         (0..self.nodes.len()).for_each(|node| self.may_lose_blocks(node, true));
     }
 
-    /// The storage of a node loses or changes objects of its snapshots. The node ends soon, and gets its state from others.
+    /// Loses or corrupts snapshot objects in a node's storage. The node stops soon, and gets its
+    /// state from other members.
     fn lose_objects(&mut self, node: usize, fault: Fault) {
         if self.begin_loss(node) {
             let damage = if fault == Fault::LostObject { Damage::Lost } else { Damage::Flipped };
@@ -81,7 +83,8 @@ impl World {
         }
     }
 
-    /// The operator deletes the states of a node's machines, and some files of its snapshots, but not its log.
+    /// The operator deletes the states of a node's state machines, and some files of its snapshots,
+    /// but not its log.
     pub fn lose_state(&mut self, node: usize) {
         if self.begin_loss(node) {
             self.hub.count("states deleted");
@@ -91,7 +94,7 @@ impl World {
         }
     }
 
-    /// Returns whether a node may lose its state now, and takes note that it does.
+    /// Returns whether a node may lose its state now, and records the loss if so.
     fn begin_loss(&mut self, node: usize) -> bool {
         let known = &self.nodes[node];
         let Some(life) = known.life().map(|life| life.id) else { return false };
@@ -104,7 +107,7 @@ impl World {
         may
     }
 
-    /// What the machines of a node have applied.
+    /// The applied indexes of a node's state machines.
     fn applied_by(&self, node: usize) -> BTreeMap<GroupId, Index> {
         let Some(life) = self.nodes[node].life().map(|life| life.id) else {
             return BTreeMap::new();
@@ -118,14 +121,14 @@ impl World {
         applied.collect()
     }
 
-    /// Reports a node that has not got back the state that it has lost.
+    /// Reports a node that has not recovered its lost state.
     pub fn not_recovered(&mut self) -> Option<String> {
         for node in 0..self.nodes.len() {
             let Some(lost) = &self.nodes[node].lost_state else { continue };
             let (life, applied) = (self.nodes[node].life(), self.applied_by(node));
             let place = self.nodes[node].place();
             let has_state = |(group_id, before): (&GroupId, &Index)| {
-                // If it was removed before, nobody sends it a state.
+                // A member that was removed earlier receives no state.
                 let is_removed = |members: Vec<Place>| !members.contains(&place);
                 self.members(*group_id).is_some_and(is_removed)
                     || applied.get(group_id).is_some_and(|applied| applied >= before)

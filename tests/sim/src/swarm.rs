@@ -1,7 +1,8 @@
 //! Which faults and actions a world has.
 //!
-//! A world with a little of everything seldom gets far in any direction: one fault undoes what another has prepared. So most
-//! seeds pick a few kinds and use them heavily (Groce et al., "Swarm Testing", 2012).
+//! A world with a little of everything seldom gets far in any direction: one fault undoes what
+//! another has prepared. So most seeds pick a few kinds and use them heavily (Groce et al., "Swarm
+//! Testing", 2012).
 
 use std::collections::BTreeSet;
 
@@ -12,13 +13,13 @@ use crate::settings::{Family, Fault};
 /// See the module.
 #[derive(Default)]
 pub struct Swarm {
-    /// Also those that are left out, so that leaving one out changes little else.
+    /// Includes the excluded kinds, so that excluding one changes little else.
     drawn: Vec<Fault>,
     without: BTreeSet<Fault>,
     /// The longest time between two faults, and between two actions of a group's operator.
     pub calm_max: Time,
     pub idle_max: Time,
-    /// The operator also repairs what is broken, before one action in so many.
+    /// The operator also repairs what is broken, before one action in this many.
     pub repairs_once_in: u64,
     /// How long a fault lasts at most.
     lasts_max: Time,
@@ -65,7 +66,7 @@ impl Swarm {
         !self.without.contains(&fault)
     }
 
-    /// One of the world's kinds of this family, unless it is left out.
+    /// One of the world's kinds of this family, unless it is excluded.
     pub fn pick(&self, family: Family, random: &mut Random) -> Option<Fault> {
         let kinds = self.drawn.iter().copied().filter(|fault| fault.family() == family);
         random.pick(&kinds.collect::<Vec<_>>()).copied().filter(|fault| self.has(*fault))

@@ -1,4 +1,4 @@
-//! The system on which a node of a world runs: its clock, its threads, and connections that block.
+//! The system on which a simulated node runs: its clock, its threads, and blocking connections.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -18,15 +18,17 @@ use crate::tasks::{self, Purpose};
 
 type Body = Box<dyn FnOnce() + Send>;
 
-/// How long a task waits for a signal before it looks for the first time: a little longer than a new task takes to begin.
+/// How long a task waits for a signal before its first poll: slightly longer than a new
+/// task takes to start.
 const FIRST_LOOK: Duration = Duration::from_micros(400);
 
 /// See the module.
 pub struct Machinery {
     life: Life,
-    /// Functions that wait until the world makes tasks of them.
+    /// Functions that are waiting to be started as tasks.
     spawned: Spawned,
-    /// How many microseconds its tasks have slept since the end of its life. The clock of the world stands still for them.
+    /// How many microseconds its tasks have slept since the run ended. The world's clock does not
+    /// advance for them.
     slept_after_end: AtomicU64,
 }
 
@@ -60,7 +62,7 @@ impl System for Machinery {
         sleep(&self.life, length);
     }
 
-    /// A signal cannot resume a task. So the task looks again and again, and less and less often.
+    /// A signal cannot resume a task, so the task polls, with increasing intervals.
     fn wait(&self, signal: &Signal, most: Duration) {
         assert!(tasks::next_pause().is_some(), "only a task can wait");
         let (mut waited, mut pause) = (Duration::ZERO, FIRST_LOOK);
@@ -70,7 +72,7 @@ impl System for Machinery {
             pause *= 2;
         }
         if self.life.is_over() {
-            // Its sleeps let no other task run, and one of those may have to give the signal.
+            // Its sleeps do not yield to other tasks, and one of those may have to give the signal.
             tasks::pause();
         }
     }
@@ -157,7 +159,7 @@ impl Wake for Alarm {
     }
 }
 
-/// Makes the running task sleep, unless its life is over.
+/// Puts the current task to sleep, unless its node's run has ended.
 pub fn sleep(life: &Life, length: Duration) {
     if !life.is_over() {
         tasks::sleep(&life.hub, length.as_micros() as Time);

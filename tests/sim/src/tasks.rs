@@ -1,9 +1,10 @@
-//! The threads of nodes, as coroutines. Their functions may block in a connection or in a callback of the
-//! program.
+//! The threads of nodes, as coroutines. Their functions may block in a connection or in an
+//! application callback.
 //!
-//! Each coroutine has its own stack, and all run on the world's thread, one at a time. A function that would
-//! block is interrupted in the middle of its call ([`pause`]), and continues when the world resumes it. While
-//! it is interrupted, it must not hold a lock of the core that other code needs.
+//! Each coroutine has its own stack, and all run on the world's thread, one at a time. A
+//! function that would block is suspended in the middle of its call ([`pause`]), and continues
+//! when the world resumes it. While it is suspended, it must not hold a lock of the core that
+//! other code needs.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -14,8 +15,8 @@ use corosensei::{Coroutine, CoroutineResult, Yielder};
 use crate::event::{Event, LifeId, Time};
 use crate::hub::Hub;
 
-/// Enough for the deepest call of the core in a build without optimisation. Pages that are never touched take
-/// no memory.
+/// Enough for the deepest call of the core in an unoptimised build. Pages that are never
+/// touched take no memory.
 const STACK_BYTES: usize = 1 << 20;
 
 type Body = Box<dyn FnOnce() + Send>;
@@ -25,7 +26,7 @@ type Thread = Coroutine<(), (), (), DefaultStack>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     Job,
-    /// It calls a storage of the program. The node may close although the call has not returned.
+    /// Calls an application storage. The node may close before the call returns.
     Storage,
     Visit,
     Delivery,
@@ -36,7 +37,7 @@ pub struct Task {
     pub life: LifeId,
     pub purpose: Purpose,
     thread: Thread,
-    /// Through this the task can leave its stack. It is set once the task runs.
+    /// Lets the task suspend itself. Set once the task runs.
     yielder: Option<*const Yielder<(), ()>>,
     /// Counts the pauses, because a wake-up for an earlier pause must have no effect.
     wait: u64,
@@ -61,7 +62,7 @@ struct Current {
     wait: u64,
 }
 
-/// Identifies one pause of one task, so that it can be ended.
+/// Identifies one pause of one task, so that it can be resumed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pause {
     pub task: u64,
@@ -79,11 +80,11 @@ pub fn next_pause() -> Option<Pause> {
     CURRENT.get().map(|current| Pause { task: current.task, wait: current.wait })
 }
 
-/// Interrupts the running task until the world resumes it. The caller must have arranged for that.
+/// Suspends the running task until the world resumes it. The caller must have arranged for that.
 pub fn pause() {
     let Some(current) = CURRENT.get() else { return };
-    // SAFETY: the yielder lives on the stack of the coroutine that runs now, below this call: it was put there by
-    // `Tasks::resume`, which replaces it before another one runs.
+    // SAFETY: the yielder lives on the stack of the coroutine that runs now, below this call: it
+    // was put there by `Tasks::resume`, which replaces it before another one runs.
     let yielder = unsafe { &*current.yielder };
     yielder.suspend(());
 }
@@ -96,7 +97,7 @@ pub fn sleep(hub: &Hub, length: Time) {
 }
 
 impl Tasks {
-    /// Makes a task. It begins to run with the first event for it.
+    /// Creates a task, which starts with its first event.
     pub fn add(&mut self, node: usize, life: LifeId, purpose: Purpose, body: Body) -> Pause {
         let stack = STACKS.with_borrow_mut(Vec::pop);
         let stack = stack.unwrap_or_else(|| {
@@ -113,7 +114,7 @@ impl Tasks {
         Pause { task: number, wait: 0 }
     }
 
-    /// The node to which a task belongs, and the life of that node.
+    /// The node that owns a task, and that node's run.
     pub fn owner(&self, task: u64) -> Option<(usize, LifeId)> {
         self.tasks.get(&task).map(|task| (task.node, task.life))
     }
@@ -135,12 +136,13 @@ impl Tasks {
         Some(task.purpose)
     }
 
-    /// Whether a life of a node has a task for which its close must wait.
+    /// Whether a run of a node has a task that its close must wait for.
     pub fn has_any(&self, life: LifeId) -> bool {
         self.tasks.values().any(|task| task.life == life && task.purpose != Purpose::Storage)
     }
 
-    /// The current pauses of the tasks of a life that is over. The tasks must be resumed until they end.
+    /// The current pauses of the tasks of a run that has ended. The tasks must be resumed
+    /// until they finish.
     pub fn of_life(&self, life: LifeId) -> Vec<Pause> {
         let of_life = self.tasks.iter().filter(|(_, task)| task.life == life);
         of_life.map(|(number, task)| Pause { task: *number, wait: task.wait }).collect()

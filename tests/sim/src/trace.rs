@@ -1,10 +1,10 @@
-//! The hash of everything that happened in a world: every byte of every message and disk write, and every
-//! observation.
+//! The hash of everything that happened in a world: every byte of every message and disk write, and
+//! every observation.
 
 use std::fmt::{self, Write};
 
-/// Two lanes of multiplications and rotations. It is fast and gives the same result in every process. It need
-/// not be secure.
+/// Two lanes of multiplications and rotations. It is fast and gives the same result in every
+/// process. It need not be secure.
 #[derive(Clone, Debug)]
 pub struct Trace {
     lanes: [u64; 2],
@@ -18,7 +18,7 @@ impl Trace {
         Trace { lanes: [1, 2], is_on: true }
     }
 
-    /// A trace that takes no time, for a world of which nobody asks the hash.
+    /// A disabled trace, for a world whose hash is not needed.
     pub fn off() -> Trace {
         Trace { is_on: false, ..Trace::new() }
     }

@@ -1,7 +1,8 @@
-//! What the world knows and no node can: which members are gone for good, and whether a group can go on without them.
+//! The ground truth that no node can know: which members are permanently lost, and whether a group
+//! can make progress without them.
 //!
-//! The rules of safety never ask this. It decides only how much the faults destroy, and whether a group must make progress by
-//! itself or may be recovered.
+//! The safety checks never consult it. It decides only how much the faults destroy, and whether a
+//! group must make progress by itself or may be recovered.
 
 use libraft::error::Code;
 use libraft::ids::{GroupId, Index, RaftId, Uuid};
@@ -13,17 +14,18 @@ use crate::observation::Place;
 use crate::operator::is_poison;
 use crate::world::World;
 
-/// What a replica last reported of its group.
+/// What a replica last reported about its group.
 #[derive(Clone, Debug)]
 pub struct View {
     pub formation: Uuid,
     pub raft_id: RaftId,
     pub commit: Index,
-    /// The incoming and the outgoing half. Both are empty until a new member has its first snapshot.
+    /// The incoming and the outgoing half. Both are empty until a new member has
+    /// its first snapshot.
     pub voters: [Vec<(RaftId, Place)>; 2],
-    /// It has met another formation, and has stopped for good.
+    /// The replica has met another formation and stopped permanently.
     pub has_stopped: bool,
-    /// It has said that it lacks its state, and has got none since.
+    /// The replica has reported that it lacks its state, and has received none since.
     lacks_state: bool,
 }
 
@@ -57,7 +59,7 @@ pub fn place_of(member: &Member) -> Place {
 }
 
 impl World {
-    /// Takes note of what a replica reports.
+    /// Records a replica's reported status.
     pub fn update_view(&mut self, node: usize, status: &GroupStatus, voters: &[Vec<RaftId>; 2]) {
         let GroupStatus { group_id, formation, raft_id, commit_index, .. } = *status;
         if formation.is_nil() {
@@ -78,7 +80,7 @@ impl World {
         }
         let ids = |half: &Vec<(RaftId, Place)>| half.iter().map(|(id, _)| *id).collect::<Vec<_>>();
         let known = self.nodes[node].views.get(&group_id);
-        // A replica that is ending reports no voters. The last known ones still count.
+        // A replica that is stopping reports no voters. The last known ones still count.
         let is_same = known.is_some_and(|view| {
             voters[0].is_empty() || view.voters.iter().map(ids).eq(voters.iter().cloned())
         });
@@ -109,7 +111,7 @@ impl World {
         nodes.filter_map(move |node| Some((node, node.views.get(&group_id)?)))
     }
 
-    /// The formation that the operator goes on with: the newest one that is left.
+    /// The formation that the operator keeps: the newest remaining one.
     pub fn kept_formation(&self, group: usize) -> Option<Uuid> {
         let plan = &self.groups[group];
         let is_held = |formation: &&Uuid| {
@@ -118,14 +120,14 @@ impl World {
         plan.formations.iter().rfind(is_held).copied()
     }
 
-    /// Whether a member of a formation has lost its memory.
+    /// Whether a member of a formation has lost its persistent state.
     pub fn is_gone(&self, formation: Uuid, raft_id: RaftId, place: Place) -> bool {
         self.nodes[place.node_id as usize - 1].place() != place
             || self.lost.contains(&place)
             || self.forgotten.contains(&(formation, raft_id))
     }
 
-    /// Whether every group keeps a majority with its memory and its state if this node loses them.
+    /// Whether every group keeps a majority with its log and state if this node loses its own.
     pub fn can_lose(&self, node: usize) -> bool {
         let place = self.nodes[node].place();
         let created = self.groups.iter().enumerate();
@@ -145,8 +147,8 @@ impl World {
             })
     }
 
-    /// Whether a group cannot go on by itself. The voters that are left may need a majority of an older configuration, until
-    /// they have learned of the newest one.
+    /// Whether a group cannot make progress by itself. The remaining voters may need a majority of
+    /// an older configuration until they learn of the newest one.
     pub fn has_lost_majority(&self, group: usize) -> bool {
         let (plan, kept) = (&self.groups[group], self.kept_formation(group));
         let holders = || {
@@ -163,7 +165,7 @@ impl World {
             || holders().any(|(node, view)| newest.has_voter(node.place()) && lacks_majority(view))
     }
 
-    /// The replica of the kept formation that has committed most.
+    /// The replica of the kept formation with the highest commit index.
     fn newest(&self, group: usize) -> Option<(GroupStatus, &View)> {
         let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
         let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
@@ -177,8 +179,8 @@ impl World {
         status.is_some_and(|status| status.last_index + 1 < source.first_index)
     }
 
-    /// Whether no majority can store another entry, because the voters that are left need a snapshot of an on-disk machine that has
-    /// failed. Not even `skip` can be committed then.
+    /// Whether no majority can store another entry, because the remaining voters need a snapshot of
+    /// an on-disk state machine that has failed. Not even `skip` can be committed then.
     pub fn awaits_failed_machine(&self, group: usize) -> bool {
         let Some((source, view)) = self.newest(group) else { return false };
         let stores = |raft_id, place: Place| {
@@ -190,7 +192,8 @@ impl World {
             && !view.has_majority(stores)
     }
 
-    /// Whether the faults have left no member of a group with a state that the newest log continues.
+    /// Whether the faults have left no member of a group with a state that the
+    /// newest log continues.
     pub fn has_lost_state(&self, group: usize) -> bool {
         let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
         let (members, newest) = (self.members(group_id), self.newest(group));

@@ -39,15 +39,15 @@ pub struct World {
     pub groups: Vec<Plan>,
     pub caller: Caller,
     pub swarm: Swarm,
-    /// Has the backups of all groups.
+    /// Holds the backups of all groups.
     pub archive: ObjectStore,
-    /// Directories that were lost for good.
+    /// Directories that are permanently lost.
     pub lost: BTreeSet<Place>,
     /// Members that have forgotten their group: their formation and raft id.
     pub forgotten: BTreeSet<(Uuid, RaftId)>,
-    /// Some machine has lost its state, or may have to give it up.
+    /// Some state machine has lost its state, or may have to discard it.
     pub destroys_states: bool,
-    /// How many directories were made after the first ones.
+    /// How many directories were created after the initial ones.
     pub directories: u32,
     /// The highest `machine_version` that was installed.
     pub newest_program: u64,
@@ -69,30 +69,30 @@ pub struct Plan {
     pub restore_index: Option<Index>,
     pub shape: MachineShape,
     pub created_at: Time,
-    /// It always has one voter, and all other members are learners.
+    /// The group always has one voter, and all other members are learners.
     pub one_voter: bool,
     /// By node. If it is empty, all priorities are equal.
     pub priorities: Vec<i64>,
     /// The operator keeps at least this many voters.
     pub voters_min: usize,
     pub notebook: Notebook,
-    /// All that it has had. The operator keeps the last one that is left.
+    /// All formations that the group has had. The operator keeps the last remaining one.
     pub formations: Vec<Uuid>,
-    /// Those of them that come from `recover`.
+    /// The formations created by `recover`.
     pub recovered: Vec<Uuid>,
-    /// It has not formed since it was created or restored.
+    /// The group has not formed since it was created or restored.
     pub may_form: bool,
-    /// It may form although it exists, so the operator will not keep the new formation.
+    /// The group may form although it exists, so the operator will not keep the new formation.
     pub forms_by_mistake: bool,
-    /// An initial member has lost its memory since then, so it may never form.
+    /// An initial member has since lost its data, so the group may never form.
     pub has_lost_founder: bool,
-    /// Since when it cannot go on by itself.
+    /// Since when the group has been unable to make progress by itself.
     pub stuck_since: Option<Time>,
     /// Voters of a formation whose node was emptied, and must vote again.
     pub returning: BTreeSet<(Uuid, NodeId)>,
 }
 
-/// Makes a world and runs it until its end, or until the judge finds a broken rule.
+/// Creates a world and runs it to the end, or until the judge finds a violation.
 pub fn run(settings: &Settings, judge: &mut dyn Judge) -> Report {
     let mut world = World::new(settings);
     let steps = world.drive(settings.steps, judge);
@@ -212,7 +212,7 @@ impl World {
         self.hub.core().now
     }
 
-    /// Runs this many events. Returns how many there were.
+    /// Runs up to this many events. Returns how many ran.
     pub fn drive(&mut self, steps: u64, judge: &mut dyn Judge) -> u64 {
         for step in 0..steps {
             let mut core = self.hub.core();
@@ -271,7 +271,7 @@ impl World {
         }
     }
 
-    /// Until when the node is paused to which an event belongs.
+    /// When the pause of an event's node ends, if it is paused.
     fn paused(&self, event: &Event) -> Option<Time> {
         let node = match event {
             Event::Turn { node, .. }
@@ -357,7 +357,7 @@ impl World {
         }
     }
 
-    /// Reports the status of a node's groups, as far as it has changed.
+    /// Reports the status of those of a node's groups that have changed.
     pub fn see_groups(&mut self, node: usize) {
         let Some(running) = &mut self.nodes[node].running else { return };
         let (life, place, turns) = (running.life.clone(), running.life.place, running.turns);
@@ -427,9 +427,9 @@ impl World {
         if let Some(view) = self.nodes[node].views.get_mut(&group_id).filter(|_| has_met_another) {
             view.has_stopped = true;
         }
-        // While a group forms, a member that a wiped one refuses reports this and goes on, because the others
-        // may have formed the group already. If the world stopped it each time, it would never hear from
-        // them.
+        // While a group forms, a member that is refused by a wiped node reports this and keeps
+        // running, because the others may have formed the group already. If the world stopped it
+        // each time, it would never hear from them.
         if matches!(failure.code, Code::Removed | Code::InitialMembersConflict) {
             return;
         }
@@ -459,7 +459,7 @@ impl World {
         }));
     }
 
-    /// Does what happens to a node between two of its lives.
+    /// Applies the faults that occur between two runs of a node.
     pub fn between_lives(&mut self, node: usize) {
         let known = &mut self.nodes[node];
         if self.swarm.has(Fault::OldImage) && known.image.is_none() {
@@ -469,7 +469,7 @@ impl World {
         }
     }
 
-    /// Ends all nodes, so that only the observations are left.
+    /// Stops all nodes, so that only the observations remain.
     fn end(&mut self, judge: &mut dyn Judge) {
         for node in 0..self.nodes.len() {
             self.crash(node, false, 0);

@@ -1,4 +1,4 @@
-//! A fixed set of worlds, those that once failed first; see `docs/simulator.md`.
+//! A fixed set of worlds, starting with those that once failed; see `docs/simulator.md`.
 //!
 //! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200.
 
@@ -9,7 +9,8 @@ use libraft_sim::observation::Violation;
 use libraft_sim::runner::{once_failed, run_many, run_one};
 use libraft_sim::{Counters, Report, Settings};
 
-/// The seeds that run without `LIBRAFT_WORLDS`. `make test` and `make test-all` run fewer: see `tests/run`.
+/// The seeds that run without `LIBRAFT_WORLDS`. `make test` and `make test-all` run fewer:
+/// see `tests/run`.
 const WORLDS: Range<u64> = 1..4_001;
 /// Fewer worlds may lack some kinds of faults by chance, so `MINIMUMS` is not checked for them.
 const COUNTED_MIN: u64 = 200;
@@ -20,8 +21,8 @@ const MINIMUMS_FOR: u64 = 4_000;
 /// Worlds whose bytes are compared between two processes.
 const COMPARED: u64 = 20;
 
-/// What must have happened in the fixed set, and how often at least: less than half as often as when this was
-/// written. This finds a simulator that does nothing, or that has lost a kind of fault.
+/// The minimum count of each event in the fixed set: less than half the count when this was
+/// written. This detects a simulator that does nothing, or that has lost a kind of fault.
 const MINIMUMS: &[(&str, u64)] = &[
     ("addresses set", 330),
     ("backups", 1_200),

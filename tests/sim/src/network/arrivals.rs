@@ -1,11 +1,11 @@
-//! Which blocks of snapshots have arrived at a node, read from the bytes of a transfer.
+//! Parses the bytes of a transfer to find the snapshot blocks that a node has received.
 
 use libraft::ids::{GroupId, Index, Uuid};
 use libraft::snapshot::block::BlockHash;
 use libraft::snapshot::exchange::{watch, Watched};
 use libraft::wire::frame::{read_header, HEADER_BYTES};
 
-/// A block that has arrived as a whole.
+/// A completely received block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Arrived {
     pub group_id: GroupId,
@@ -17,14 +17,14 @@ pub struct Arrived {
 /// What one receiver has read.
 #[derive(Default)]
 pub struct Arrivals {
-    /// The beginning of a frame.
+    /// An incomplete frame.
     bytes: Vec<u8>,
     snapshot: Option<(GroupId, Uuid, Index)>,
     offered: Vec<BlockHash>,
 }
 
 impl Arrivals {
-    /// Takes what the receiver has read now. Returns the blocks that this completes.
+    /// Consumes the bytes that the receiver has just read. Returns the blocks that they complete.
     pub fn take(&mut self, read: &[u8]) -> Vec<Arrived> {
         self.bytes.extend_from_slice(read);
         let mut arrived = Vec::new();

@@ -1,9 +1,9 @@
 //! The connections of one node's event loop. This replaces the sockets of the real transport.
 //!
-//! Each node dials every peer, and sends on the connection that it dialed. A node that dials without being
-//! listed is an unlisted peer, and is dialed back; the real transport explains why. The bytes of the
-//! handshake and of messages, the checks of both ends, and the memory of a peer's directory are production
-//! code.
+//! Each node dials every peer, and sends on the connection that it dialed. A node that dials
+//! without being listed is an unlisted peer, and is dialed back; the real transport explains why.
+//! The encoding of handshakes and messages, the checks at both ends, and the tracking of a peer's
+//! directory are production code.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,11 +25,11 @@ use crate::event::MS;
 use crate::hub::{Core, Life};
 use crate::observation::{Observation, Violation};
 
-/// The wait between two dials doubles, from the minimum to the maximum.
+/// The backoff between dials doubles, from the minimum to the maximum.
 const WAIT_MIN_MS: u64 = 50;
 const WAIT_MAX_MS: u64 = 1_000;
 
-/// Every so many connections, another node sends the same hello as its own.
+/// Once in this many connections, another node replays the hello as its own.
 const REPLAYED_EVERY: ConnectionId = 8;
 
 /// See the module.
@@ -44,7 +44,7 @@ pub struct Endpoint {
     position: Lsn,
     now_ms: u64,
     status: TransportStatus,
-    /// Peers whose connection has ended, which the event loop does not know yet.
+    /// Disconnected peers that have not been reported to the event loop yet.
     lost: Vec<NodeId>,
 }
 
@@ -57,11 +57,11 @@ struct Peer {
     connection: Option<ConnectionId>,
     /// The node that answered there.
     open: Option<PeerIdentity>,
-    /// What it said on that connection, until the rollback detector has it.
+    /// The peer's welcome on that connection, until it is passed to the rollback detector.
     welcome: Option<(ConnectionId, PeerInfo)>,
     /// The address that was last dialed.
     dialed: String,
-    /// The incarnation that the node last had, and the address where it was.
+    /// The node's last known incarnation and address.
     met: Option<(Uuid, String)>,
     failures: u32,
     dial_ms: u64,
@@ -181,7 +181,7 @@ impl Endpoint {
         message::decode_frame(frame, |envelope| inbound.push(Inbound::Message { peer, envelope }))
     }
 
-    /// A node introduces itself.
+    /// Handles a peer's hello.
     fn hello(&mut self, connection: ConnectionId, hello: &Hello, inbound: &mut Vec<Inbound>) {
         let peer = hello.peer_info.identity;
         let proven = self.core().net.connections.get(&connection).map(|known| known.proven);
@@ -279,7 +279,8 @@ impl Endpoint {
         Ok(actual)
     }
 
-    /// Gives the rollback detector the opening that a peer has named in its welcome, once the peer is listed.
+    /// Gives the rollback detector the opening that a peer has named in its welcome, once
+    /// the peer is listed.
     fn track_opening(&mut self, node_id: NodeId) {
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
         let is_due = |(on, info): &(ConnectionId, PeerInfo)| {
@@ -292,8 +293,9 @@ impl Endpoint {
         }
     }
 
-    /// A message without its commit index, as if the leader had not got the acknowledgements yet. A configuration entry keeps it:
-    /// a leader proposes one only after it has committed the one before.
+    /// A message without its commit index, as if the leader had not received the acknowledgements
+    /// yet. A configuration entry keeps it, because a leader proposes one only after committing
+    /// the previous one.
     fn with_late_commit(&self, to: NodeId, envelope: &Envelope) -> Option<Envelope> {
         let PeerMessage::Raft(message) = &envelope.body else { return None };
         let kinds = [MessageType::MsgHeartbeat, MessageType::MsgAppend];
@@ -321,7 +323,7 @@ impl Endpoint {
         }
     }
 
-    /// From now on the node must keep itself from voting, unless its disk cannot take the mark.
+    /// From now on the node must not vote, unless it cannot write the mark to its disk.
     fn told_of_rollback(&self) {
         let (mut core, place) = (self.core(), self.life.place);
         if !core.nodes[self.life.node].may_lose_blocks {
@@ -332,7 +334,8 @@ impl Endpoint {
         }
     }
 
-    /// Who has refused the hello that was sent to a node. The node at an address proves the id that belongs to the address.
+    /// Identifies the node that refused a hello. The node at an address authenticates with the id
+    /// that belongs to the address.
     fn refuser(&self, node_id: NodeId) -> Refuser {
         let peer = &self.peers[&node_id];
         Refuser {
@@ -368,7 +371,7 @@ impl Endpoint {
         }
     }
 
-    /// A connection has ended.
+    /// Handles a closed connection.
     fn closed(&mut self, connection: ConnectionId, inbound: &mut Vec<Inbound>) {
         if let Some((peer, _)) = self.receiving.remove(&connection) {
             let known = self.peers.entry(peer.node_id).or_default();
@@ -382,7 +385,7 @@ impl Endpoint {
         self.tell_lost(inbound);
     }
 
-    /// Ends the connection to a peer. It is dialed again later.
+    /// Closes the connection to a peer. It is redialed later.
     fn hang_up(&mut self, node_id: NodeId) {
         let now_ms = self.now_ms;
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
@@ -406,8 +409,8 @@ impl Endpoint {
         inbound.extend(lost.map(|node_id| Inbound::Disconnected { node_id }));
     }
 
-    /// Ends the connection to a peer that is no longer wanted, and forgets peers that are neither listed nor
-    /// connected to us.
+    /// Ends the connection to a peer that is no longer wanted, and forgets peers that are neither
+    /// listed nor connected to us.
     fn drop_unwanted(&mut self, node_id: NodeId) {
         let Some(peer) = self.peers.get(&node_id) else { return };
         if peer.open.is_some_and(|open| !peer.may_be(open.incarnation)) {
@@ -444,7 +447,7 @@ impl Endpoint {
 }
 
 impl Core {
-    /// A task of a node dials. The answer is kept for the task.
+    /// Dials on behalf of a task, and keeps the answer for it.
     pub fn dial(
         &mut self,
         own: &PeerInfo,
@@ -497,8 +500,8 @@ impl Network for Endpoint {
             return false;
         }
         frame::seal(&mut bytes, FrameKind::Messages, self.position);
-        // A forwarded proposal is not a Raft message. It relies on the connection not to deliver anything
-        // twice.
+        // A forwarded proposal is not a Raft message. It relies on the connection not to
+        // deliver anything twice.
         let may_double = !matches!(envelope.body, PeerMessage::Propose { .. });
         self.tell_of_message(envelope);
         self.core().watch_message(self.life.node, to, envelope);
@@ -527,7 +530,7 @@ impl Network for Endpoint {
         (*incarnation == peer.incarnation).then_some(address)
     }
 
-    /// Every node in this world proves which one it is.
+    /// Every simulated node authenticates its identity.
     fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         let (incarnation, address) = self.peers.get(&node_id)?.met.as_ref()?;
         Some((*incarnation, address))

@@ -1,8 +1,8 @@
-//! The network of a world: links between nodes, connections over them, and the frames on their way.
+//! The network of a world: links between nodes, connections over them, and the frames in flight.
 //!
-//! A connection is dialed and introduces itself with the production handshake. Then it carries frames in one
-//! direction, like those of the real transport, or becomes a pipe for a snapshot. The network may lose,
-//! duplicate and reorder frames. A TCP connection would not do that, but Raft must cope with all of it.
+//! A connection begins with the production handshake. Then it carries frames in one direction, like
+//! those of the real transport, or becomes a pipe for a snapshot. The network may lose, duplicate
+//! and reorder frames. A TCP connection would not do that, but Raft must tolerate it.
 
 mod arrivals;
 mod endpoint;
@@ -33,7 +33,7 @@ pub enum Arrival {
     Closed { connection: ConnectionId },
 }
 
-/// What the network does to frames. 0 means never.
+/// The rates of network faults. 0 means never.
 #[derive(Clone, Debug, Default)]
 pub struct Weather {
     pub lost_once_in: u64,
@@ -41,16 +41,16 @@ pub struct Weather {
     pub reordered_once_in: u64,
     /// The usual maximum time until a frame arrives.
     pub delay_max: Time,
-    /// What each link takes in addition, by sender and receiver.
+    /// The additional latency of each link, by sender and receiver.
     pub delays: BTreeMap<(usize, usize), Time>,
 }
 
 /// The link from one node to another, in this direction.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Link {
-    /// Nothing gets through.
+    /// The link drops everything.
     pub blocked: bool,
-    /// How long each byte takes, in nanoseconds, and how long everything takes in addition.
+    /// The transmission time per byte in nanoseconds, and the additional latency.
     pub byte_ns: u64,
     pub delay: Time,
     /// When it works again.
@@ -62,23 +62,24 @@ pub struct Link {
 struct Stall {
     since: Time,
     until: Time,
-    /// The frames then arrive so many hundredths as far apart as they were sent.
+    /// The spacing of the frames on arrival, as a percentage of their spacing when sent.
     spacing: u64,
 }
 
 pub struct Connection {
-    /// The node that the certificate of the dialing end names.
+    /// The node named in the dialer's certificate.
     pub proven: NodeId,
     pub from: (usize, LifeId),
     pub to: (usize, LifeId),
-    /// If a task made this connection and waits for the answer: the pipe that the connection then becomes.
+    /// If a task made this connection and waits for the answer: the pipe that the
+    /// connection then becomes.
     pub pipe: Option<u64>,
     pub answer: Option<Vec<u8>>,
     pub waiting: Option<Pause>,
     /// When the last frame arrives.
     last_at: Time,
     stall: Option<Stall>,
-    /// Bytes on their way.
+    /// Bytes in flight.
     pub in_flight: u64,
 }
 
@@ -88,21 +89,21 @@ pub struct Net {
     pub arrived: Vec<VecDeque<Arrival>>,
     pub connections: BTreeMap<ConnectionId, Connection>,
     pub pipes: BTreeMap<u64, Pipe>,
-    /// The next pipes break after so many bytes, one after the other.
+    /// The byte counts after which the next pipes break, in order.
     pub pipe_breaks: Vec<u64>,
-    /// Up to which position a node (the second) has reported its journal as durable to another one, and in
-    /// which life.
+    /// The journal position that a node (the second) has reported as durable to another,
+    /// and in which run.
     positions: BTreeMap<(usize, usize), (LifeId, Lsn)>,
-    /// A node with an older image of its directory reaches only these lives of other nodes.
+    /// A node with an older image of its directory reaches only these runs of other nodes.
     pub witnesses: BTreeMap<usize, Vec<LifeId>>,
-    /// Until when the messages to a node lack the commit index.
+    /// Until when messages to a node omit the commit index.
     pub late_commits: BTreeMap<usize, Time>,
     next: u64,
 }
 
-/// How many bytes may be on their way over a connection before its sender drops further frames.
+/// The limit on bytes in flight on a connection, above which the sender drops frames.
 pub const IN_FLIGHT_MAX: u64 = 1 << 20;
-/// How long it takes until a node notices that the other end has disappeared.
+/// How long a node takes to detect that the other end has disappeared.
 const NOTICED_AFTER: Time = 2 * SECOND;
 
 impl Net {
@@ -131,8 +132,8 @@ impl Net {
         &mut self.links[from][to]
     }
 
-    /// A node reached another one at its listed address. From now on it remembers the positions that the
-    /// other one reports.
+    /// Called when a node reaches another at its listed address. From now on it remembers the
+    /// positions that the other reports.
     fn met(&mut self, connection: ConnectionId) {
         let Some(known) = self.connections.get(&connection) else { return };
         let (node, (other, life)) = (known.from.0, known.to);
@@ -152,7 +153,7 @@ impl Net {
         }
     }
 
-    /// Ends the faults of links that last at most until then.
+    /// Ends the link faults that expire by `until`.
     pub fn heal(&mut self, until: Time) {
         let links = self.links.iter_mut().flatten().filter(|link| link.until <= until);
         links.for_each(|link| *link = Link::default());
@@ -175,7 +176,8 @@ pub fn node_at(address: &str, nodes: usize) -> Option<usize> {
 }
 
 impl Core {
-    /// How long it takes to send this many bytes from one node to another; `None` if they do not get through.
+    /// How long it takes to send this many bytes from one node to another; `None` if
+    /// they are dropped.
     pub fn way(&mut self, from: usize, to: usize, bytes: usize) -> Option<Time> {
         let link = *self.net.link(from, to);
         let avoids = |node: usize, other: usize| {
@@ -190,7 +192,8 @@ impl Core {
         Some(20 + usual + jitter + link.delay + link.byte_ns * bytes as u64 / 1000)
     }
 
-    /// The lives of the nodes that remember the present opening of a node, and its journal beyond `position`.
+    /// The runs of the nodes that remember the current opening of a node, and its journal
+    /// beyond `position`.
     pub fn witnesses_of(&self, node: usize, position: Option<Lsn>) -> Vec<LifeId> {
         let remembers = |(life, heard): &(LifeId, Lsn)| {
             *life == self.nodes[node].life && position.is_none_or(|position| *heard > position)
@@ -200,7 +203,7 @@ impl Core {
         witnesses.map(|((witness, _), _)| self.nodes[*witness].life).collect()
     }
 
-    /// Each connection to a node delivers nothing for a while, and for up to `more` on top of that.
+    /// Stalls each connection to a node for `length`, plus up to `more`.
     pub fn stall(&mut self, node: usize, length: Time, more: Time) {
         for known in self.net.connections.values_mut().filter(|known| known.to.0 == node) {
             let until = self.now + length + self.random.below(more);
@@ -229,7 +232,7 @@ impl Core {
             Connection { proven, from, to, pipe, answer, waiting, last_at, stall: None, in_flight };
         self.net.connections.insert(connection, made);
         match self.way(from.0, to.0, hello.len()) {
-            // Nobody listens there, and the system refuses the connection.
+            // No process is listening, so the system refuses the connection.
             Some(delay) if to.1 == 0 => self.arrive(from, delay, Arrival::Closed { connection }),
             Some(delay) => {
                 self.arrive(to, delay, Arrival::Hello { connection, bytes: hello.to_vec() })
@@ -239,7 +242,7 @@ impl Core {
         connection
     }
 
-    /// Another node has recorded a hello, and sends it as its own.
+    /// Another node replays a recorded hello as its own.
     fn replay(&mut self, from: usize, to: usize, hello: &[u8]) {
         let liar = (0..self.nodes.len()).find(|node| ![from, to].contains(node));
         let liar = liar.filter(|liar| self.nodes[*liar].life != 0);
@@ -259,8 +262,8 @@ impl Core {
         }
     }
 
-    /// Sends a frame over a connection, without a promise that it arrives. Returns `false` if too much is on
-    /// its way already.
+    /// Sends a frame over a connection, with no delivery guarantee. Returns `false` if too much is
+    /// already in flight.
     fn send(&mut self, connection: ConnectionId, bytes: Vec<u8>, may_double: bool) -> bool {
         self.trace.bytes(&bytes);
         let Some(known) = self.net.connections.get_mut(&connection) else { return false };
@@ -301,8 +304,8 @@ impl Core {
         true
     }
 
-    /// Asks the node that dialed a connection whether it is alive. If its life is over, its system ends the
-    /// connection.
+    /// Pings the node that dialed a connection. If its run has ended, its system
+    /// closes the connection.
     fn ask(&mut self, connection: ConnectionId, bytes: Vec<u8>) {
         self.trace.bytes(&bytes);
         let Some(known) = self.net.connections.get(&connection) else { return };
@@ -328,7 +331,7 @@ impl Core {
         self.net.connections.get_mut(&connection).expect("who sends has a connection")
     }
 
-    /// Ends a connection. Both ends notice it, at most `within` later.
+    /// Closes a connection. Both ends detect it after at most `within`.
     pub fn close(&mut self, connection: ConnectionId, within: Time) {
         let Some(known) = self.net.connections.get(&connection) else { return };
         let (ends, pipe) = ([known.from, known.to], known.pipe);
@@ -386,7 +389,8 @@ impl Core {
         all.filter(|(_, known)| crosses(known)).map(|(number, _)| *number).collect()
     }
 
-    /// A life has ended. Its connections end, and the remains of ended ones are forgotten.
+    /// Closes the connections of a run that has ended, and discards the ones that
+    /// were already closed.
     pub fn close_all_of(&mut self, node: usize, life: LifeId) {
         let of = |connection: &Connection| [connection.from, connection.to].contains(&(node, life));
         let all = self.net.connections.iter();

@@ -1,4 +1,4 @@
-//! Connections that block, which carry snapshots.
+//! Blocking connections, which carry snapshots.
 
 use std::collections::VecDeque;
 use std::io;
@@ -13,7 +13,7 @@ use crate::hub::{instant, Core, Life};
 use crate::observation::Observation;
 use crate::tasks::{self, Pause};
 
-/// How many bytes fit into one direction.
+/// The buffer size of each direction, in bytes.
 const CAPACITY: usize = 64 << 10;
 
 pub struct Pipe {
@@ -23,7 +23,7 @@ pub struct Pipe {
     ways: [Way; 2],
     handles: [usize; 2],
     broken: bool,
-    /// It breaks after so many more bytes.
+    /// The pipe breaks after this many more bytes.
     breaks_after: Option<u64>,
     waiting: Vec<Pause>,
 }
@@ -33,7 +33,7 @@ struct Way {
     arrived: VecDeque<u8>,
     on_the_way: usize,
     last_at: Time,
-    /// Nothing more is sent. The receiver sees the end when everything has arrived.
+    /// The sender has finished. The receiver sees end-of-file once all data has arrived.
     ended: bool,
 }
 
@@ -100,7 +100,7 @@ impl PipeEnd {
     /// Reports the blocks that have arrived with these bytes.
     fn report(&mut self, read: &[u8]) {
         let core = self.life.hub.core();
-        // Before this end closes the connection, it reads what it has no use for.
+        // This end drains unneeded data before it closes the connection.
         let has_ended = core.net.pipes.get(&self.pipe).is_none_or(|pipe| pipe.ways[0].ended);
         let node = &core.nodes[self.life.node];
         let may_lose_blocks = node.may_lose_blocks || node.is_closing;
@@ -118,7 +118,7 @@ impl PipeEnd {
         }
     }
 
-    /// Repeats an attempt until it succeeds, or until the time is over.
+    /// Retries an attempt until it succeeds or times out.
     fn wait_for<T>(
         &self,
         timeout: Duration,

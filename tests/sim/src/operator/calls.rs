@@ -1,4 +1,4 @@
-//! The calls of the operator to running nodes.
+//! The operator's calls to running nodes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use crate::observation::{Observation, Violation};
 use crate::world::World;
 
 impl World {
-    /// The replica that gets a call which only a leader can serve: mostly the one that this node takes for the leader.
+    /// Chooses the replica for a leader-only call: usually the one that this node believes
+    /// to be the leader.
     fn addressee(&mut self, group: usize, node: usize) -> Option<Asked> {
         let group_id = self.groups[group].options.group_id;
         let asked = self.ask(node, group_id)?;
@@ -149,7 +150,7 @@ impl World {
         self.caller.other(&asked.life, asked.status.group_id, call, make);
     }
 
-    /// Makes the calls that change nothing.
+    /// Makes the read-only calls.
     pub(super) fn query(&mut self, group: usize, node: usize) {
         let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
         let (timeout, for_room) = (self.swarm.lasts(&mut self.random), self.random.once_in(2));
@@ -164,12 +165,12 @@ impl World {
         let call = self.counted("waits", Some(timeout));
         self.caller.other(&asked.life, asked.status.group_id, call, make);
         if let Some(running) = &self.nodes[node].running {
-            // The results do not matter here. These calls only must neither block nor panic.
+            // The results do not matter here; the calls just must not block or panic.
             drop((running.node.metrics(), running.node.status()));
         }
     }
 
-    /// Stops a group for a while, and tries to have the running node forget it.
+    /// Stops a group for a while, and tries `forget_group` on the running node.
     pub(super) fn stop_and_forget(&mut self, group: usize, node: usize) {
         let group_id = self.groups[group].options.group_id;
         let lasts = self.swarm.lasts(&mut self.random) / 4;
@@ -215,7 +216,7 @@ impl World {
         !self.groups[group].notebook.open().backups.is_empty()
     }
 
-    /// Every call ends by its timeout.
+    /// Checks that every call completes within its timeout.
     pub(super) fn require_timeouts(&self) {
         let serves = |node: usize| self.nodes[node].serves();
         if let Some(what) = self.caller.overdue(serves) {

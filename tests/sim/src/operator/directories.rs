@@ -1,5 +1,5 @@
-//! What the operator does to the data directory of a node: empty it, leave it unmounted, put an old copy back, and repair it as
-//! `raftctl` does.
+//! Operator actions on a node's data directory: empty it, leave it unmounted, restore an old copy,
+//! and repair it as `raftctl` does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl World {
         self.directories += 1;
         self.hub.core().net.witnesses.remove(&node);
         let known = &mut self.nodes[node];
-        // Later incarnations of a node sort behind earlier ones, as real ones do.
+        // Later incarnations of a node sort after earlier ones, as real ones do.
         known.incarnation.0[1..4].copy_from_slice(&self.directories.to_be_bytes()[1..]);
         known.disk = MemoryDisk::new();
         known.stores.clear();
@@ -62,15 +62,16 @@ impl World {
         (known.damaged, known.set_back, known.disk_fails) = (false, false, false);
     }
 
-    /// A node is about to lose what it holds. If no other initial member holds a group, nothing could keep them from forming it
-    /// again. The manual says to start such a node without `initial_members`.
+    /// Called before a node loses its data. If no other initial member holds a group, nothing could
+    /// prevent them from forming it again. The manual says to start such a node without
+    /// `initial_members`.
     fn leave_groups(&mut self, node: usize) {
         for group in 0..self.groups.len() {
             let plan = &self.groups[group];
             let own = self.nodes[node].views.get(&plan.options.group_id).map(|view| view.formation);
             let mut others = self.holders(plan.options.group_id);
             let is_held = others.any(|(other, view)| {
-                // A founder that has let others in must have given up its list for that.
+                // A founder that has added other members must have dropped its list to do so.
                 let counts = match plan.initial.len() {
                     1 => Some(view.formation) == own,
                     _ => plan.initial.contains(&other.index),
@@ -88,8 +89,9 @@ impl World {
         }
     }
 
-    /// Empties all initial members of a group that has grown beyond them, and starts them with the list. The manual names this as the
-    /// one way to form a second group. That one is a history of its own, and must stop when the first one reaches it.
+    /// Empties all initial members of a group that has grown beyond them, and starts them with the
+    /// list. The manual names this as the one way to form a second group. The second group has its
+    /// own history, and must stop when the first one reaches it.
     pub(super) fn redeploy_with_old_list(&mut self) {
         let [plan] = &self.groups[..] else { return };
         let (group_id, initial) = (plan.options.group_id, plan.initial.clone());
@@ -143,8 +145,9 @@ impl World {
         known.disk.set_capacity(None);
     }
 
-    /// Puts an older image of a node's directory back. A rollback that no peer can notice may lose data. So the node reaches only
-    /// the peers that remember more of it, until one of them has told it.
+    /// Restores an older image of a node's directory. A rollback that no peer can detect may lose
+    /// data, so the node reaches only the peers that remember a later state of it, until one of
+    /// them has reported the rollback.
     pub fn set_back(&mut self, node: usize) {
         let Some(life) = self.nodes[node].life().map(|life| life.id) else { return };
         let known = &self.nodes[node];
@@ -153,7 +156,7 @@ impl World {
         }
         let position = known.image_of.filter(|(of, _)| *of == life).map(|(_, position)| position);
         let witnesses = self.hub.core().witnesses_of(node, position);
-        // An old copy of a lone voter elects itself before it meets any peer.
+        // An old copy of a single voter elects itself before it connects to any peer.
         if !self.can_lose(node) || witnesses.is_empty() || known.has_voted_alone {
             return;
         }
@@ -184,7 +187,8 @@ impl World {
         self.hub.core().after(after, Event::Relief(Relief::Backup { node }));
     }
 
-    /// Does what `raftctl recover` does, whether or not the majority is lost. Returns whether the node accepts that.
+    /// Does what `raftctl recover` does, whether or not the majority is lost. Returns whether the
+    /// node accepts it.
     pub(super) fn recover(&mut self, group: usize, node: usize) -> bool {
         let (group_id, place) = (self.groups[group].options.group_id, self.nodes[node].place());
         let mut records = Vec::new();
@@ -211,7 +215,8 @@ impl World {
         true
     }
 
-    /// Does what `raftctl forget-group --force` does, and moves the state of an on-disk machine away.
+    /// Does what `raftctl forget-group --force` does, and moves the state of an on-disk
+    /// state machine away.
     pub(super) fn forget(&mut self, group: usize, node: usize) {
         let (group_id, place) = (self.groups[group].options.group_id, self.nodes[node].place());
         let mut was = None;
@@ -234,14 +239,15 @@ impl World {
         self.hub.tell(move |see| see(&Observation::Forgot { place, group_id, held }));
     }
 
-    /// Stops a node, and changes its log of a group. Returns what it holds of the group afterwards; `None` if it refuses.
+    /// Stops a node and edits its log of a group. Returns the group's log afterwards, or `None` if
+    /// the node refuses.
     fn edit_log(
         &mut self,
         node: usize,
         group_id: GroupId,
         edit: impl FnOnce(&mut Log, &RecoveredGroup) -> Result<()>,
     ) -> Option<Option<Held>> {
-        // The checks know what a log holds only if they have seen it run.
+        // The checks know the contents of a log only if they have observed it running.
         self.nodes[node].running.as_ref().filter(|_| !self.nodes[node].set_back)?;
         self.halt(node);
         let place = self.nodes[node].place();

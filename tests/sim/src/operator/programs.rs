@@ -1,4 +1,5 @@
-//! What the operator does to the programs: install other versions, restore a backup, and skip a command that they cannot apply.
+//! Operator actions on the applications: install other versions, restore a backup, and skip a
+//! command that they cannot apply.
 
 use libraft::error::Code;
 use libraft::ids::Index;
@@ -16,7 +17,8 @@ use crate::world::World;
 const VERSION_MAX: u64 = 3;
 
 impl World {
-    /// Restarts some nodes with the newest program, which may be a new one, or this node with the first one.
+    /// Restarts some nodes with the newest program, which may be a new one, or this node
+    /// with the first one.
     pub(super) fn install_other_program(&mut self, node: usize) {
         self.hub.count("other programs installed");
         if self.random.once_in(4) {
@@ -37,14 +39,15 @@ impl World {
         }
     }
 
-    /// Empties the nodes, and starts them with `restore_from`, which stays in the programs. A group without a backup begins
-    /// empty. Once in `overlooks_once_in` times the operator overlooks a node, which goes on in the old groups.
+    /// Empties the nodes, and starts them with `restore_from`, which stays configured. A group
+    /// without a backup begins empty. Once in `overlooks_once_in` times the operator overlooks a
+    /// node, which keeps running the old groups.
     pub(super) fn restore(&mut self, overlooks_once_in: u64) {
         self.hub.count("clusters restored");
         let now = self.now();
         for plan in self.groups.iter_mut().filter(|plan| plan.created_at <= now) {
             let backups = plan.notebook.open().backups.clone();
-            // Of several backups with one index, the archive gives the last one.
+            // Of several backups with one index, the archive returns the last one.
             let index = self.random.pick(&backups).map(|(_, index)| *index);
             let backup = backups.into_iter().rfind(|(_, at)| Some(*at) == index);
             (plan.restore_index, plan.may_form, plan.stuck_since) = (index, true, None);
@@ -68,7 +71,8 @@ impl World {
         }
     }
 
-    /// Proposes a command that makes `apply` fail, once. Later it asks to skip entries that no machine has failed at.
+    /// Proposes a command that makes `apply` fail, once. Later it asks to skip entries that no
+    /// state machine has failed at.
     pub(super) fn poison(&mut self, group: usize, node: usize) {
         let group_id = self.groups[group].options.group_id;
         let Some(handle) = self.group_on(node, group_id) else { return };
@@ -85,7 +89,8 @@ impl World {
         }
     }
 
-    /// Skips the entry that the error of a member names, and starts the members again whose machines have failed at it.
+    /// Skips the entry named in a member's error, and restarts the members whose state
+    /// machines failed on it.
     pub(super) fn skip_poison(&mut self, group: usize) {
         let group_id = self.groups[group].options.group_id;
         for node in 0..self.nodes.len() {
@@ -94,7 +99,8 @@ impl World {
             let named = failure.message.strip_prefix("entry ");
             let index = named.and_then(|rest| rest.split(' ').next()?.parse().ok());
             let is_skipped = self.groups[group].notebook.skips(status.formation);
-            // Restarts help only once the others have compacted the entry, and the log is long. The manual has a quicker way.
+            // Restarts help only once the others have compacted the entry, and the log is long. The
+            // manual has a quicker way.
             let is_passed =
                 self.led(group).is_some_and(|led| led.status.applied_index > status.applied_index);
             if is_passed
@@ -114,7 +120,8 @@ impl World {
         }
     }
 
-    /// Asks all nodes, since a leader whose machine has failed does not say that it leads.
+    /// Asks all nodes, since a leader whose state machine has failed does not report
+    /// itself as leader.
     fn skip(&self, group: usize, index: Index) {
         let group_id = self.groups[group].options.group_id;
         for asked in (0..self.nodes.len()).filter_map(|node| self.ask(node, group_id)) {

@@ -1,5 +1,5 @@
-//! What a careful operator does, by the manual. It is never more than the manual asks for, so a group that should repair
-//! itself gets no help.
+//! Repairs by a careful operator who follows the manual. The operator does no more than the manual
+//! asks for, so a group that should repair itself gets no help.
 
 use libraft::{Change, Code, Member, MemberRole};
 
@@ -9,7 +9,7 @@ use crate::network::address;
 use crate::truth::place_of;
 use crate::world::World;
 
-/// So long a group is left alone that cannot go on by itself.
+/// How long the operator waits before repairing a group that cannot make progress by itself.
 const PATIENCE: Time = 4 * SECOND;
 
 impl World {
@@ -59,7 +59,7 @@ impl World {
         }
     }
 
-    /// A node that must forget the group, since it goes on without that replica.
+    /// A node that must forget the group, because the group continues without that replica.
     pub fn in_other_formation(&self, group: usize) -> Option<usize> {
         let kept = self.kept_formation(group);
         let mut holders = self.holders(self.groups[group].options.group_id);
@@ -77,7 +77,7 @@ impl World {
         })
     }
 
-    /// Returns `false` if no node accepts that.
+    /// Returns `false` if no node accepts the recovery.
     fn recover_longest_log(&mut self, group: usize) -> bool {
         let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
         let holders = self.holders(group_id).filter(|(_, view)| Some(view.formation) == kept);
@@ -98,7 +98,7 @@ impl World {
         led.members.iter().filter(move |m| self.is_gone(formation, m.raft_id, place_of(m)))
     }
 
-    /// Gives a group of one further members, and replaces lost ones unless the library does that.
+    /// Adds members to a group of one, and replaces lost members unless the library does so.
     fn complete_members(&mut self, group: usize, led: &Asked) {
         let plan = &self.groups[group];
         if let [only] = &led.members[..] {
@@ -110,7 +110,8 @@ impl World {
         } else if plan.options.refuse_emptied_nodes {
             self.change(group, led, "steps of replacements", self.replacement(led));
         } else if self.healing && plan.options.standby_after_ms == 0 {
-            // Only then no change is on its way that could take the vote of such a node for another reason.
+            // Only then is there no pending change that could demote such a node
+            // for another reason.
             let is_settled = led.status.commit_index == led.status.last_index;
             let voters = self.gone(led).filter(|m| m.role == MemberRole::Voter && is_settled);
             let voters: Vec<_> = voters.map(|gone| (led.status.formation, gone.node_id)).collect();

@@ -1,8 +1,10 @@
-//! Tests the tests: breaks each rule of `core/src/deliberate`, one at a time and in separate processes.
-//! The tests that `table.rs` lists for a rule must then fail, and they must pass when nothing is broken.
+//! Tests the tests: breaks each rule of `core/src/deliberate`, one at a time and in separate
+//! processes. The tests that `table.rs` lists for a rule must then fail, and they must pass when
+//! nothing is broken.
 //!
-//! `make test-deliberate-bugs BUGS="SkipTheSync ForgetTheVote"` tries only some of the bugs. With `--first`, only the first
-//! test of each bug is run, which is the quickest.
+//! `make test-deliberate-bugs BUGS="SkipTheSync
+//! ForgetTheVote"` tries only some of the bugs. With `--first`, only the first test of each bug is
+//! run, which is the quickest.
 
 #[path = "../../../src/cargo.rs"]
 mod cargo;
@@ -110,7 +112,7 @@ fn try_one(suites: &Suites, bug: Bug, by: By) -> Outcome {
     Outcome { was_reached: run.has_reached(bug), verdict }
 }
 
-/// Runs `work` for all items on a few threads. The results are in the order of the items.
+/// Runs `work` for all items on a few threads. The results keep the order of the items.
 fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let done: Mutex<Vec<(usize, R)>> = Mutex::default();

@@ -1,5 +1,5 @@
-//! The tests of other packages, built with the deliberate bugs; and simulated worlds, which are part of this
-//! program.
+//! The tests of other packages, built with the deliberate bugs; and simulated worlds, which are
+//! part of this program.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -54,7 +54,7 @@ impl Suites {
         let ended = command.output().expect("a test that was built can be run");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let output = text(&ended.stdout) + &text(&ended.stderr);
-        // If no test had this name, the run would pass.
+        // A run that matches no test would otherwise pass.
         assert!(output.contains(sign), "{by} did not run:\n{output}");
         Run { has_failed: !ended.status.success(), output }
     }
@@ -68,7 +68,7 @@ impl Suites {
     }
 }
 
-/// Runs this program as the simulator. It ends with the first world that breaks a rule.
+/// Runs this program as the simulator. It exits at the first violation.
 fn worlds(seeds: u64) -> (Command, &'static str) {
     let mut command = Command::new(std::env::current_exe().expect("a program knows where it is"));
     let seeds = format!("1..{}", seeds + 1);
@@ -76,11 +76,12 @@ fn worlds(seeds: u64) -> (Command, &'static str) {
     (command, " failed\n")
 }
 
-/// Builds all suites with one command, so that they share what they depend on.
+/// Builds all suites with one command, so that they share their dependencies.
 fn build(suites: &BTreeSet<Suite>) -> BTreeMap<Suite, PathBuf> {
     let mut command = crate::cargo::command();
     command.args(["test", "--locked", "--quiet", "--no-run", "--message-format", "json"]);
-    // With both packages, cargo chooses the features of other builds, and what they have built serves here too.
+    // With both packages, cargo selects the same features as in other builds, so their
+    // artifacts are reused.
     command.args(["-p", "libraft", "-p", "libraft-storage"]);
     command.args(["--features", "libraft/deliberate-bugs"]);
     command.args(suites.iter().flat_map(|suite| suite.target()));
@@ -92,7 +93,7 @@ fn build(suites: &BTreeSet<Suite>) -> BTreeMap<Suite, PathBuf> {
     suites.iter().map(|suite| (*suite, program(*suite, &messages))).collect()
 }
 
-/// The path of a program, from what cargo says about all that it has built.
+/// Finds the path of a program in cargo's build messages.
 fn program(suite: Suite, messages: &str) -> PathBuf {
     let name = format!("\"name\":\"{}\"", suite.name());
     let is_program = |line: &&str| line.contains("\"executable\":\"") && line.contains(&name);

@@ -1,4 +1,4 @@
-//! Lists which tests find which bug. `docs/testing.md` has the same table in words.
+//! Lists which tests find which bug. `docs/testing.md` has the same table in prose.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ pub struct Row {
 }
 
 impl Row {
-    /// The same with all of its tests, or only with the first.
+    /// This row with all of its tests, or with only the first.
     pub fn cut(&self, only_first: bool) -> Row {
         Row { bug: self.bug, by: if only_first { &self.by[..1] } else { self.by } }
     }
