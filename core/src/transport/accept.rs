@@ -11,19 +11,20 @@ use super::{resolver, Transport, TransportOptions};
 use crate::types::error::{Code, Error, Result};
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
-/// How many accepted connections may be waiting for the peer's hello. One more drops another: see
+/// Limit on accepted connections that await the peer's hello. Beyond it, one is evicted: see
 /// [`Transport::least_promising`].
 pub const HANDSHAKES_MAX: usize = 128;
-/// The newest silent connections are not preferred for eviction: the first bytes of a real peer may be on their way.
+/// This many of the newest silent connections are not preferred for eviction: a real peer's first
+/// bytes may still be in flight.
 const SILENT_SPARED: usize = HANDSHAKES_MAX / 4;
-/// How many accepted connections may be open.
+/// Limit on open accepted connections.
 pub const ACCEPTED_MAX: usize = 1024;
 /// How many connections are accepted before other work gets its turn.
 const ACCEPT_ROUND: usize = 32;
 /// How long to wait after `accept` failed, typically for lack of file descriptors or memory.
 const ACCEPT_AGAIN_MS: u64 = 100;
 
-/// Listens on the first address of the host name that works.
+/// Listens on the first resolved address that can be bound.
 pub fn listen(options: &TransportOptions) -> Result<(TcpListener, SocketAddr)> {
     let given = &options.listen_address;
     let mut failure = None;
@@ -63,7 +64,7 @@ pub fn listen_error(given: &str, error: &io::Error) -> Error {
     Error::rejected(code, format!("cannot listen on {given}: {error}; {advice}"))
 }
 
-/// The address to advertise if the options name none.
+/// The address to advertise if none is configured.
 pub fn advertise(local: SocketAddr) -> Result<String> {
     if local.ip().is_unspecified() {
         let message = format!(
@@ -116,7 +117,8 @@ impl Transport {
         let mut connection =
             Connection::new(stream, remote, Phase::AwaitingHello, HANDSHAKE_BYTES_MAX);
         if let Some(security) = &self.options.security {
-            // In this order: if the credentials change in between, the session counts as old.
+            // Read the generation first: if the credentials change in between, the session counts
+            // as stale.
             let generation = security.generation();
             match security.accepted() {
                 Ok(session) => connection.begin_session(session, generation),
@@ -130,8 +132,9 @@ impl Transport {
         }
     }
 
-    /// The slot of the handshake to give up in a flood. It is one of the host that has the most, and of those the oldest that has sent
-    /// nothing: a distant member needs a round trip for its handshake, but its first bytes arrive with its connection.
+    /// Picks the handshake to evict in a flood: the oldest silent one of the host with the most
+    /// handshakes. A distant member needs a round trip to complete its handshake, but its first
+    /// bytes arrive right after it connects.
     fn least_promising(&self) -> Option<usize> {
         let mut by_host: BTreeMap<IpAddr, Vec<(usize, &Connection)>> = BTreeMap::new();
         for (slot, connection) in self.slots.iter().enumerate() {
@@ -146,7 +149,7 @@ impl Transport {
         candidates.sort_unstable_by_key(|(_, connection)| connection.serial);
         let unheard = || candidates.iter().filter(|(_, connection)| !connection.has_received);
         let older = unheard().count().saturating_sub(SILENT_SPARED);
-        // What has arrived may not have been read yet.
+        // Data may have arrived without having been read yet.
         let silent = unheard().take(older).find(|(_, connection)| !connection.has_input());
         silent.or(candidates.first()).map(|(slot, _)| *slot)
     }

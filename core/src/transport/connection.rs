@@ -1,4 +1,5 @@
-//! One TCP connection: its socket, the part of a frame read so far, and the frames waiting to be written.
+//! One TCP connection: its socket, the part of a frame read so far, and the frames waiting to be
+//! written.
 
 use std::io::{self, ErrorKind, IoSlice, Read as _};
 use std::mem::MaybeUninit;
@@ -27,7 +28,8 @@ pub enum Phase {
     AwaitingAnswer { node_id: NodeId },
     /// Dialed, handshake done: we send envelopes on this connection.
     Sending { peer: PeerIdentity },
-    /// Dialed; we send nothing more, and wait until the peer has read everything. Then we dial it again.
+    /// Dialed and draining: we send nothing more, wait until the peer has read everything, and then
+    /// redial.
     Ending { peer: PeerIdentity },
     /// Accepted; the peer has not sent its hello yet.
     AwaitingHello,
@@ -53,11 +55,11 @@ impl Phase {
 
 /// The result of one read from the socket.
 pub enum Read {
-    /// This many bytes arrived. `more` says whether the socket may have more.
+    /// This many bytes were read. `more` is set if the socket may have more.
     Some { bytes: usize, more: bool },
     /// Nothing has arrived yet.
     Blocked,
-    /// The other end has closed.
+    /// The peer has closed the connection.
     End,
 }
 
@@ -72,46 +74,48 @@ pub struct Connection {
     pub reader: FrameReader,
     pub parts: PartReader,
     pub outgoing: Outgoing,
-    /// What is to be sent once this connection, or the next one to the same peer, is ready. `None` if messages
-    /// are dropped until then. See `renewal.rs`.
+    /// Messages held until this connection, or the next one to the same peer, is ready. `None` if
+    /// messages are dropped until then. See `renewal.rs`.
     pub held: Option<Outgoing>,
-    /// The TLS session, unless connections are plain.
+    /// The TLS session; `None` for plaintext connections.
     pub session: Option<Box<Session>>,
-    /// The credentials with which the session began: see [`crate::security::Security::generation`].
+    /// The credentials generation at the start of the session: see
+    /// [`crate::security::Security::generation`].
     pub generation: u64,
     /// Whether the node that dialed was sent a receipt: see `rollback.rs`.
     pub has_receipt: bool,
-    /// The socket had nothing more when it was last read.
+    /// The last read emptied the socket.
     pub drained: bool,
     /// The longest frame body that the peer accepts.
     pub peer_frame_bytes_max: usize,
     /// The socket's buffer is full: write nothing until the socket is writable.
     pub write_blocked: bool,
-    /// Where the socket is registered; `None` before it is.
+    /// The socket's registration; `None` until it is registered.
     pub watch: Option<Watch>,
-    /// Something was queued since the last flush: the connection is in the transport's `dirty` list.
+    /// Something was queued since the last flush: the connection is in the transport's `dirty`
+    /// list.
     pub dirty: bool,
     /// The socket may have more to read: the connection is in the transport's `unread` list.
     pub unread: bool,
-    /// The system reported that the peer closed the connection. Keep reading until nothing is left: a read
-    /// that does not fill the buffer is then no sign that the socket is empty.
+    /// The OS reported that the peer closed the connection. Keep reading until the end of the
+    /// stream: a short read no longer means that the socket is drained.
     pub read_closed: bool,
-    /// Anything at all was read from the socket.
+    /// At least one byte was read from the socket.
     pub has_received: bool,
     /// Bytes were received or sent since the last check of the timers, so the peer is alive.
     pub moved: bool,
     /// When the timers last found the peer alive; `None` before the first check.
     pub moved_ms: Option<u64>,
-    /// When the handshake must be done; `None` before the first check of the timers.
+    /// The handshake deadline; `None` before the first timer check.
     pub deadline_ms: Option<u64>,
-    /// Something was written since the last check of the timers. Pings are sent only when nothing else is.
+    /// Something was written since the last timer check. Only idle connections are pinged.
     pub wrote: bool,
     /// When the timers last found that something had been written.
     pub wrote_ms: u64,
 }
 
-/// How many bytes the system may hold for a connection that it has not sent yet. More would delay heartbeats on a
-/// slow link, because nothing overtakes them there.
+/// Limit on unsent bytes in the kernel's socket buffer. More would delay heartbeats on a slow link,
+/// because they cannot overtake data in that buffer.
 #[cfg(target_os = "linux")]
 const UNSENT_BYTES_MAX: u32 = 256 << 10;
 
@@ -119,8 +123,8 @@ const UNSENT_BYTES_MAX: u32 = 256 << 10;
 pub struct Watch {
     pub registry: Arc<Registry>,
     pub token: Token,
-    /// Whether writability wakes the event loop. This is set only while data waits for it: the system reports
-    /// writability together with every acknowledgement of the peer, which would wake the loop for nothing.
+    /// Whether writability wakes the event loop. Set only while output is pending: the OS reports
+    /// writability with every ACK from the peer, which would cause useless wakeups.
     pub writable: bool,
 }
 
@@ -182,9 +186,10 @@ impl Connection {
 
     /// Sets the socket options. Small writes are sent at once.
     ///
-    /// A peer that vanished without closing the connection is noticed after about `dead_after`: by keep-alive
-    /// when nothing is being sent, otherwise because sent bytes stay unacknowledged. By default TCP would
-    /// retry at growing intervals for a quarter of an hour, even after the network is back.
+    /// A peer that vanished without closing the connection is noticed after about `dead_after`: by
+    /// keep-alive when nothing is being sent, otherwise because sent bytes stay unacknowledged. By
+    /// default TCP would retry at growing intervals for a quarter of an hour, even after the
+    /// network is back.
     pub fn configure(&self, dead_after: Duration) -> io::Result<()> {
         let socket = SockRef::from(&self.stream);
         socket.set_tcp_nodelay(true)?;
@@ -200,10 +205,10 @@ impl Connection {
         Ok(())
     }
 
-    /// Reads as much as the buffer has room for, with one system call. Call [`Connection::begin_round`] before the
-    /// first of several reads.
+    /// Reads as much as the buffer has room for, with one system call. Call
+    /// [`Connection::begin_round`] before the first of several reads.
     ///
-    /// **Errors**: those of the socket; `InvalidData` with a [`SessionError`] if TLS refuses the other end.
+    /// **Errors**: socket errors; `InvalidData` with a [`SessionError`] if TLS rejects the peer.
     ///
     /// [`SessionError`]: crate::security::SessionError
     pub fn read(&mut self) -> io::Result<Read> {
@@ -217,8 +222,8 @@ impl Connection {
             Ok(0) => Ok(Read::End),
             Ok(bytes) => {
                 let length = buffer.len() + bytes;
-                // SAFETY: recv has initialised the first `bytes` bytes of the spare capacity,
-                // behind `buffer.len()` initialised ones.
+                // SAFETY: recv has initialised the first `bytes` bytes of the spare capacity, which
+                // follow `buffer.len()` initialised ones.
                 unsafe { buffer.set_len(length) };
                 (self.moved, self.has_received) = (true, true);
                 Ok(Read::Some { bytes, more: bytes == asked || self.read_closed })
@@ -228,7 +233,7 @@ impl Connection {
         }
     }
 
-    /// The socket may have something to read again.
+    /// Starts a read round: the socket may be readable again.
     pub fn begin_round(&mut self) {
         self.drained = false;
     }
@@ -243,8 +248,8 @@ impl Connection {
             let begins = session.is_established() && !was_established;
             let (is_closed, has_unread) = (session.is_closed(), session.has_unread());
             if begins || !session.to_send().is_empty() {
-                // An answer of the handshake, or the alert that ends it. If it cannot be sent, the connection is
-                // lost, which the next read notices.
+                // Send the handshake response or the fatal alert. If that fails, the next read
+                // detects the lost connection.
                 let _ = self.write();
             }
             match read.map_err(|error| io::Error::new(ErrorKind::InvalidData, error))? {
@@ -259,7 +264,7 @@ impl Connection {
         }
     }
 
-    /// Returns `None` if something has arrived.
+    /// Returns `None` if data was received.
     fn receive_encrypted(&mut self) -> io::Result<Option<Read>> {
         let Some(session) = self.session.as_mut() else { return Ok(Some(Read::End)) };
         let room = session.room().map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
@@ -286,24 +291,24 @@ impl Connection {
         self.stream.peek(&mut [0]).is_ok_and(|bytes| bytes > 0)
     }
 
-    /// Whether the handshake of TLS is in progress.
+    /// Whether the TLS handshake is in progress.
     pub fn is_securing(&self) -> bool {
         self.session.as_ref().is_some_and(|session| !session.is_established())
     }
 
-    /// The memory that unfinished large frames take.
+    /// Memory held by incomplete large frames.
     pub fn large_bytes(&self) -> usize {
         self.reader.large_bytes() + self.parts.held_bytes()
     }
 
-    /// Whether everything was written that this end has to say.
+    /// Whether all queued output has been written.
     pub fn has_sent_all(&self) -> bool {
         let is_sent = |session: &Session| session.to_send().is_empty();
         self.outgoing.is_empty() && self.session.as_deref().is_none_or(is_sent)
     }
 
-    /// Writes what is queued, unless the socket's buffer is known to be full. Returns the number of bytes
-    /// written.
+    /// Writes what is queued, unless the socket's buffer is known to be full. Returns the number of
+    /// bytes written.
     pub fn write(&mut self) -> io::Result<usize> {
         let written = self.write_queued()?;
         if matches!(self.phase, Phase::Ending { .. }) && self.has_sent_all() {
@@ -365,9 +370,9 @@ fn receive(stream: &TcpStream, room: &mut [MaybeUninit<u8>]) -> io::Result<usize
     }
 }
 
-/// Makes one system call. The standard library's `write_vectored` is a `writev`: if the peer is gone, that raises
-/// SIGPIPE, which kills a host program that has not disabled it. `send` and `sendmsg` with MSG_NOSIGNAL do not
-/// raise it.
+/// Makes one system call. The standard library's `write_vectored` is a `writev`: if the peer is
+/// gone, that raises SIGPIPE, which kills a host program that has not disabled it. `send` and
+/// `sendmsg` with MSG_NOSIGNAL do not raise it.
 fn send(stream: &TcpStream, slices: &[IoSlice<'_>]) -> io::Result<usize> {
     stream.try_io(|| {
         let socket = SockRef::from(stream);
@@ -378,7 +383,7 @@ fn send(stream: &TcpStream, slices: &[IoSlice<'_>]) -> io::Result<usize> {
     })
 }
 
-/// Sends what is encrypted, as far as the socket takes it.
+/// Sends as much buffered ciphertext as the socket accepts.
 fn flush(session: &mut Session, stream: &TcpStream) -> io::Result<usize> {
     let mut total = 0;
     while !session.to_send().is_empty() {

@@ -1,5 +1,5 @@
-//! Dials a node and makes the handshake, blocking. Used by threads that send a snapshot, or ask a node for
-//! its identity before it is added to a group.
+//! Blocking dial and handshake, for threads that send a snapshot or query a node's identity before
+//! it is added to a group.
 
 use std::io;
 use std::net::TcpStream;
@@ -14,18 +14,18 @@ use crate::types::message::PeerIdentity;
 use crate::wire::handshake::{self, HANDSHAKE_BYTES_MAX};
 use crate::wire::{FrameReader, Hello, Intent, PeerInfo};
 
-/// Dials `address` and makes the handshake. The node there must have the id `expected_node_id`; 0 accepts
-/// any. With `security` the connection uses TLS.
+/// Dials `address` and performs the handshake. The peer must have the id `expected_node_id`; 0
+/// accepts any. With `security` the connection uses TLS.
 ///
-/// `connected` is called with the connection before the handshake, so that another thread can shut it down.
-/// Its result is returned as well.
+/// `connected` is called with the connection before the handshake, so that another thread can shut
+/// it down. Its result is returned as well.
 ///
 /// Returns the stream, which has no timeouts of its own, and the identity of the peer. After
-/// [`Intent::Identity`] the peer closes the connection; after [`Intent::Snapshot`] the caller owns the
-/// stream.
+/// [`Intent::Identity`] the peer closes the connection; after [`Intent::Snapshot`] the caller owns
+/// the stream.
 ///
-/// **Threads**: blocks for up to `timeout`, so never call it on the event loop.
-/// **Errors**: `AddressInvalid`; `Unreachable`; `HandshakeRefused` with the reason, from either end.
+/// **Threads**: blocks for up to `timeout`, so never call it on the event loop. **Errors**:
+/// `AddressInvalid`; `Unreachable`; `HandshakeRefused` with the reason, from either end.
 pub fn dial_blocking<K>(
     own: &PeerInfo,
     security: Option<&Security>,
@@ -60,11 +60,11 @@ pub fn dial_blocking<K>(
     Err(unreachable(address, &failure))
 }
 
-/// What a node without TLS does when it is dialed with TLS.
+/// The error text for dialing a plaintext node with TLS.
 pub const ENDS_HANDSHAKE: &str =
     "it ended the TLS handshake without an answer, as a node without a cluster key does";
 
-/// Also returns which node the other end has proved to be.
+/// Also returns the peer's authenticated node id.
 fn secure(
     stream: TcpStream,
     security: Option<&Security>,
@@ -81,7 +81,7 @@ fn secure(
     let left = time_left(deadline).unwrap_or_default();
     stream.shake_hands(left).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => refused(&error),
-        // Something listens there, and ends the handshake.
+        // The listener closed the connection during the handshake.
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => refused(&ENDS_HANDSHAKE),
         _ => unreachable(address, &error),
     })?;
@@ -97,7 +97,7 @@ fn introduce(
 ) -> Result<handshake::Welcome> {
     let answer = exchange(stream, &hello.encode(), deadline).map_err(|error| {
         match error.kind() {
-            // The other end has refused our certificate.
+            // The peer has refused our certificate.
             io::ErrorKind::InvalidData => {
                 let message = format!("the node at {address} does not trust this one: {error}");
                 Error::rejected(Code::HandshakeRefused, message)

@@ -1,25 +1,26 @@
-//! Limits log lines about connections: each text at most once in ten minutes, and in all ten lines a second and a hundred in
-//! ten minutes. Otherwise a remote end could flood the log.
+//! Rate-limits log lines about connections, so that a remote host cannot flood the log. Each
+//! message appears at most once in ten minutes; the total is limited to ten lines a second and a
+//! hundred in ten minutes.
 
 use std::collections::VecDeque;
 
 const LINES_PER_SECOND: u32 = 10;
 /// The same text is logged again after this time.
 const SAID_AGAIN_MS: u64 = 10 * 60 * 1000;
-/// The most lines within that time.
+/// Maximum number of lines within that time.
 const LINES_MAX: usize = 100;
 
 #[derive(Default)]
 pub struct LogLimit {
     second: u64,
     lines: u32,
-    /// When each text was logged, and the text: newest last.
+    /// Logged messages with their times, newest last.
     said: VecDeque<(u64, String)>,
 }
 
 impl LogLimit {
-    /// Whether to log something now. `what` identifies it, so it must be the same text each time: leave out
-    /// the port of a remote end, which changes with every connection.
+    /// Whether to log a message now. `what` is the deduplication key, so leave out anything that
+    /// changes with every connection, such as the remote port.
     pub fn allows(&mut self, now_ms: u64, what: &str) -> bool {
         while self.said.front().is_some_and(|(at, _)| now_ms >= at + SAID_AGAIN_MS) {
             self.said.pop_front();

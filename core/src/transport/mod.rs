@@ -1,35 +1,36 @@
 //! TCP connections to peers, driven by the event loop that owns them.
 //!
-//! Each node dials every peer and sends on the connection it dialed; it receives on the connections it
-//! accepted. Two nodes therefore have two connections between them, and never have to agree on which one to
-//! keep.
+//! Each node dials every peer and sends on the connection it dialed; it receives on the connections
+//! it accepted. Two nodes therefore have two connections between them, and never have to agree on
+//! which one to keep.
 //!
-//! An *unlisted peer* is a node that connects to us without being in the list of [`Transport::set_peers`]. We
-//! dial it back at the address that its handshake advertises, for as long as it stays connected, so that
-//! replicas can answer it. Two kinds of nodes depend on this: one that waits to be added and does not know
-//! its leader yet, and one that lags behind and does not know the current leader.
+//! An *unlisted peer* is a node that connects to us but was not passed to [`Transport::set_peers`].
+//! While it stays connected, we dial it back at the address advertised in its handshake, so that
+//! replicas can respond. Two kinds of nodes depend on this: one that waits to be added and does not
+//! know its leader yet, and one that lags and does not know the current leader.
 //!
-//! A peer may also connect with an incarnation other than the listed one, because its data directory was
-//! wiped and this node has not learned of the replacement yet. If we refused it and it was the leader, we
-//! could never catch up and learn. So it is refused only while the listed incarnation is connected; otherwise
-//! it is accepted and logged. The replicas judge which messages a peer may send: each message arrives with
-//! the identity of its sender.
+//! A peer may also connect with an unlisted incarnation, because its data directory was wiped and
+//! this node has not learned of the replacement yet. If that peer were the leader, refusing it
+//! would keep us from ever catching up. It is therefore refused only while the listed incarnation
+//! is connected; otherwise it is accepted and logged. Each message is delivered with its sender's
+//! identity, and the replicas decide which messages a peer may send.
 //!
-//! Nothing here blocks, and a slow peer does not hold up the others. What waits for a peer is bounded in
-//! bytes; anything beyond that is dropped, and Raft sends it again. Sockets are read in rounds of bounded
-//! size. mio's readiness is edge-triggered, so there is no second event for bytes that a round left behind.
-//! Such a socket is kept in a list and read again at the next [`Transport::tick`], which
-//! [`Transport::next_deadline_ms`] then requests immediately.
+//! Nothing here blocks, and a slow peer does not delay the others. Each peer's send queue is
+//! bounded in bytes; excess messages are dropped, and Raft retransmits them. Sockets are read in
+//! rounds of bounded size. mio's readiness is edge-triggered, so bytes left over from a round raise
+//! no second event. Such a socket is kept in a list and read again at the next [`Transport::tick`],
+//! which [`Transport::next_deadline_ms`] then requests immediately.
 //!
-//! **Time** comes in through `tick` only. Whatever begins between two ticks gets its deadline at the next
-//! one; otherwise an event loop that slept for long would time out what has only just begun.
+//! **Time** advances only through `tick`. An operation that starts between two ticks gets its
+//! deadline at the next one; otherwise it could time out immediately after the event loop has slept
+//! for a long time.
 //!
-//! **TLS** is between the socket of a `Connection` and its frames: `Connection::read` and `Connection::write` are
-//! the only places that touch a socket. Its handshake runs first, in `Phase::AwaitingAnswer` and
-//! `Phase::AwaitingHello`, so nothing is read of a peer that has not proved which node it is.
+//! **TLS** sits between the socket of a `Connection` and its frames: only `Connection::read` and
+//! `Connection::write` touch a socket. The TLS handshake runs first, in `Phase::AwaitingAnswer` and
+//! `Phase::AwaitingHello`, so no frame is read from an unauthenticated peer.
 //!
-//! A **foreign transport** replaces this module: the event loop uses only the methods of [`Transport`], and
-//! exchanges [`Envelope`]s with it.
+//! A **foreign transport** replaces this module: the event loop uses only the methods of
+//! [`Transport`], and exchanges [`Envelope`]s with it.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -86,7 +87,8 @@ use renewal::Renewal;
 use resolver::Resolver;
 
 /// What the transport reports to the event loop.
-// Nearly all values are messages: boxing them would cost more than the space that the smaller variants waste.
+// Nearly all values are messages: boxing them would cost more than the space that the smaller
+// variants waste.
 #[allow(clippy::large_enum_variant)]
 #[derive(Debug)]
 pub enum Inbound {
@@ -98,12 +100,13 @@ pub enum Inbound {
     Connected {
         peer: PeerIdentity,
     },
-    /// A member says, or any node proves, that this node's data directory is rolled back, or that a copy of it is running. This node must stop.
+    /// A member reports, or any node proves, that this node's data directory was rolled back or
+    /// that a copy of it is running. This node must stop.
     Marked {
         mark: Mark,
     },
-    /// A node that has dialed this one says, without a valid receipt, that the data directory is
-    /// rolled back. That stops this node only if it is a member and has proved its id.
+    /// A node that dialed this one claims, without a valid receipt, that our data directory was
+    /// rolled back. This node stops only if the claim comes from an authenticated member.
     Doubted {
         by: PeerIdentity,
         is_proven: bool,
@@ -112,13 +115,13 @@ pub enum Inbound {
     Disconnected {
         node_id: NodeId,
     },
-    /// A snapshot connection whose handshake is done. The stream blocks and has no timeouts; it belongs on a
-    /// thread of its own.
+    /// A snapshot connection whose handshake is done. The stream blocks and has no timeouts; it
+    /// belongs on a thread of its own.
     Snapshot {
         peer: PeerIdentity,
         stream: Box<dyn Stream>,
     },
-    /// A listed peer passes on what `raftctl` asks. The stream is like that of a snapshot.
+    /// A listed peer forwards a `raftctl` request. The stream behaves like a snapshot stream.
     Control {
         peer: PeerIdentity,
         stream: Box<dyn Stream>,
@@ -132,14 +135,14 @@ pub struct TransportStatus {
     pub connected_peers: u64,
     /// Frames that were garbage, damaged, oversized or forged. Each of them closed its connection.
     pub refused_frames: u64,
-    /// Handshakes that this node refused, that timed out, or that were dropped in a flood of connections.
+    /// Handshakes that this node refused, that timed out, or that were dropped in a flood of
+    /// connections.
     pub refused_connections: u64,
     /// Envelopes that were not sent because the peer was not connected or its queue was full.
     pub dropped_messages: u64,
     pub bytes_in: u64,
     pub bytes_out: u64,
-    /// Listed peers that cannot be reached, by id, with the reason why the last dial failed. The text is for
-    /// people.
+    /// Unreachable listed peers, by id, with a human-readable reason for the last dial failure.
     pub troubles: Vec<(NodeId, String)>,
 }
 
@@ -168,21 +171,23 @@ pub struct Transport {
     dirty: Vec<usize>,
     /// Slots whose socket may have more to read.
     unread: Vec<usize>,
-    /// Slots to be closed at the next tick, with the serial number of their connection: the slot may be
-    /// reused by then.
+    /// Slots to be closed at the next tick, with the serial number of their connection: the slot
+    /// may be reused by then.
     broken: Vec<(usize, u64)>,
     /// The listener may have more connections to accept.
     accept_more: bool,
     /// After a failed `accept`: when to try again.
     accept_again_ms: Option<u64>,
-    /// Counts connections. Distinguishes successive connections in one slot, and older ones from newer ones.
+    /// Connection counter. Distinguishes successive connections in one slot, and orders connections
+    /// by age.
     serial: u64,
     now_ms: u64,
     timers_ms: u64,
-    /// When to check the timers next; 0 for at once.
+    /// When to check the timers next; 0 means immediately.
     next_timers_ms: u64,
     log_limit: LogLimit,
-    /// For what strangers can cause, so that they do not silence the lines about members.
+    /// A separate limit for lines that unknown hosts can trigger, so that they cannot suppress
+    /// lines about members.
     refusal_log_limit: LogLimit,
     status: TransportStatus,
     /// Why connections were refused.
@@ -191,11 +196,12 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Starts to listen. `registry` is a clone of the registry of the event loop's poll (`try_clone`). The
-    /// transport uses tokens from `first_token` on.
+    /// Starts to listen. `registry` is a clone of the registry of the event loop's poll
+    /// (`try_clone`). The transport uses tokens from `first_token` on.
     ///
-    /// **Errors**: `AddressInUse`; `AddressInvalid`; `InsecureAddress` if the address is beyond loopback and
-    /// `insecure_transport` is not set. A host name is resolved here, which may block.
+    /// **Errors**: `AddressInUse`; `AddressInvalid`; `InsecureAddress` for a non-loopback address
+    /// with neither `security` nor `insecure_transport`. A host name is resolved here, which may
+    /// block.
     pub fn bind(
         registry: Registry,
         first_token: usize,
@@ -271,18 +277,19 @@ impl Transport {
         self.position = lsn;
     }
 
-    /// Restores what [`RollbackDetector`] knew before this node was restarted.
+    /// Restores the persisted state of the [`RollbackDetector`] after a restart.
     pub fn recall(&mut self, memory: &[u8]) {
         self.rollback.recall(memory);
     }
 
-    /// What [`RollbackDetector`] must remember across restarts, if that has changed since the last call.
+    /// The [`RollbackDetector`] state to persist, if it has changed since the last call.
     pub fn take_memory(&mut self) -> Option<Vec<u8>> {
         self.rollback.take_memory()
     }
 
-    /// Queues an envelope; the next [`Transport::flush`] sends it. Returns `false` if the envelope was
-    /// dropped: the peer is not connected, its queue is full, or the envelope cannot be encoded.
+    /// Queues an envelope; the next [`Transport::flush`] sends it. Returns `false` if the envelope
+    /// was dropped: the peer is not connected, its queue is full, or the envelope cannot be
+    /// encoded.
     pub fn send(&mut self, to: NodeId, envelope: &Envelope) -> bool {
         let sent = self.try_send(to, envelope);
         self.status.dropped_messages += u64::from(!sent);
@@ -323,7 +330,7 @@ impl Transport {
         }
     }
 
-    /// Writes what was queued, with one system call per connection as long as the socket takes everything.
+    /// Writes the queued data, with one system call per connection if the socket accepts all of it.
     pub fn flush(&mut self) {
         let mut dirty = std::mem::take(&mut self.dirty);
         for slot in dirty.drain(..) {
@@ -360,9 +367,9 @@ impl Transport {
         }
     }
 
-    /// Does what is due: reads on where a round stopped early, takes resolved names, dials peers, and closes
-    /// connections that are silent. Call it when [`Transport::next_deadline_ms`] says so, or more often; it
-    /// costs nothing if there is nothing to do.
+    /// Runs pending work: resumes unfinished read rounds, collects resolved names, dials peers, and
+    /// closes silent connections. Call it at [`Transport::next_deadline_ms`] or more often; it is
+    /// cheap when there is nothing to do.
     pub fn tick(&mut self, now_ms: u64, inbound: &mut Vec<Inbound>) {
         self.now_ms = self.now_ms.max(now_ms);
         self.renew_connections(inbound);
@@ -393,7 +400,8 @@ impl Transport {
         }
     }
 
-    /// When to call `tick` next, on the clock that `tick` is given. A time in the past means at once.
+    /// When to call `tick` next, on the clock passed to `tick`. A time in the past means
+    /// immediately.
     pub fn next_deadline_ms(&self) -> u64 {
         let has_work = !self.unread.is_empty() || !self.broken.is_empty() || self.accept_more;
         if has_work {
@@ -437,7 +445,7 @@ impl Transport {
         Ok(slot)
     }
 
-    /// Takes a connection out of its slot and off the event loop.
+    /// Removes a connection from its slot and deregisters it.
     fn remove(&mut self, slot: usize) -> Option<Box<Connection>> {
         let mut connection = self.slots[slot].take()?;
         // This fails only if the stream is not registered, and then there is nothing to undo.

@@ -19,13 +19,14 @@ pub struct TransportOptions {
     pub listen_address: String,
     /// The address that peers are told to dial; empty for the address on which this node listens.
     pub advertised_address: String,
-    /// With it, all connections use TLS; without it, none.
+    /// If set, all connections use TLS; otherwise none does.
     pub security: Option<Arc<Security>>,
-    /// Allows listening beyond loopback without `security`.
+    /// Allows listening on a non-loopback address without `security`.
     pub insecure_transport: bool,
-    /// The longest frame body that this node accepts. An entry must fit into it, with a few bytes to spare.
+    /// The longest frame body that this node accepts. An entry must fit into it, with a few bytes
+    /// to spare.
     pub frame_bytes_max: usize,
-    /// The most bytes that may be queued for one peer. Envelopes beyond it are dropped.
+    /// Limit on the bytes queued for one peer. Excess envelopes are dropped.
     pub queue_bytes_max: usize,
     /// The time limit for a handshake; for a dialed connection it includes connecting.
     pub handshake_timeout_ms: u64,

@@ -1,9 +1,9 @@
-//! The queue of one connection.
+//! The send queue of one connection.
 //!
-//! Short messages overtake long ones: a heartbeat, a vote or an acknowledgement that waits behind megabytes of
-//! entries causes an election. So there are two lanes, each with frames that are complete (*sealed*) and one
-//! *open* frame to which envelopes are still added. Large frames are sent in parts, so that they can be
-//! overtaken too. Only what is in `next` is sent in a fixed order, and that is little.
+//! Short messages overtake long ones, because a heartbeat, vote or acknowledgement stuck behind
+//! megabytes of entries causes an election. There are two lanes, each with complete (*sealed*)
+//! frames and one *open* frame that still accepts envelopes. Large frames are sent in parts, so
+//! that they can be overtaken too. Only the few frames in `next` have a fixed order.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -17,17 +17,17 @@ use crate::wire::frame::{self, FrameKind, HEADER_BYTES};
 use crate::wire::message::{self, ENVELOPES_PER_FRAME_MAX, ITEMS_PER_FRAME_MAX};
 use crate::wire::WireError;
 
-/// A frame is sealed when it reaches this size: large enough to make its header and checksum cheap, small
-/// enough for two to fit into the receiver's usual read buffer.
+/// A frame is sealed when it reaches this size: large enough to make its header and checksum cheap,
+/// small enough for two to fit into the receiver's usual read buffer.
 const FRAME_BYTES_TARGET: usize = 30 << 10;
 /// How many buffers of sent frames are kept for reuse, and up to which size.
 const SPARE_BUFFERS_MAX: usize = 4;
 const SPARE_BYTES_MAX: usize = 64 << 10;
-/// The most memory pieces in one system call. A frame with one large entry has two.
+/// Maximum number of slices in one system call. A frame with one large entry has two.
 const SLICES_MAX: usize = 64;
 /// Longer frames are sent in parts of this size. A link of 100 Mbit/s needs 21 ms for one.
 const PART_BYTES: usize = 256 << 10;
-/// Frames are put into their final order until this many bytes wait to be sent.
+/// Frames are moved to `next` until it holds this many bytes.
 const NEXT_BYTES: usize = 256 << 10;
 
 /// The result of writing to the socket.
@@ -35,7 +35,7 @@ const NEXT_BYTES: usize = 256 << 10;
 pub enum Written {
     /// Everything was written.
     All,
-    /// No more was taken for now.
+    /// The socket accepts no more for now.
     Blocked,
 }
 
@@ -44,13 +44,13 @@ pub struct Outgoing {
     /// The frames that are sent next, in this order.
     next: VecDeque<Chain>,
     next_bytes: usize,
-    /// How many bytes of the first of them were written.
+    /// How many bytes of the first frame in `next` were written.
     first_written: usize,
-    /// What may overtake the rest: heartbeats, votes and acknowledgements.
+    /// The priority lane: heartbeats, votes and acknowledgements.
     short: Lane,
-    /// Entries, proposals, and all others. They keep their order.
+    /// Entries, proposals and all other messages, in FIFO order.
     long: Lane,
-    /// The size of everything that is not written yet.
+    /// Total number of unwritten bytes.
     pub(super) bytes: usize,
     /// This node's journal is durable up to this position. Every frame carries it.
     pub position: Lsn,
@@ -60,14 +60,16 @@ pub struct Outgoing {
 #[derive(Default)]
 struct Lane {
     sealed: VecDeque<Chain>,
-    /// The frame to which envelopes are being added, with room for its header; empty if there is none.
+    /// The frame to which envelopes are being added, with room for its header; empty if there is
+    /// none.
     open: Chain,
     open_items: usize,
     open_envelopes: usize,
 }
 
-/// Whether a message may overtake others on its way to the same peer. All others keep their order: an append may only
-/// tell a commit index, but a replica that was asked to campaign (`MsgTimeoutNow`) no longer heeds it.
+/// Whether a message may overtake others to the same peer. All other messages keep their order: an
+/// append may carry only a commit index, but a replica ignores it once it has been asked to
+/// campaign (`MsgTimeoutNow`).
 pub fn may_overtake(message: &PeerMessage) -> bool {
     use MessageType::{
         MsgAppendResponse, MsgHeartbeat, MsgHeartbeatResponse, MsgRequestPreVote,
@@ -107,16 +109,16 @@ impl Outgoing {
         self.bytes == 0
     }
 
-    /// Queues a complete frame of a handshake, or a ping.
+    /// Queues an encoded handshake or ping frame.
     pub fn push_frame(&mut self, frame: Vec<u8>) {
         self.short.seal(self.position);
         self.bytes += frame.len();
         self.short.sealed.push_back(Chain::from(frame));
     }
 
-    /// Encodes an envelope at the end of the queue. Returns `Ok(false)` if the queue would then exceed
-    /// `queue_bytes_max`, and an error if the envelope cannot be sent on any connection. In both cases
-    /// nothing of it is queued.
+    /// Encodes an envelope at the end of the queue. Returns `Ok(false)` if the queue would then
+    /// exceed `queue_bytes_max`, and an error if the envelope cannot be sent on any connection. In
+    /// both cases nothing of it is queued.
     pub fn push(
         &mut self,
         envelope: &Envelope,
@@ -135,8 +137,8 @@ impl Outgoing {
         self.push_pieces(envelope, first, frame_bytes_max, queue_bytes_max)
     }
 
-    /// Queues an envelope that is too large for one frame, or for one part. All its frames are encoded first, so
-    /// that either all of them are queued or none.
+    /// Queues an envelope that is too large for one frame, or for one part. All its frames are
+    /// encoded first, so that either all of them are queued or none.
     fn push_pieces(
         &mut self,
         envelope: &Envelope,
@@ -168,7 +170,7 @@ impl Outgoing {
             }
             piece = message::next_piece(envelope, piece.end, frame_bytes_max)?;
         }
-        // The parts of a frame must follow each other, so they are all in one lane.
+        // The parts of a frame must stay in order, so they all use the same lane.
         self.long.seal(self.position);
         self.bytes += frames.iter().map(Chain::len).sum::<usize>();
         self.long.sealed.extend(frames);
@@ -197,7 +199,7 @@ impl Outgoing {
         Ok(())
     }
 
-    /// Puts frames into their final order, as far as needed: the short ones first.
+    /// Moves frames to `next` until it is full, short lane first.
     fn order_next(&mut self) {
         while self.next_bytes < NEXT_BYTES {
             let short = self.short.sealed.pop_front();
@@ -207,8 +209,8 @@ impl Outgoing {
         }
     }
 
-    /// Writes as much as `send` takes, which returns how many bytes it took. Also returns how many that were in
-    /// all.
+    /// Writes as much as `send` accepts; `send` returns the number of bytes it wrote. Also returns
+    /// the total.
     pub fn write_to(
         &mut self,
         mut send: impl FnMut(&[IoSlice<'_>]) -> io::Result<usize>,
@@ -287,8 +289,8 @@ fn reserve(frame: &mut Chain, piece: message::Piece) {
     }
 }
 
-/// Cuts a large frame into frames that can be overtaken one by one. The receiver puts it together again:
-/// [`crate::wire::PartReader`].
+/// Splits a large frame into parts that can be overtaken individually. The receiver reassembles
+/// them with [`crate::wire::PartReader`].
 fn in_parts(frame: &Chain, position: Lsn) -> Vec<Chain> {
     let mut parts = Vec::new();
     let mut part = Chain::default();

@@ -1,4 +1,4 @@
-//! What this node knows about each peer, and when it dials the peer next.
+//! Per-peer state and the schedule for dialing.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -10,19 +10,22 @@ use crate::types::message::PeerIdentity;
 use crate::wire::handshake::wrong_incarnation;
 use crate::wire::PeerInfo;
 
-/// A node to which a connection is kept, either because it is listed or because it is connected to us.
+/// A node to which a connection is kept, either because it is listed or because it is connected to
+/// us.
 pub struct Peer {
     /// The listed addresses, best first; empty if the node is not listed.
     pub addresses: Vec<String>,
-    /// The address to dial, as a count over all known addresses. It advances when one has failed.
+    /// Index of the address to dial, modulo the number of known addresses. Advances on failure.
     pub candidate: usize,
     /// The listed incarnations; empty if the node is not listed. A nil one matches any incarnation.
     pub incarnations: Vec<Uuid>,
-    /// What the node said about itself in its handshake, for as long as it is connected to us.
+    /// What the node advertised in its handshake; kept while it is connected to us.
     pub advertised: Option<Advertised>,
-    /// The incarnation that it last had, and the address at which it was dialed. With TLS, it has proved to be this node.
+    /// The node's last seen incarnation and the address at which it was dialed. With TLS, the node
+    /// was authenticated.
     pub met: Option<Advertised>,
-    /// Its last welcome, until the rollback detector has it. A node may be dialed before it is listed.
+    /// Its last welcome, until it is passed to the rollback detector. A node may be dialed before
+    /// it is listed.
     pub welcome: Option<PeerInfo>,
     /// The socket addresses found for `resolved_from` that were not tried yet.
     pub resolved: Vec<SocketAddr>,
@@ -40,7 +43,7 @@ pub struct Peer {
     pub dial_ms: Option<u64>,
 }
 
-/// What a node that dialed us said about itself.
+/// What a node that dialed us advertised in its handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advertised {
     pub incarnation: Uuid,
@@ -76,13 +79,13 @@ impl Peer {
         self.incarnations.iter().any(|known| known.is_nil() || *known == incarnation)
     }
 
-    /// Returns the node's data if it is an *unlisted peer*: connected to us with an incarnation that is not
-    /// listed.
+    /// Returns the node's data if it is an *unlisted peer*: connected to us with an incarnation
+    /// that is not listed.
     pub fn unlisted(&self) -> Option<&Advertised> {
         self.advertised.as_ref().filter(|advertised| !self.lists(advertised.incarnation))
     }
 
-    /// Why no listed incarnation of the node can be reached, as text for people.
+    /// A human-readable reason why no listed incarnation of the node is reachable.
     pub fn why_unreachable(&self, node_id: NodeId) -> Option<String> {
         let emptied = self.unlisted().zip(self.incarnations.first()).map(|(unlisted, listed)| {
             let actual = PeerIdentity { node_id, incarnation: unlisted.incarnation };
@@ -91,8 +94,9 @@ impl Peer {
         self.trouble.clone().or(emptied)
     }
 
-    /// The listed incarnation that is connected to us, if `newcomer` must not take its place: that is not listed, or is an earlier
-    /// one. Otherwise two processes with the same node id would keep replacing each other's connection.
+    /// The listed incarnation that is connected to us, if `newcomer` must not displace it because
+    /// `newcomer` is unlisted or older. Otherwise two processes with the same node id would keep
+    /// replacing each other's connection.
     pub fn outranking(&self, newcomer: Uuid) -> Option<Uuid> {
         let connected = self.advertised.as_ref()?.incarnation;
         let is_later = self.incarnations.contains(&connected) && newcomer.precedes(connected);
@@ -101,7 +105,7 @@ impl Peer {
 
     /// Whether envelopes for this node may be sent to this incarnation of it.
     pub fn may_be(&self, incarnation: Uuid) -> bool {
-        // Of several listed incarnations, the one that is connected to us is the one that runs.
+        // If several incarnations are listed, the one connected to us is the live one.
         let running = self.advertised.as_ref().filter(|_| self.incarnations.len() > 1);
         match self.unlisted().or(running) {
             Some(connected) => connected.incarnation == incarnation,
@@ -109,8 +113,8 @@ impl Peer {
         }
     }
 
-    /// The address to dial next, and the incarnation to expect there (nil for any). A listed node is tried in
-    /// turn at its listed addresses and at the one it advertised itself.
+    /// The address to dial next, and the incarnation to expect there (nil for any). A listed node
+    /// is tried in turn at its listed addresses and at the one it advertised itself.
     pub fn target(&self) -> (&str, Uuid) {
         if let Some(unlisted) = self.unlisted() {
             return (&unlisted.address, unlisted.incarnation);
@@ -131,13 +135,14 @@ impl Peer {
         }
     }
 
-    /// Whether the last dial went to a listed address, and not to one that a node advertised itself.
+    /// Whether the last dial went to a listed address, and not to one that a node advertised
+    /// itself.
     pub fn was_dialed_at_listed_address(&self) -> bool {
         self.addresses.contains(&self.resolved_from)
     }
 
-    /// Records a failed dial. The next dial uses another socket address of the same host name, or the next
-    /// address if none is left.
+    /// Records a failed dial. The next dial uses another socket address of the same host name, or
+    /// the next address if none is left.
     pub fn dial_failed(&mut self, why: &str) {
         self.trouble = Some(why.to_string());
         self.failures = self.failures.saturating_add(1);
@@ -160,10 +165,11 @@ impl Peer {
 impl Transport {
     /// Sets the nodes to keep connections to, with their addresses: the union over all groups.
     ///
-    /// A node id may appear with several incarnations while a wiped node is being replaced, and with a nil
-    /// one, which matches any. It may also appear with several addresses, which are tried in the given order.
-    /// If the address of a node changes, its connection is replaced. Connections to nodes that are no longer
-    /// listed are closed, unless those nodes are connected to us. An entry for this node itself is skipped.
+    /// A node id may appear with several incarnations while a wiped node is being replaced, and
+    /// with a nil one, which matches any. It may also appear with several addresses, which are
+    /// tried in the given order. If the address of a node changes, its connection is replaced.
+    /// Connections to nodes that are no longer listed are closed, unless those nodes are connected
+    /// to us. An entry for this node itself is skipped.
     pub fn set_peers(&mut self, peers: &[(PeerIdentity, String)]) {
         let mut listed: HashMap<NodeId, (Vec<Uuid>, Vec<String>)> = HashMap::new();
         for (identity, address) in peers {
@@ -198,11 +204,12 @@ impl Transport {
         }
     }
 
-    /// Gives the rollback detector the opening that a peer has named in its welcome, once that can be believed.
+    /// Passes the opening from a peer's welcome to the rollback detector, once it can be trusted.
     ///
-    /// With plain connections any node can claim an identity and advertise an address of its own, and a false opening would make
-    /// us refuse the real peer. With TLS this is a member that has moved: if its directory was copied to the new host, the one that
-    /// stayed behind is rolled back from now on.
+    /// Without TLS, any node can claim an identity and advertise its own address, and a forged
+    /// opening would make us refuse the real peer. With TLS, such a node is a member that has
+    /// moved: if its directory was copied to the new host, the original counts as rolled back from
+    /// now on.
     pub(super) fn track_opening(&mut self, node_id: NodeId) {
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
         let is_listed =
@@ -227,19 +234,19 @@ impl Transport {
         self.peers.get(&node_id).map(|peer| &*peer.resolved_from)
     }
 
-    /// The incarnation that a node last had, and the address where it was.
+    /// A node's last seen incarnation and address.
     pub fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         let met = self.peers.get(&node_id)?.met.as_ref()?;
         Some((met.incarnation, &met.address))
     }
 
-    /// The same, if it has proved to be that node. Without TLS it never has.
+    /// Like `last_met`, but only for an authenticated node. Always `None` without TLS.
     pub fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         self.last_met(node_id).filter(|_| self.options.security.is_some())
     }
 
-    /// Changes what is known of a node, and closes the connection to it if that no longer fits. The node is
-    /// forgotten if it is then neither listed nor connected to us.
+    /// Updates a peer, and closes the connection to it if its address or incarnation no longer
+    /// matches. The peer is removed if it is then neither listed nor connected to us.
     pub(super) fn change_peer(&mut self, node_id: NodeId, change: impl FnOnce(&mut Peer)) {
         self.next_timers_ms = 0;
         let peer = self.peers.entry(node_id).or_insert_with(Peer::new);
@@ -248,7 +255,8 @@ impl Transport {
         let before = (address.to_string(), incarnation);
         change(peer);
         let (address, incarnation) = peer.target();
-        // Without TLS, only a node that answers at a listed address is believed: see `track_opening`.
+        // Without TLS, only a node that responds at a listed address is trusted: see
+        // `track_opening`.
         let must_prove =
             self.options.security.is_none() && peer.is_listed() && peer.unlisted().is_none();
         let moved = (!was_unlisted || must_prove) && address != before.0;
@@ -262,7 +270,8 @@ impl Transport {
             }
         });
         if moved || end.is_some() {
-            // Detach the connection from the peer first, so that closing it does not count as a failed dial.
+            // Detach the connection from the peer first, so that closing it does not count as a
+            // failed dial.
             (peer.connection, peer.welcome) = (None, None);
             peer.dial_at_once();
         }
@@ -283,9 +292,9 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// The wait in milliseconds after this many failures. It doubles from `min_ms` up to `max_ms`, and a
-    /// random part of up to half is taken off. Without that, nodes that lost each other at the same moment
-    /// would keep dialing at the same moment.
+    /// The delay in milliseconds after this many failures. It doubles from `min_ms` up to `max_ms`,
+    /// minus a random jitter of up to half. Without jitter, nodes that were disconnected together
+    /// would keep redialing in lockstep.
     pub fn wait_ms(&mut self, failures: u32) -> u64 {
         let doubled = self.min_ms.saturating_mul(1 << failures.min(20));
         let full = doubled.min(self.max_ms).max(1);

@@ -25,30 +25,30 @@ use crate::wire::handshake::{self, Hello, PeerInfo, Refuse, Welcome};
 use crate::wire::{frame, message, Frame, FrameKind, WireError, PROTOCOL_MIN};
 
 /// How many bytes are read from one connection before the others get their turn.
-// Tests use less than what any socket buffers, so that a round is cut short for certain.
+// Tests use a limit below any socket buffer size, so that a round is certain to be cut short.
 pub(super) const READ_ROUND_BYTES: usize = if cfg!(test) { 32 << 10 } else { 256 << 10 };
 /// How many unlisted peers are dialed back at the same time.
 const UNLISTED_DIALED_MAX: usize = 256;
 
-/// A limit on the memory that all unlisted peers together may take for unfinished large frames, as a multiple
-/// of the largest frame.
+/// A limit on the memory that all unlisted peers together may take for unfinished large frames, as
+/// a multiple of the largest frame.
 const UNLISTED_FRAMES_MAX: usize = 2;
 
 /// What to do with a connection after a frame.
 enum Next {
     GoOn,
     Close(Cow<'static, str>),
-    /// The other end has read everything, as it should before this one dials it again.
+    /// The peer has read everything, so it can be redialed.
     DialAgain,
-    /// It leaves the event loop, for a snapshot or for `raftctl`.
+    /// The connection leaves the event loop, for a snapshot or for `raftctl`.
     HandOver(PeerIdentity, Intent),
 }
 
 impl Transport {
     /// Reads from a connection until its socket is empty or the round is over.
     pub(super) fn read_round(&mut self, slot: usize, inbound: &mut Vec<Inbound>) {
-        // Take the connection out of its slot while it is read, so that handling a frame may change the rest
-        // of `self`.
+        // Take the connection out of its slot while it is read, so that handling a frame may change
+        // the rest of `self`.
         let Some(mut connection) = self.slots[slot].take() else { return };
         if matches!(connection.phase, Phase::Connecting { .. }) {
             self.slots[slot] = Some(connection);
@@ -132,11 +132,13 @@ impl Transport {
         Next::Close(why.clone().into())
     }
 
-    /// Checks that the other end is the node that its certificate names. Without TLS there is nothing to check.
+    /// Checks that the peer's claimed id matches its certificate. Without TLS there is nothing to
+    /// check.
     fn check_proof(&self, connection: &Connection, claimed: NodeId) -> Result<(), Refuse> {
         match (&self.options.security, &connection.session) {
             (Some(security), Some(session)) => {
-                // The session verifies with the credentials of the time when it began.
+                // The session verified the peer against the credentials that were current when it
+                // began.
                 let is_old = connection.generation != security.generation();
                 if is_old && !is_on(Bug::FinishAHandshakeWithARevokedKey) {
                     let refuse = |why| Refuse::new(Code::HandshakeRefused, why);
@@ -149,8 +151,8 @@ impl Transport {
         }
     }
 
-    /// Whether the unfinished large frames of all unlisted peers take too much memory together. Listed peers
-    /// are not limited, since there are few.
+    /// Whether the unfinished large frames of all unlisted peers take too much memory together.
+    /// Listed peers are not limited, since there are few.
     fn is_crowded(&self, connection: &Connection) -> bool {
         let own = connection.large_bytes();
         if own == 0 || self.comes_from_listed(connection) {
@@ -240,10 +242,10 @@ impl Transport {
                 self.track_opening(peer.node_id);
                 Ok(Next::GoOn)
             }
-            // What it asks can wait for the next connection.
+            // The peer's request can wait for the next connection.
             Phase::Ending { .. } => Ok(Next::GoOn),
-            // The peer asks whether this process is still running: see `rival.rs`. If the socket's buffer is
-            // full, drop the answer instead of queueing it: the peer asks again.
+            // The peer is probing whether this process is alive: see `rival.rs`. If the socket's
+            // buffer is full, drop the response instead of queueing it; the peer retries.
             Phase::Sending { .. }
                 if frame.kind == FrameKind::Ping && frame.body.len() <= QUESTION_BYTES =>
             {
@@ -292,8 +294,8 @@ impl Transport {
         match hello.intent {
             Intent::Identity => Next::Close("the question is answered".into()),
             Intent::Snapshot | Intent::Control => {
-                // The peer must not send anything before it has read our answer, and the answer always fits
-                // into the buffer of a new socket.
+                // The peer must not send anything before it has read our answer, and the answer
+                // always fits into the buffer of a new socket.
                 let has_unread = connection.session.as_ref().is_some_and(|s| s.has_unread());
                 if connection.reader.is_empty() && !has_unread && connection.has_sent_all() {
                     return Next::HandOver(identity, hello.intent);
@@ -310,8 +312,8 @@ impl Transport {
         }
     }
 
-    /// Checks the hello against what this node knows: the listed incarnations, earlier openings of the peer's
-    /// data directory, and whether another copy of it is connected.
+    /// Checks the hello against what this node knows: the listed incarnations, earlier openings of
+    /// the peer's data directory, and whether another copy of it is connected.
     fn admit(&mut self, hello: &Hello, remote: SocketAddr) -> Result<(), Refuse> {
         let identity = hello.peer_info.identity;
         let node_id = identity.node_id;
@@ -418,7 +420,8 @@ impl Transport {
             },
         );
         let checked = checked.and_then(|()| {
-            // It may never dial this node where it is: an old copy lacks new members and addresses.
+            // Send the refusal here, because the peer may never dial us: an old copy lacks newer
+            // members and addresses.
             self.rollback.check(&welcome.peer_info).inspect_err(|refuse| {
                 connection.outgoing.push_frame(refuse.encode());
                 self.status.bytes_out += connection.write().unwrap_or(0) as u64;
@@ -456,15 +459,15 @@ impl Transport {
         Ok(Next::GoOn)
     }
 
-    /// Only members get a receipt. A copy of this directory has the same secret, so a stranger
-    /// that met the copy could otherwise stop the original.
+    /// Only members get a receipt. A copy of this directory has the same secret, so a non-member
+    /// that had connected to the copy could otherwise stop the original.
     fn receipt_for(&self, peer: PeerIdentity) -> Option<Receipt> {
         self.peers.get(&peer.node_id).filter(|known| known.lists(peer.incarnation))?;
         let (secret, opening) = self.options.secret.as_ref().zip(self.options.openings.last())?;
         Some(secret.issue(Opening { position: self.position.max(opening.position), ..*opening }))
     }
 
-    /// Repeats the welcome, with a receipt, for a node that connected before it became a member.
+    /// Resends the welcome, with a receipt, to a node that connected before it became a member.
     pub(super) fn send_missing_receipt(&mut self, node_id: NodeId) {
         let Some(&slot) = self.receiving.get(&node_id) else { return };
         let lacking = self.slots[slot].as_ref().filter(|connection| !connection.has_receipt);
@@ -489,7 +492,8 @@ impl Transport {
             .then_some(Mark::RolledBack { told_by })
     }
 
-    /// Remembers which incarnation a dialed node has, unless its certificate names another node. Nil says nothing.
+    /// Records the incarnation of a dialed node, unless it is nil or the certificate names another
+    /// node.
     fn remember_met(&mut self, connection: &Connection, node_id: NodeId, incarnation: Uuid) {
         let is_that_node = self.check_proof(connection, node_id).is_ok();
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
@@ -509,8 +513,8 @@ impl Transport {
         let Some(connection) = self.remove(slot) else { return };
         let remote = connection.remote;
         let stream = std::net::TcpStream::from(OwnedFd::from(connection.stream));
-        // Snapshot transfers have their own deadlines, and the application may take long to produce or take
-        // the data.
+        // Snapshot transfers have their own deadlines, and the application may take long to produce
+        // or take the data.
         #[cfg(target_os = "linux")]
         let ready = SockRef::from(&stream).set_tcp_user_timeout(None);
         #[cfg(not(target_os = "linux"))]

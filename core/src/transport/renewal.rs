@@ -1,36 +1,37 @@
 //! Replaces connections when the credentials of this node have changed.
 //!
-//! A peer that is no longer accepted is disconnected at once. The connections to the others are renewed one after
-//! another, and no message is lost: the end that dialed says that it sends nothing more on the old connection, waits
-//! until the other end has read everything and closes it, and dials again. What is to be sent meanwhile is held. The
-//! end that accepted a connection asks the other one to do that, with an empty ping.
+//! A peer that is no longer trusted is disconnected immediately. The other connections are renewed
+//! one at a time, without losing messages: the dialing end shuts down its sending direction, waits
+//! until the peer has read everything and closed the connection, and redials. Outgoing messages are
+//! held in the meantime. The accepting end requests a renewal with an empty ping.
 //!
-//! Certificates also expire. So the connections are checked again in turn, one a second.
+//! Certificates also expire, so connections are reverified round-robin, one per second.
 
 use super::connection::{Connection, Phase};
 use super::{Inbound, Transport};
 use crate::wire::frame::{self, FrameKind};
 
-/// How long to wait between two connections. Renewing one takes a few round trips.
+/// Delay between two renewals. Each takes a few round trips.
 const INTERVAL_MS: u64 = 200;
-/// How long to wait between the checks of two certificates. One takes about 0.1 ms of the event loop.
+/// Delay between two certificate checks. Each takes about 0.1 ms on the event loop.
 const CHECK_INTERVAL_MS: u64 = 1_000;
 
 /// The progress of the renewal.
 #[derive(Debug, Default)]
 pub struct Renewal {
-    /// The credentials that the connections should have: see [`crate::security::Security::generation`].
+    /// The credentials that the connections should have: see
+    /// [`crate::security::Security::generation`].
     generation: u64,
-    /// When to renew the next connection; `None` if all are new.
+    /// When to renew the next connection; `None` if all are up to date.
     next_ms: Option<u64>,
-    /// When to check the next certificate, and from which slot on to look for it.
+    /// When to check the next certificate, and the slot at which to start searching.
     check_ms: u64,
     check_slot: usize,
 }
 
 impl Transport {
-    /// Closes the connections that new credentials do not accept, before anything more is read from them. Costs one atomic load if
-    /// there are no new ones.
+    /// Closes connections that the new credentials reject, before anything more is read from them.
+    /// Costs one atomic load if the credentials are unchanged.
     pub(super) fn notice_new_credentials(&mut self, inbound: &mut Vec<Inbound>) {
         let Some(security) = &self.options.security else { return };
         let generation = security.generation();
@@ -40,7 +41,7 @@ impl Transport {
         }
     }
 
-    /// Does what is due.
+    /// Runs the certificate check and the renewal that are due.
     pub(super) fn renew_connections(&mut self, inbound: &mut Vec<Inbound>) {
         if self.options.security.is_none() {
             return;
@@ -72,7 +73,7 @@ impl Transport {
 
     fn check_next_certificate(&mut self, inbound: &mut Vec<Inbound>) {
         self.renewal.check_ms = self.now_ms + CHECK_INTERVAL_MS;
-        // A handshake that began with earlier credentials may have ended after the renewal did.
+        // A handshake that began with older credentials may have completed after the renewal.
         self.renewal.next_ms.get_or_insert(self.now_ms);
         let count = self.slots.len();
         let mut in_turn = (0..count).map(|offset| (self.renewal.check_slot + offset) % count);
@@ -97,14 +98,14 @@ impl Transport {
         }
     }
 
-    /// The other end asks this one to dial again.
+    /// Handles the peer's request to redial.
     pub(super) fn renewal_wanted(&mut self, connection: &mut Connection) {
         connection.generation = u64::MAX;
         self.renewal.next_ms.get_or_insert(self.now_ms);
     }
 
-    /// The other end has read everything and closed the connection. Dials it again, and keeps what is to be sent.
-    /// Returns whether that has begun.
+    /// Redials after the peer has read everything and closed the connection, keeping the held
+    /// messages. Returns whether the dial was started.
     pub(super) fn dial_again(&mut self, slot: usize) -> bool {
         let Some(old) = self.slots[slot].as_mut() else { return false };
         let Phase::Ending { peer } = old.phase else { return false };

@@ -1,9 +1,9 @@
 //! Resolves names without blocking the event loop.
 //!
-//! The system's resolver blocks, for seconds if a name server does not answer. So numeric addresses are
-//! parsed at once, and each name is resolved on a thread of its own, at most [`RESOLVERS_MAX`] at a time.
-//! Such a thread cannot be stopped: when the transport is dropped, the thread ends once the resolver returns,
-//! and its result is discarded.
+//! The system's resolver blocks, for seconds if a name server does not answer. So numeric addresses
+//! are parsed at once, and each name is resolved on a thread of its own, at most [`RESOLVERS_MAX`]
+//! at a time. Such a thread cannot be stopped: when the transport is dropped, the thread ends once
+//! the resolver returns, and its result is discarded.
 
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc::{channel, Receiver, Sender};
@@ -16,7 +16,8 @@ use crate::types::error::{Code, Error, Result};
 /// How many names are resolved at the same time. Further ones wait.
 pub const RESOLVERS_MAX: usize = 4;
 
-/// The result of a resolver thread: the address as it was given, and the socket addresses found for it.
+/// The result of a resolver thread: the address as it was given, and the socket addresses found for
+/// it.
 pub type Resolved = (String, Result<Vec<SocketAddr>>);
 
 /// Resolves an address. Blocks. The result is never empty.
@@ -38,10 +39,10 @@ pub fn resolve(address: &str) -> Result<Vec<SocketAddr>> {
     }
 }
 
-/// Resolves an address, but waits at most `timeout`. The system's resolver cannot be interrupted, so its
-/// thread is left to end by itself.
+/// Resolves an address, but waits at most `timeout`. The system's resolver cannot be interrupted,
+/// so its thread is detached.
 ///
-/// **Errors**: `AddressInvalid`; `Unreachable` when the time is over.
+/// **Errors**: `AddressInvalid`; `Unreachable` on timeout.
 pub fn resolve_within(address: &str, timeout: Duration) -> Result<Vec<SocketAddr>> {
     if let Some(number) = parse(address)? {
         return Ok(vec![number]);
@@ -54,8 +55,8 @@ pub fn resolve_within(address: &str, timeout: Duration) -> Result<Vec<SocketAddr
     })
 }
 
-/// Runs `work` on a thread of its own. Returns `None` if it takes longer than `timeout`, or no thread could
-/// be started.
+/// Runs `work` on a thread of its own. Returns `None` if it takes longer than `timeout`, or no
+/// thread could be started.
 fn on_a_thread<T: Send + 'static>(
     timeout: Duration,
     work: impl FnOnce() -> T + Send + 'static,
@@ -95,8 +96,8 @@ impl Resolver {
         self.running > 0
     }
 
-    /// Starts to resolve a name. Returns `false` if too many are being resolved, or no thread could be
-    /// started.
+    /// Starts to resolve a name. Returns `false` if too many are being resolved, or no thread could
+    /// be started.
     pub fn start(&mut self, address: &str) -> bool {
         if self.running >= RESOLVERS_MAX {
             return false;
@@ -120,7 +121,8 @@ impl Resolver {
     }
 }
 
-/// Blocks all signals on this thread, so that the host program's signals are delivered to its own threads.
+/// Blocks all signals on this thread, so that the host program's signals are delivered to its own
+/// threads.
 fn block_signals() {
     // SAFETY: `set` is filled by sigfillset before it is read, and both calls touch nothing but it
     // and this thread's mask.

@@ -1,15 +1,16 @@
 //! Detects two copies of one data directory that run at the same time.
 //!
-//! Both copies would vote and acknowledge entries as the same member, so the group could elect two leaders in
-//! one term or lose committed entries.
+//! Both copies would vote and acknowledge entries as the same member, so the group could elect two
+//! leaders in one term or lose committed entries.
 //!
-//! Each opening of a data directory has a random number, which the handshake names. When a newcomer has the
-//! identity of a connected peer but another opening, the peer's connection may be left over from a process
-//! that has ended. So the connected peer is sent a ping with the newcomer's number. Only a live process sends
-//! that number back; anything else that arrives may have been on its way when the process ended. If the
-//! answer comes, both copies are running, and the newcomer must stop.
+//! Each opening of a data directory has a random number, which is sent in the handshake. When a
+//! newcomer has the identity of a connected peer but a different opening, the existing connection
+//! may be left over from a process that has exited. So the connected peer is sent a ping with the
+//! newcomer's number. Only a live process echoes that number; any other data may have been in
+//! flight when the process exited. If the echo arrives, both copies are running, and the newcomer
+//! must stop.
 //!
-//! Two copies cannot be noticed until both have connected to the same peer.
+//! Two copies cannot be detected until both have connected to the same peer.
 
 use std::fmt::Display;
 
@@ -39,11 +40,11 @@ impl ConnectedOpening {
         self.number
     }
 
-    /// Checks whether a newcomer with the same identity may replace this connected peer. `ask` sends a frame
-    /// to the connected peer, whose address is `address`.
+    /// Checks whether a newcomer with the same identity may replace this connected peer. `ask`
+    /// sends a frame to the connected peer, whose address is `address`.
     ///
-    /// **Errors**: `Busy` if the connected peer has not answered yet: the newcomer should try again;
-    /// `DirectoryInUse` if both are running.
+    /// **Errors**: `Busy` if the connected peer has not answered yet: the newcomer should try
+    /// again; `DirectoryInUse` if both are running.
     pub fn give_way(
         &self,
         newcomer: &PeerInfo,
@@ -63,14 +64,14 @@ impl ConnectedOpening {
             );
             return Err(Refuse::new(Code::DirectoryInUse, sentence));
         }
-        // Ask at every attempt: the peer drops its answer when its socket is full.
+        // Probe on every attempt: the peer drops its response when its socket is full.
         ask(frame::encode(FrameKind::Ping, &number.to_le_bytes()));
         let sentence =
             format!("node {node_id} is connected already: whether it still lives is being asked");
         Err(Refuse::new(Code::Busy, sentence))
     }
 
-    /// Takes a ping from the connected peer. It is an answer if it has a body.
+    /// Handles a ping from the connected peer. A ping with a body is the response to a probe.
     pub fn heard(&mut self, ping: &[u8]) {
         if let Ok(number) = ping.try_into() {
             self.answered = Some(u64::from_le_bytes(number));

@@ -1,18 +1,18 @@
-//! Detects a peer whose data directory was set back, either to an older copy or by a disk that lost synced
-//! data.
+//! Detects a peer whose data directory was rolled back, either to an older copy or by a disk that
+//! lost synced data.
 //!
 //! Such a peer has forgotten votes and entries on which the group relies.
 //!
-//! In every handshake a node lists the openings of its data directory: for each a random number, and the
-//! position in the journal where it began. In every frame it says up to which position its journal is
-//! durable. Its peers remember the newest of both in their own journals. A peer is refused if its list lacks
-//! the remembered opening, or if an opening after that one began before the remembered position: it cannot
-//! be the same directory.
+//! In every handshake a node lists the openings of its data directory, each with a random number
+//! and the journal position at which it began. Every frame carries the position up to which its
+//! journal is durable. Its peers persist the latest of both in their own journals. A peer is
+//! refused if its list lacks the recorded opening, or if a later opening began before the recorded
+//! position: it cannot be the same directory.
 //!
 //! The refusal carries the peer's latest receipt, which proves the loss to the peer itself.
 //!
-//! The refused node marks its directory and stops: see `verdict.rs`. A loss that no reachable peer has heard of cannot be
-//! detected.
+//! The refused node marks its directory and stops: see `verdict.rs`. A loss cannot be detected
+//! unless a reachable peer has seen the lost progress.
 
 use std::collections::BTreeMap;
 
@@ -23,10 +23,10 @@ use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::wire::{PeerInfo, Refuse};
 
-/// How many peers are remembered. No real cluster has more; the limit is against invented identities.
+/// Limit on tracked peers. No real cluster has more; it guards against forged identities.
 const PEERS_MAX: usize = 4096;
-/// Node id, incarnation, number of the opening, position. A row of the same size may follow, with
-/// the node id with all bits inverted, and the last receipt.
+/// Node id, incarnation, opening number, position. An optional second row of the same size holds
+/// the bitwise complement of the node id and the last receipt.
 const ROW_BYTES: usize = 8 + 16 + 8 + 8;
 
 #[derive(Default)]
@@ -35,14 +35,14 @@ pub struct RollbackDetector {
     changed: bool,
 }
 
-/// How far the directory of a peer is known to have been durable.
+/// The latest known durable progress of a peer's directory.
 struct Seen {
     reached: Opening,
     /// From the last welcome that had one.
     receipt: Option<Receipt>,
 }
 
-/// Whether `receipt` was issued by a directory, and states progress that its `openings` lack.
+/// Whether `receipt` was issued by this directory and attests progress that its `openings` lack.
 pub fn proves_rollback(receipt: &Receipt, secret: &Secret, openings: &[Opening]) -> bool {
     secret.verify(receipt).is_some_and(|reached| !continues(openings, reached))
 }
@@ -55,12 +55,12 @@ fn continues(openings: &[Opening], reached: Opening) -> bool {
         None if openings.len() == OPENINGS_MAX => openings,
         None => return false,
     };
-    // A log on a disk of its own may have been put back after any of them.
+    // A log on a separate disk may have been rolled back after any of these openings.
     later.iter().all(|opening| opening.position >= reached.position)
 }
 
 impl RollbackDetector {
-    /// Restores what this node remembered before it was restarted. An incomplete row is ignored.
+    /// Restores the persisted state after a restart. An incomplete row is ignored.
     pub fn recall(&mut self, memory: &[u8]) {
         let mut rows = memory.chunks_exact(ROW_BYTES).peekable();
         while let Some(row) = rows.next() {
@@ -77,7 +77,7 @@ impl RollbackDetector {
         }
     }
 
-    /// The part of `memory` that is about the nodes for which `is_member` is true.
+    /// Filters `memory` to the nodes for which `is_member` is true.
     pub fn only_of(memory: &[u8], is_member: impl Fn(NodeId) -> bool) -> Vec<u8> {
         let mut kept = RollbackDetector { changed: true, ..RollbackDetector::default() };
         kept.recall(memory);
@@ -85,7 +85,7 @@ impl RollbackDetector {
         kept.take_memory().unwrap_or_default()
     }
 
-    /// What must be remembered across restarts, if that has changed since the last call.
+    /// The state to persist, if it has changed since the last call.
     pub fn take_memory(&mut self) -> Option<Vec<u8>> {
         if !std::mem::take(&mut self.changed) {
             return None;
@@ -126,13 +126,13 @@ impl RollbackDetector {
         if seen.reached.number != newest.number {
             seen.reached = *newest;
         }
-        // A node sends none before it has started its groups. The earlier one remains valid.
+        // A node sends no receipt until it has started its groups. The previous one remains valid.
         seen.receipt = peer.receipt.or(seen.receipt);
         self.changed = true;
     }
 
-    /// Remembers that a peer's journal is durable up to `position`. `number` is that of the peer's opening:
-    /// an impostor does not know it, so it cannot change the position.
+    /// Records that a peer's journal is durable up to `position`. `number` identifies the peer's
+    /// opening; an impostor does not know it, so it cannot change the position.
     pub fn heard(&mut self, peer: PeerIdentity, number: u64, position: Lsn) {
         let known =
             self.known.get_mut(&(peer.node_id, peer.incarnation)).map(|seen| &mut seen.reached);
@@ -172,7 +172,7 @@ mod tests {
         }
     }
 
-    /// Remembers opening 20 of node 1 with a journal that is durable up to 500, and was restarted since.
+    /// A restarted detector that has recorded opening 20 of node 1, durable up to position 500.
     fn informed() -> RollbackDetector {
         let mut detector = RollbackDetector::default();
         let met = peer_info(&[(10, 0), (20, 100)]);
@@ -220,7 +220,7 @@ mod tests {
         let receipt = Some(secret.issue(Opening { number: 20, position: 300 }));
         let mut detector = RollbackDetector::default();
         detector.met(&PeerInfo { receipt, ..peer_info(&[(10, 0), (20, 100)]) });
-        // A start that ends before the groups do.
+        // A run that ends before its groups have started, so it sends no receipt.
         detector.met(&peer_info(&[(10, 0), (20, 100), (30, 300)]));
         let mut restarted = RollbackDetector::default();
         restarted

@@ -1,4 +1,4 @@
-//! How long a message to a peer and its acknowledgement take, as the system measures it for each connection.
+//! Round-trip times to peers, as the OS measures them for each connection.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use super::Transport;
 use crate::types::ids::NodeId;
 
 impl Transport {
-    /// The present round trip to each node that messages can be sent to. Empty if the system does not say it.
+    /// The current round-trip time to each connected peer. Empty if the OS does not report it.
     pub fn round_trips(&self) -> Vec<(NodeId, Duration)> {
         let connections = self.slots.iter().flatten().map(|connection| &**connection);
         let of_peer = |connection: &Connection| match connection.phase {
@@ -23,7 +23,8 @@ fn round_trip(stream: &mio::net::TcpStream) -> Option<Duration> {
     use std::os::fd::AsRawFd;
     let mut found = std::mem::MaybeUninit::<libc::tcp_info>::zeroed();
     let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
-    // SAFETY: `found` is valid for writing `length` bytes, and the socket is open as long as `stream` is borrowed.
+    // SAFETY: `found` is valid for writing `length` bytes, and the socket is open as long as
+    // `stream` is borrowed.
     let failed = unsafe {
         libc::getsockopt(
             stream.as_raw_fd(),

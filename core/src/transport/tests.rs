@@ -29,8 +29,8 @@ struct Node {
     events: Events,
     transport: Transport,
     inbound: Vec<Inbound>,
-    /// The time given to the transport. All nodes of a test share one thread. While the system does not run
-    /// that thread, none of them can send anything, so this clock stands still.
+    /// The time passed to the transport. All nodes of a test share one thread. While that thread is
+    /// descheduled none of them can send, so this clock is paused.
     clock: Duration,
     read_at: Instant,
 }
@@ -417,8 +417,8 @@ fn a_node_may_be_known_with_two_incarnations_while_it_is_being_replaced() {
     let old = PeerIdentity { node_id: 2, incarnation: Uuid([99; 16]) };
     one.transport.set_peers(&[(old, two.address()), (identity(2), two.address())]);
     drive(&mut [&mut one, &mut two], "connect", |nodes| nodes[0].connected_peers() == 1);
-    // Once only the old incarnation is listed, the new one is disconnected. It advertises no address that can
-    // be dialed, so it stays disconnected.
+    // Once only the old incarnation is listed, the new one is disconnected. It advertises no
+    // address that can be dialed, so it stays disconnected.
     two.transport.options.advertised_address.clear();
     one.transport.set_peers(&[(old, two.address())]);
     drive(&mut [&mut one, &mut two], "disconnect", |nodes| nodes[0].disconnected(2));
@@ -495,8 +495,8 @@ fn a_peer_that_sends_without_end_gets_a_bounded_share_of_each_turn_and_is_read_o
             assert_eq!(node.transport.next_deadline_ms(), node.transport.now_ms, "at once");
         }
         let bytes_in = node.transport.status().bytes_in;
-        // `last` was read in the turn before. Each turn reads one round for the event and one in `tick`, and
-        // each round may exceed its limit by one read.
+        // `last` was read in the turn before. Each turn reads one round for the event and one in
+        // `tick`, and each round may exceed its limit by one read.
         let bytes_max = 4 * (receive::READ_ROUND_BYTES as u64 + (64 << 10));
         assert!(bytes_in - last <= bytes_max, "{} bytes at once", bytes_in - last);
         last = bytes_in;

@@ -1,4 +1,4 @@
-//! What happens because time passes: dials, handshake timeouts, pings, and disconnecting silent peers.
+//! Timer-driven work: dials, handshake timeouts, pings, and disconnecting silent peers.
 
 use std::net::SocketAddr;
 
@@ -13,16 +13,16 @@ use crate::wire::frame::{self, FrameKind};
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 use crate::wire::{Hello, Intent};
 
-/// How often to check for results of resolver threads. They cannot wake the event loop, because its waker
-/// does not belong to the transport.
+/// How often to check for results of resolver threads. They cannot wake the event loop, because its
+/// waker does not belong to the transport.
 const RESOLVED_POLL_MS: u64 = 10;
 
 impl Transport {
     /// Checks every deadline, and determines when to check next.
     pub(super) fn look_at_timers(&mut self, inbound: &mut Vec<Inbound>) {
         let idle_ms = self.options.idle_timeout_ms;
-        // If the event loop itself was paused, it could not receive anything: do not blame the peers for the
-        // silence.
+        // If the event loop itself was paused, it could not receive anything: do not blame the
+        // peers for the silence.
         let paused = self.now_ms.saturating_sub(self.timers_ms) > idle_ms / 2;
         self.timers_ms = self.now_ms;
         self.next_timers_ms = u64::MAX;
@@ -71,8 +71,8 @@ impl Transport {
             }
             return Err("the handshake took too long");
         }
-        // On a connection that we dialed the peer has no need to send, so its silence matters only while data
-        // waits to be sent.
+        // On a connection that we dialed the peer has no need to send, so its silence matters only
+        // while data waits to be sent.
         let sending = matches!(connection.phase, Phase::Sending { .. });
         let nothing_due = sending && connection.has_sent_all();
         if std::mem::take(&mut connection.moved) || nothing_due || paused {
@@ -89,8 +89,8 @@ impl Transport {
         Ok(silent_ms.min(self.ping(slot)))
     }
 
-    /// Sends a ping if nothing else was sent, so that the peer hears from us four times within the idle
-    /// timeout. Returns when to check again.
+    /// Sends a ping if nothing else was sent, so that the peer hears from us four times within the
+    /// idle timeout. Returns when to check again.
     fn ping(&mut self, slot: usize) -> u64 {
         let interval_ms = (self.options.idle_timeout_ms / 4).max(1);
         let now_ms = self.now_ms;
@@ -132,7 +132,8 @@ impl Transport {
             peer.resolved_from = address;
         }
         let remote = peer.resolved.remove(0);
-        // A host name may have several addresses. Each is dialed once, then the name is resolved again.
+        // A host name may have several addresses. Each is dialed once, then the name is resolved
+        // again.
         let dialed = self.connect(node_id, remote);
         match dialed {
             Ok(slot) => {
@@ -187,8 +188,8 @@ impl Transport {
         self.next_timers_ms = 0;
     }
 
-    /// Handles the first event of a dialed socket: it is connected, or connecting failed. Once connected, our
-    /// hello is sent.
+    /// Handles the first event of a dialed socket: it is connected, or connecting failed. Once
+    /// connected, our hello is sent.
     pub(super) fn connected(&mut self, slot: usize, inbound: &mut Vec<Inbound>) {
         let dead_after = self.dead_after();
         let own = self.peer_info();
@@ -200,9 +201,9 @@ impl Transport {
         }
         match (connection.stream.peer_addr(), connection.stream.local_addr()) {
             (Err(error), _) if error.kind() == std::io::ErrorKind::NotConnected => return,
-            // If nothing listens on a local port, and the system chooses that very port for our end, TCP
-            // connects the socket with itself. The connection would then keep the port from the peer when it
-            // comes back.
+            // If nothing listens on a local port and the OS picks that same port for our end, TCP
+            // connects the socket to itself. That would keep the peer from binding the port when it
+            // restarts.
             (Ok(remote), Ok(local)) if remote == local => {
                 return self.close(slot, "connected with itself", inbound);
             }
@@ -217,7 +218,8 @@ impl Transport {
         let hello = Hello::new(own, Intent::Messages, expected);
         connection.phase = Phase::AwaitingAnswer { node_id };
         if let Some(security) = &self.options.security {
-            // In this order: if the credentials change in between, the session counts as old.
+            // Read the generation first: if the credentials change in between, the session counts
+            // as stale.
             let generation = security.generation();
             match security.dialed() {
                 Ok(session) => connection.begin_session(session, generation),

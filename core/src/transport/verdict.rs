@@ -1,8 +1,9 @@
 //! Decides whether a refusal of this node's hello marks its data directory, which stops the node.
 //!
-//! Any node can have itself dialed by connecting to this one, and an address can pass to another node. Neither may be able to stop
-//! this one. So only a member counts, at an address that its groups list, and only if it has proved which node it is. With TLS, a member
-//! that has dialed this node counts too: see [`super::Inbound::Doubted`]. Any node counts if it presents a valid
+//! Any node can get itself dialed by connecting to this one, and an address can be reassigned to
+//! another node. Neither may be able to stop this node. So a refusal counts only if it comes from
+//! an authenticated member at an address that its groups list. With TLS, a member that has dialed
+//! this node counts too: see [`super::Inbound::Doubted`]. Any node counts if it presents a valid
 //! receipt, which only members get: see `rollback.rs`.
 
 use crate::deliberate::{is_on, Bug};
@@ -16,9 +17,10 @@ use crate::wire::Refuse;
 pub struct Refuser {
     /// The node that was dialed.
     pub node_id: NodeId,
-    /// Whether it is a member of a group of this node, and was dialed at an address that the group lists for it.
+    /// Whether it is a member of a group of this node, and was dialed at an address that the group
+    /// lists for it.
     pub is_at_listed_address: bool,
-    /// Whether its certificate names `node_id`. With plain connections there is nothing to prove, and this is true.
+    /// Whether its certificate names `node_id`. Always true without TLS.
     pub is_proven: bool,
 }
 

@@ -203,7 +203,7 @@ fn nobody_can_stop_a_node_by_telling_it_at_an_unlisted_address_that_it_is_a_copy
             let sentence = "two copies run".to_string();
             let refuse = Refuse::new(code, sentence);
             dialed_back.write_all(&refuse.encode()).unwrap();
-            // The connections stay open until the node has read the lie.
+            // The connections stay open until the node has read the false claim.
             (dialed.unwrap(), dialed_back, listener)
         });
         drive(&mut [&mut one], "hear the lie", |nodes| {

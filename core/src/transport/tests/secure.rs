@@ -80,7 +80,8 @@ fn a_snapshot_connection_goes_on_with_its_session() {
     assert!(received == content && &answer == b"done");
 }
 
-/// Dials `two` as node `says`, and returns why that failed. Waits until `two` has refused `refusals` connections.
+/// Dials `two` as node `says`, and returns why that failed. Waits until `two` has refused
+/// `refusals` connections.
 fn dial_as(two: &mut Node, says: NodeId, security: Option<Arc<Security>>, refusals: u64) -> String {
     dial_with(two, Node::new(says).transport.peer_info(), security, refusals)
 }
@@ -123,7 +124,7 @@ fn a_forged_hello_neither_locks_the_real_node_out_nor_makes_a_node_dial() {
     one.transport.options.openings = opened(&[5, 6]);
     let trap = TcpListener::bind("127.0.0.1:0").unwrap();
     trap.set_nonblocking(true).unwrap();
-    // If node 2 believed this, it would take the real node 1 for an older copy.
+    // If node 2 trusted this, it would mistake the real node 1 for an older copy.
     let mut forged = one.transport.peer_info();
     forged.openings = opened(&[5, 7, 8]);
     forged.advertised_address = trap.local_addr().unwrap().to_string();
@@ -144,7 +145,7 @@ fn a_forged_hello_neither_locks_the_real_node_out_nor_makes_a_node_dial() {
     assert!(trap.accept().is_err(), "node 2 has dialed the forged address");
 }
 
-/// Returns all that `one` sends on a connection to `two`: the handshake of TLS, its hello and a message.
+/// Records everything that `one` sends to `two`: the TLS handshake, its hello and a message.
 fn record_a_connection(mut one: Node, two: &mut Node) -> Vec<u8> {
     let relay = TcpListener::bind("127.0.0.1:0").unwrap();
     relay.set_nonblocking(true).unwrap();
@@ -223,7 +224,8 @@ fn new_credentials_renew_connections_without_losing_a_message() {
         replace_keys(&one, &step);
         replace_keys(&two, &step);
         drive(&mut [&mut one, &mut two], "renew", |nodes| {
-            // A queue that is full takes no more, and renewing may take long on a busy machine.
+            // Limit the messages in flight: a full queue drops them, and renewal may be slow on a
+            // busy host.
             if sent < received + IN_FLIGHT_MAX {
                 assert!(nodes[0].transport.send(2, &envelope(sent, &data[sent as usize % 3], 1)));
                 sent += 1;
@@ -325,7 +327,8 @@ fn a_snapshot_connection_neither_reads_nor_writes_once_its_key_is_revoked() {
 #[test]
 fn another_node_at_the_address_of_a_member_cannot_mark_a_directory() {
     let key = generate_cluster_key().unwrap();
-    // It says that it is node 2, and remembers more of node 1, but has the certificate of node 3.
+    // It claims to be node 2 and to have seen a later state of node 1, but has the certificate of
+    // node 3.
     let mut liar = Node::with(2, |options| options.security = Some(security(&key, 3)));
     let mut one = node(&key, 1);
     liar.transport.rollback.met(&PeerInfo { openings: opened(&[5]), ..one.transport.peer_info() });

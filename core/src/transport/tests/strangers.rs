@@ -1,5 +1,5 @@
-//! Who is refused by a node with certificates of an authority: each row of the table is a real connection, most of them
-//! made by openssl.
+//! Tests of which peers a node with CA-issued certificates refuses. Each table row is a real
+//! connection, most of them made by openssl.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use super::*;
 use crate::security::{Credentials, Security};
 
-/// An authority of the user's own, made by openssl.
+/// A user-provided certificate authority, created with openssl.
 struct Authority {
     folder: PathBuf,
 }
@@ -55,7 +55,7 @@ impl Authority {
     fn credentials(&self, name: &str) -> Credentials {
         Credentials::Certificate {
             certificate: self.path(&format!("{name}.pem")),
-            // Its content does as well.
+            // The file's content works as well as its path.
             private_key: fs::read_to_string(self.path(&format!("{name}.key"))).unwrap(),
             authorities: self.path("ca.pem"),
         }
@@ -173,7 +173,8 @@ fn nodes_connect_with_names_of_spiffe_and_replace_their_certificates() {
     still_serves(&mut one, &mut two);
 }
 
-/// Both ends of the connections belong to this process, and many systems allow only 1,024 open files unless asked.
+/// Both ends of the connections belong to this process, and many systems allow only 1,024 open
+/// files by default.
 fn allow_open_files(count: u64) {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: `limit` is valid for writing.
@@ -216,7 +217,7 @@ fn floods_and_fragments_end_and_the_cluster_serves_on() {
     });
     let address = two.address();
 
-    // The first message of node 1, as somebody on the way has recorded it.
+    // The first message of node 1, as recorded by an eavesdropper.
     let security = Security::new(&Credentials::ClusterKey(key.clone()), "", "orchard", 1).unwrap();
     let hello = security.dialed().unwrap().to_send().to_vec();
     let plain = crate::wire::frame::encode(FrameKind::Ping, &[]);
@@ -280,7 +281,7 @@ fn a_private_key_that_cannot_be_read_is_not_shown_in_the_error() {
     let bare: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
     let secret = &bare[48..60];
     let as_numbers = format!("{:?}", secret.as_bytes()).replace(['[', ']'], "");
-    // This is what becomes of keys in environment variables.
+    // Typical ways in which environment variables mangle keys.
     for (mangled, cause) in [
         (pem.replace('\n', "\\n"), "no line break"),
         (pem.replace('\n', " "), "no line break"),
@@ -302,7 +303,8 @@ fn a_connection_ends_when_the_certificate_of_its_other_end_expires() {
     authority.issue("two", "URI:libraft://orchard/node/2", LATER);
     let security = Arc::new(authority.security("two", 2).unwrap());
     let mut two = Node::with(2, |options| options.security = Some(security));
-    // On a busy machine a certificate may expire before it has connected. Then one that lasts longer is tried.
+    // On a busy host the certificate may expire before the node connects. Retry with a longer
+    // lifetime.
     for seconds in [3, 12, 48] {
         let date = Command::new("date")
             .args(["-ud", &format!("+{seconds} sec"), "+%Y%m%d%H%M%SZ"])
