@@ -1,4 +1,5 @@
-//! Encodes numbers as little-endian base-128 varints, and reads fields without ever running past the end.
+//! Encodes numbers as little-endian base-128 varints, and reads fields without ever running past
+//! the end.
 
 use bytes::Bytes;
 

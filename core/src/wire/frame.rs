@@ -1,10 +1,11 @@
 //! Frames: the unit in which bytes travel over a connection.
 //!
-//! A frame is a header of 24 bytes and a body. One checksum covers both. The header also says up to which
-//! position the sender's journal is durable, so that peers notice when a journal has lost data.
+//! A frame is a 24-byte header and a body, covered by one checksum. The header also carries the
+//! position up to which the sender's journal is durable, so that peers can detect a journal that
+//! has lost data.
 //!
-//! A reader refuses a body longer than its cap, and grows its buffer only as bytes arrive. So a header alone
-//! cannot make it allocate much.
+//! A reader refuses a body longer than its cap, and grows its buffer only as bytes arrive. So a
+//! header alone cannot make it allocate much.
 
 use bytes::{Bytes, BytesMut};
 
@@ -15,42 +16,45 @@ use crate::types::chain::{Chain, Place};
 pub const HEADER_BYTES: usize = 24;
 /// How many bytes of the header the checksum covers.
 const CHECKED_BYTES: usize = 20;
-/// The version of the layout of headers and bodies. It changes only together with the protocol version.
+/// The version of the layout of headers and bodies. It changes only together with the protocol
+/// version.
 pub const FRAME_VERSION: u8 = 1;
 const MAGIC: [u8; 2] = *b"LR";
-/// How a connection with TLS begins.
+/// The first bytes of a TLS connection.
 const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 
-/// The usual size of a read buffer, and the smallest room that a read gets.
+/// The default size of a read buffer, and the minimum free space for a read.
 const BUFFER_BYTES: usize = 64 << 10;
 const ROOM_BYTES_MIN: usize = 4 << 10;
-/// The first allocation for a frame that does not fit into the usual buffer. It doubles as bytes arrive.
+/// The first allocation for a frame that does not fit into the usual buffer. It doubles as bytes
+/// arrive.
 const LARGE_BUFFER_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum FrameKind {
-    /// The first frame of a connection, from the dialing end: its identity and what it wants.
+    /// The first frame of a connection, from the dialing end: its identity and intent.
     Hello = 1,
-    /// The answer of the accepting end if it agrees.
+    /// The accepting end's response to an acceptable hello.
     Welcome = 2,
-    /// The answer of the accepting end if it does not agree, with the reason. The connection is then closed.
+    /// The accepting end's refusal, with the reason. The connection is then closed.
     Refuse = 3,
     /// Envelopes, from the dialing end.
     Messages = 4,
-    /// Without a body: shows that the dialing end is alive when it has nothing else to send.
+    /// Without a body: a keepalive from the dialing end when it has nothing else to send.
     ///
-    /// With the number of an opening as its body (8 bytes): the accepting end asks whether the process at the
-    /// dialing end is still running, and the dialing end sends the same frame back. Without a body, the accepting
-    /// end asks it to dial again, because its credentials are new.
+    /// With an opening number as its body (8 bytes): a liveness probe from the accepting end, which
+    /// the dialing end echoes. Without a body, from the accepting end: a request to redial, because
+    /// its credentials have changed.
     Ping = 5,
     /// A message of the snapshot exchange, from either end of a snapshot connection.
     Snapshot = 6,
-    /// A part of a large frame, which other frames may follow before the next part. See `parts.rs`.
+    /// A part of a large frame. Other frames may be interleaved with the parts. See `parts.rs`.
     Part = 7,
 }
 
-/// How a TLS alert begins (RFC 8446, section 5.1). A node with credentials answers a plain hello with one, which is shorter than a header.
+/// The first bytes of a TLS alert (RFC 8446, section 5.1). A node that uses TLS responds to a
+/// plaintext hello with an alert, which is shorter than a frame header.
 const TLS_ALERT: [u8; 2] = [0x15, 0x03];
 
 impl FrameKind {
@@ -65,14 +69,15 @@ impl FrameKind {
 #[derive(Debug)]
 pub struct Frame {
     pub kind: FrameKind,
-    /// The sender's journal is durable up to this position; 0 if the frame does not say.
+    /// The sender's journal is durable up to this position; 0 if unspecified.
     pub position: Lsn,
     pub body: Bytes,
     /// The size of the allocation that `body`, and every slice of it, keeps alive.
     pub held_bytes: usize,
 }
 
-/// Begins a frame in an empty chain by reserving room for the header. Then append the body and call [`seal`].
+/// Begins a frame in an empty chain by reserving room for the header. Then append the body and call
+/// [`seal`].
 pub fn begin(frame: &mut Chain) {
     frame.copied().extend_from_slice(&[0; HEADER_BYTES]);
 }
@@ -84,8 +89,8 @@ pub fn seal(frame: &mut Chain, kind: FrameKind, position: Lsn) {
     frame.overwrite(start, &header);
 }
 
-/// The header of a frame whose body consists of `pieces`, so that the caller need not copy them into one
-/// buffer. Together they must be shorter than 4 GiB.
+/// The header of a frame whose body consists of `pieces`, so that the caller need not copy them
+/// into one buffer. Together they must be shorter than 4 GiB.
 pub fn header<'a>(
     kind: FrameKind,
     position: Lsn,
@@ -107,8 +112,8 @@ fn checksum<'a>(header: &[u8; HEADER_BYTES], pieces: impl Iterator<Item = &'a [u
     pieces.fold(crc32c::crc32c(&header[..CHECKED_BYTES]), crc32c::crc32c_append)
 }
 
-/// Checks a header. Returns the kind of the frame and the length of its body, which the caller must compare
-/// with a cap.
+/// Checks a header. Returns the kind of the frame and the length of its body, which the caller must
+/// compare with a cap.
 pub fn read_header(header: &[u8; HEADER_BYTES]) -> Result<(FrameKind, usize), WireError> {
     let kind = check_header(header)?;
     Ok((kind, u32::from_le_bytes([header[8], header[9], header[10], header[11]]) as usize))
@@ -140,8 +145,8 @@ pub struct FrameReader {
     /// The size of the allocation behind `buffer`.
     allocated_bytes: usize,
     body_bytes_max: usize,
-    /// The size of the first frame in `buffer`; the size of a header as long as the length of the body is
-    /// unknown.
+    /// The size of the first frame in `buffer`; the size of a header as long as the length of the
+    /// body is unknown.
     frame_bytes: usize,
 }
 
@@ -160,8 +165,8 @@ impl FrameReader {
         self.body_bytes_max = body_bytes_max;
     }
 
-    /// The buffer, with room after its content for a read from the socket. Call it only after `next_frame`
-    /// has returned every complete frame.
+    /// The buffer, with room after its content for a read from the socket. Call it only after
+    /// `next_frame` has returned every complete frame.
     pub fn buffer_with_room(&mut self) -> &mut BytesMut {
         let length = self.buffer.len();
         let room = self.buffer.capacity() - length;
@@ -307,8 +312,8 @@ mod tests {
             bad[bit / 8] ^= 1 << (bit % 8);
             let mut reader = FrameReader::new(1 << 20);
             feed(&mut reader, &bad);
-            // A flipped bit that makes the length larger leaves the frame incomplete. Any other is an error
-            // at once.
+            // A flipped bit that makes the length larger leaves the frame incomplete. Any other is
+            // an error at once.
             let incomplete =
                 (8..12).contains(&(bit / 8)) && matches!(reader.next_frame(), Ok(None));
             assert!(incomplete || reader.next_frame().is_err(), "bit {bit}");

@@ -1,9 +1,9 @@
 //! The handshake: two nodes exchange their identities and check that they may talk to each other.
 //!
-//! The dialing end sends [`Hello`]. The accepting end answers with [`Welcome`], or with [`Refuse`] and a
-//! reason, which both ends log. Neither end may send anything else before the answer.
+//! The dialing end sends [`Hello`]. The accepting end answers with [`Welcome`], or with [`Refuse`]
+//! and a reason, which both ends log. Neither end may send anything else before the answer.
 //!
-//! With TLS, the certificate of each end must name the node that it says it is ([`check_proof`]).
+//! With TLS, each end's certificate must match its claimed node id ([`check_proof`]).
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -21,10 +21,10 @@ use crate::types::message::PeerIdentity;
 pub const HANDSHAKE_BYTES_MAX: usize = 4096;
 /// The longest cluster name in bytes.
 pub const CLUSTER_BYTES_MAX: usize = 128;
-/// The longest reason of a refusal in bytes.
+/// Maximum length of a refusal's reason, in bytes.
 const SENTENCE_BYTES_MAX: usize = 1000;
 
-/// What the dialing end wants the connection for.
+/// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub enum Intent {
@@ -34,23 +34,24 @@ pub enum Intent {
     Snapshot = 2,
     /// To learn the identity of the accepting end. The connection is closed after the answer.
     Identity = 3,
-    /// To pass on what `raftctl` asks: see [`crate::api::control`].
+    /// To forward a `raftctl` request: see [`crate::api::control`].
     Control = 4,
 }
 
-/// What a node says about itself in every handshake.
+/// A node's description of itself, sent in every handshake.
 #[derive(Clone, Debug)]
 pub struct PeerInfo {
     pub cluster: String,
     pub identity: PeerIdentity,
     /// The newest openings of its data directory, the current one last.
     pub openings: Vec<Opening>,
-    /// How far its data directory is durable now. Only in the welcome for a member.
+    /// Attests the current durable position of its data directory. Sent only in a welcome to a
+    /// member.
     pub receipt: Option<Receipt>,
-    /// The newest feature that it understands: see [`crate::types::ids::FEATURE_LEVEL`].
+    /// The highest feature level that it supports: see [`crate::types::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
-    /// The address at which other nodes reach this one. A node that does not have it listed sends its answers
-    /// there.
+    /// The address at which other nodes reach this one. A node that does not have it listed sends
+    /// its answers there.
     pub advertised_address: String,
     /// The longest frame body in bytes that this node reads.
     pub frame_bytes_max: usize,
@@ -65,7 +66,7 @@ pub struct Hello {
     pub intent: Intent,
     /// The node that the dialing end expects; 0 if it wants to find out.
     pub expected_node_id: NodeId,
-    /// The incarnation that the dialing end expects; nil if any will do.
+    /// The incarnation that the dialing end expects; nil accepts any.
     pub expected_incarnation: Uuid,
 }
 
@@ -81,12 +82,12 @@ pub struct Welcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refuse {
     pub code: Code,
-    /// The reason, for people. It may come from the network, so it is cut to a limited length and control
+    /// The human-readable reason. It may come from the network, so it is truncated and control
     /// characters are removed.
     pub sentence: String,
-    /// The incarnation that the refusing node has, if the other end looks for an earlier one; else nil.
+    /// The refusing node's incarnation if the peer expected an earlier one; otherwise nil.
     pub incarnation: Uuid,
-    /// The latest receipt of the other end, if that is refused as rolled back.
+    /// The peer's latest receipt, if the peer is refused as rolled back.
     pub receipt: Option<Receipt>,
 }
 
@@ -133,8 +134,8 @@ impl Hello {
         })
     }
 
-    /// The answer of node `own` to this hello. It checks the protocol version, the cluster, and that the
-    /// dialing end has reached the node it wanted.
+    /// The answer of node `own` to this hello. It checks the protocol version, the cluster, and
+    /// that the dialing end has reached the node it wanted.
     pub fn answer(&self, own: &PeerInfo) -> Result<Welcome, Refuse> {
         let peer = &self.peer_info;
         let refuse = |sentence: String| Err(Refuse::new(Code::HandshakeRefused, sentence));
@@ -258,7 +259,7 @@ fn check_cluster(peer: &PeerInfo, own: &PeerInfo) -> Result<(), Refuse> {
     Err(Refuse::new(Code::HandshakeRefused, sentence))
 }
 
-/// Checks that a node is the one that it has proved to be. `proven` is the node that its certificate names.
+/// Checks that a node's claimed id matches `proven`, the id in its certificate.
 pub fn check_proof(proven: Option<NodeId>, claimed: NodeId) -> Result<(), Refuse> {
     if proven == Some(claimed) || is_on(Bug::BelieveAnyClaim) {
         return Ok(());
@@ -522,8 +523,8 @@ mod tests {
         assert!(decode(body.clone()).is_ok());
         let mut accepted = 0;
         for end in 0..body.len() {
-            // A cut between two fields leaves a valid message with default values. Only the last field, which
-            // is optional, may be missing.
+            // Truncation between two fields leaves a valid message with default values. Only the
+            // last field, which is optional, may be missing.
             accepted += usize::from(decode(body.slice(..end)).is_ok());
         }
         assert!(accepted <= 1, "{accepted} cuts were accepted");

@@ -1,13 +1,14 @@
 //! Encodes and decodes envelopes. A *messages* frame holds one or more of them, of any groups.
 //!
-//! Entries and proposals are most of a cluster's traffic, so their encoding is written by hand: one or two
-//! bytes per entry besides its data, no index (indexes are consecutive), and a term only where it changes.
-//! All other messages are small and rare, and encoded by `prost` (see `control.rs`). The rust-protobuf that
-//! raft-rs depends on is never used on network data.
+//! Entries and proposals are most of a cluster's traffic, so their encoding is written by hand: one
+//! or two bytes per entry besides its data, no index (indexes are consecutive), and a term only
+//! where it changes. All other messages are small and rare, and encoded by `prost` (see
+//! `control.rs`). The rust-protobuf that raft-rs depends on is never used on network data.
 //!
-//! **Memory**: an entry's data is a slice of the read buffer if its envelope fills a good part of that
-//! buffer. Otherwise the envelope is copied, and its entries are slices of the copy. So an entry that is kept
-//! in memory never keeps more than [`HELD_BYTES_RATIO`] times the size of its envelope.
+//! **Memory**: an entry's data is a slice of the read buffer if its envelope fills a good part of
+//! that buffer. Otherwise the envelope is copied, and its entries are slices of the copy. So an
+//! entry that is kept in memory never keeps more than [`HELD_BYTES_RATIO`] times the size of its
+//! envelope.
 
 mod control;
 #[cfg(test)]
@@ -23,9 +24,9 @@ use crate::types::chain::Chain;
 use crate::types::ids::{Uuid, NUMBER_LIMIT};
 use crate::types::message::{Envelope, PeerMessage};
 
-/// The most entries, proposals and sequences in one frame.
+/// Maximum total of entries, proposals and sequences in one frame.
 pub const ITEMS_PER_FRAME_MAX: usize = 1 << 16;
-/// The most envelopes in one frame.
+/// Maximum number of envelopes in one frame.
 pub const ENVELOPES_PER_FRAME_MAX: usize = 4096;
 
 // These limits bound what a frame can make its reader allocate in addition to its own bytes.
@@ -34,11 +35,12 @@ const _: () = assert!(ENVELOPES_PER_FRAME_MAX * size_of::<Envelope>() <= 4 << 20
 
 /// The smallest cap that may be set for a frame's body: any small message fits.
 pub const FRAME_BYTES_MIN: usize = 64 << 10;
-/// The largest allocation that an entry may keep in memory, as a multiple of the size of its envelope.
+/// The largest allocation that an entry may keep in memory, as a multiple of the size of its
+/// envelope.
 pub const HELD_BYTES_RATIO: usize = 4;
 
-/// An upper bound for the envelope's fields before its body: length, kind, group, formation, from, to,
-/// incarnation.
+/// An upper bound for the envelope's fields before its body: length, kind, group, formation, from,
+/// to, incarnation.
 const ENVELOPE_HEAD_BYTES_MAX: usize = 4 + 1 + 3 * VARINT_BYTES_MAX + 2 * 16;
 /// An upper bound for what an entry or a proposal needs besides its data: head and term.
 const ITEM_BYTES_MAX: usize = 2 * VARINT_BYTES_MAX;
@@ -61,10 +63,11 @@ impl Piece {
     }
 }
 
-/// Returns the piece that begins with item `start` and fits into one frame. An append that is too large for
-/// one frame is sent as several, each of which is a valid append. Proposals are split in the same way.
+/// Returns the piece that begins with item `start` and fits into one frame. An append that is too
+/// large for one frame is sent as several, each of which is a valid append. Proposals are split in
+/// the same way.
 ///
-/// **Errors**: the envelope cannot be sent at all; then the code that made it has a bug.
+/// **Errors**: the envelope cannot be sent at all, which is a bug in the code that built it.
 pub fn next_piece(
     envelope: &Envelope,
     start: usize,
@@ -168,8 +171,8 @@ fn encode_content(envelope: &Envelope, piece: Piece, chain: &mut Chain) -> Resul
     control::encode(&envelope.body, piece, out)
 }
 
-/// Calls `visit` for each envelope of a *messages* frame. If one of them is malformed, those before it have
-/// been visited already.
+/// Calls `visit` for each envelope of a *messages* frame. If one of them is malformed, those before
+/// it have been visited already.
 pub fn decode_frame(frame: &Frame, mut visit: impl FnMut(Envelope)) -> Result<(), WireError> {
     let mut reader = Reader::new(&frame.body);
     let mut envelopes_left = ENVELOPES_PER_FRAME_MAX;
@@ -212,8 +215,8 @@ fn decode_envelope(content: &Bytes, items_left: &mut usize) -> Result<Envelope, 
     Ok(Envelope { group_id, formation, from, to, to_incarnation, body })
 }
 
-/// Reads a count of items. It is checked before anything is allocated: each item takes at least `bytes_min`
-/// of the remaining bytes, and the frame may hold only `items_left` more.
+/// Reads a count of items. It is checked before anything is allocated: each item takes at least
+/// `bytes_min` of the remaining bytes, and the frame may hold only `items_left` more.
 fn take_count(
     reader: &mut Reader<'_>,
     bytes_min: usize,
@@ -253,8 +256,8 @@ fn decode_proposals(
     Ok(PeerMessage::Propose { term, proposals })
 }
 
-// The head of an entry is a varint of its length, its type, and whether its term differs from that of the
-// entry before it.
+// The head of an entry is a varint of its length, its type, and whether its term differs from that
+// of the entry before it.
 const HEAD_TERM_CHANGES: u64 = 1;
 const HEAD_TYPE_SHIFT: u32 = 1;
 const HEAD_LENGTH_SHIFT: u32 = 3;
@@ -312,7 +315,8 @@ fn decode_append(reader: &mut Reader<'_>, items_left: &mut usize) -> Result<Mess
         if head & HEAD_TERM_CHANGES != 0 {
             term += number(reader)?;
         }
-        // Check after each addition: both numbers are below the limit, so their sum cannot overflow.
+        // Check after each addition: both numbers are below the limit, so their sum cannot
+        // overflow.
         if term > message.term {
             return Err(WireError::new("an entry with a term beyond that of its leader"));
         }

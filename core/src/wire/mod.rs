@@ -1,8 +1,10 @@
-//! The protocol between nodes: frames, handshake and messages. See `docs/format.md`, section *Wire*.
+//! The protocol between nodes: frames, handshake and messages. See `docs/format.md`, section
+//! *Wire*.
 //!
-//! Everything here converts bytes to values or back, without sockets, threads or clocks. Received bytes are
-//! treated as hostile: every length and count is compared with a limit before memory is allocated for it.
-//! Anything malformed is a [`WireError`], after which the connection must be closed.
+//! Everything here converts bytes to values or back, without sockets, threads or clocks. Received
+//! bytes are treated as hostile: every length and count is compared with a limit before memory is
+//! allocated for it. Anything malformed is a [`WireError`], after which the connection must be
+//! closed.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -20,8 +22,8 @@ pub use frame::{Frame, FrameKind, FrameReader};
 pub use handshake::{Hello, Intent, PeerInfo, Refuse, Welcome};
 pub use parts::PartReader;
 
-/// The oldest and the newest protocol version that this build supports. Two nodes use the newest one that
-/// both support.
+/// The oldest and the newest protocol version that this build supports. Two nodes use the newest
+/// one that both support.
 pub const PROTOCOL_MIN: u32 = 1;
 pub const PROTOCOL_MAX: u32 = 1;
 
@@ -49,8 +51,8 @@ impl fmt::Display for WireError {
 
 impl std::error::Error for WireError {}
 
-/// Prepares a text for people to be sent or logged: control characters become spaces, and it is cut to
-/// `bytes_max` bytes.
+/// Sanitizes a human-readable text for sending or logging: replaces control characters with spaces
+/// and truncates it to `bytes_max` bytes.
 fn sentence(text: &str, bytes_max: usize) -> String {
     let mut sentence = String::with_capacity(text.len().min(bytes_max));
     for character in text.chars() {

@@ -1,23 +1,25 @@
 //! Large frames that arrive in parts.
 //!
-//! The parts of a frame are the bodies of successive frames of the kind [`FrameKind::Part`]. Other frames may come
-//! between them. The first part begins with the header of the large frame, which says how long it is.
+//! The parts of a frame are the bodies of successive [`FrameKind::Part`] frames. Other frames may
+//! be interleaved with them. The first part begins with the large frame's header, which contains
+//! its length.
 
 use bytes::BytesMut;
 
 use super::frame::{check_body, position_in, read_header, Frame, FrameKind, HEADER_BYTES};
 use super::WireError;
 
-/// Puts a large frame together. It has at most one in the making.
+/// Reassembles large frames, one at a time.
 #[derive(Default)]
 pub struct PartReader {
-    /// What has arrived of the frame, with its header.
+    /// The bytes received so far, including the header.
     buffer: BytesMut,
     frame_bytes: usize,
 }
 
 impl PartReader {
-    /// Adds a part, and returns the frame if that was the last. After an error the connection must be closed.
+    /// Adds a part, and returns the frame if that was the last. After an error the connection must
+    /// be closed.
     pub fn add(&mut self, part: &[u8], body_bytes_max: usize) -> Result<Option<Frame>, WireError> {
         if self.buffer.is_empty() {
             let header = part.first_chunk::<HEADER_BYTES>();
@@ -45,7 +47,7 @@ impl PartReader {
         Ok(Some(Frame { kind: FrameKind::Messages, position, body, held_bytes }))
     }
 
-    /// The memory of the unfinished frame.
+    /// Memory held by the incomplete frame.
     pub fn held_bytes(&self) -> usize {
         self.buffer.capacity()
     }

@@ -15,7 +15,7 @@ use crate::wire::{sentence, WireError};
 pub const CONTROL_BYTES_MAX: usize = 48 << 10;
 /// The longest text of a refusal in bytes.
 const REFUSED_BYTES_MAX: usize = 512;
-/// The most members in a formation message.
+/// Maximum number of members in a formation message.
 const MEMBERS_MAX: usize = 512;
 
 const BODY_RAFT: u8 = 3;
@@ -305,8 +305,9 @@ fn decode_formation(wire: WireFormation) -> Result<PeerMessage, WireError> {
     })
 }
 
-/// The Raft messages that are sent as small messages. Other types have no number here, so no node can send or
-/// forge them: those that a replica only sends to itself, proposals, reads and snapshots.
+/// The Raft messages that are sent as small messages. Other types have no number here, so no node
+/// can send or forge them: those that a replica only sends to itself, proposals, reads and
+/// snapshots.
 const RAFT_TYPES: &[(u32, MessageType)] = &[
     (4, MessageType::MsgAppendResponse),
     (5, MessageType::MsgRequestVote),

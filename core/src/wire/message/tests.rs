@@ -251,7 +251,8 @@ fn append(entries: usize, data: &Bytes) -> Envelope {
     Envelope { group_id: 9, formation, from: 1, to: 2, to_incarnation, body }
 }
 
-/// A frame body with one forged append. `rest` follows the numbers: the count of entries, then the entries.
+/// A frame body with one forged append. `rest` follows the numbers: the count of entries, then the
+/// entries.
 fn forged_append(term: u64, index: u64, log_term: u64, commit: u64, rest: &[u8]) -> Bytes {
     let mut content = vec![BODY_APPEND, 9];
     content.extend_from_slice(&[1; 16]);
