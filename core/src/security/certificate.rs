@@ -1,7 +1,7 @@
 //! The certificate that a node issues to itself with the cluster key.
 //!
-//! It has no more than X.509 needs: an Ed25519 key, one URI name, and a validity without an end, so that no
-//! clock matters.
+//! It is a minimal X.509 certificate: an Ed25519 key, one URI name, and no expiry, so that it does
+//! not depend on clocks.
 
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use rustls::pki_types::{CertificateDer, Der, TrustAnchor};
@@ -16,7 +16,8 @@ const UTC_TIME: u8 = 0x17;
 const GENERALIZED_TIME: u8 = 0x18;
 const OBJECT_ID: u8 = 0x06;
 const BOOLEAN: u8 = 0x01;
-/// The fields `version` and `extensions` of a certificate, and the choice `uniformResourceIdentifier` of a name.
+/// Tags of a certificate's `version` and `extensions` fields, and of a name's
+/// `uniformResourceIdentifier` choice.
 const VERSION: u8 = 0xa0;
 const EXTENSIONS: u8 = 0xa3;
 const URI: u8 = 0x86;
@@ -38,7 +39,7 @@ pub fn issue(authority: &Ed25519KeyPair, public_key: &[u8], uri: &str) -> Certif
     sign(authority, public_key, &value(SEQUENCE, &[]), &extension)
 }
 
-/// What a verifier needs to know of the authority.
+/// The trust anchor for verifying certificates issued by `authority`.
 pub fn trust_anchor(authority: &Ed25519KeyPair) -> TrustAnchor<'static> {
     // Both are given without their outer tag and length.
     TrustAnchor {
@@ -97,7 +98,7 @@ fn public_key_info(public_key: &[u8]) -> Vec<u8> {
     [ED25519, &value(BIT_STRING, &[&[0], public_key])].concat()
 }
 
-/// A value of DER: its tag, its length, and its parts one after the other.
+/// Encodes a DER value: tag, length, and the concatenated parts.
 fn value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     let mut value = vec![tag];
@@ -126,13 +127,13 @@ mod tests {
         Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
     }
 
-    /// openssl has written and read certificates for longer than anybody.
+    /// Uses openssl as the reference implementation.
     #[test]
     fn openssl_verifies_the_certificate_and_reads_its_name() {
         let directory = std::env::temp_dir().join(format!("libraft-der-{}", std::process::id()));
         std::fs::create_dir_all(&directory).unwrap();
         let (authority, node) = (key(1), key(2));
-        // A name of more than 127 bytes needs the long form of lengths.
+        // A name of more than 127 bytes needs DER's long-form length.
         for uri in [
             "libraft://orchard/node/7".to_string(),
             format!("libraft://{}/node/7", "%20".repeat(128)),

@@ -1,7 +1,7 @@
 //! The cluster key: one secret from which every node of a cluster derives the same authority.
 //!
-//! Only generated keys are accepted. Strangers see certificates that the authority has signed, so they could
-//! try out the keys that people think of.
+//! Only generated keys are accepted. Unauthenticated peers see certificates signed by the
+//! authority, so they could mount an offline dictionary attack on a chosen password.
 
 use std::fmt::Write as _;
 
@@ -12,24 +12,25 @@ use crate::types::error::{Code, Error, Result};
 const PREFIX: &str = "libraft-key-1-";
 const KEY_BYTES: usize = 32;
 const CHECKSUM_BYTES: usize = 4;
-/// How many keys may be accepted at the same time.
+/// Maximum number of keys accepted at the same time.
 const KEYS_MAX: usize = 16;
 
-/// The secret behind a cluster key.
+/// The secret bytes of a cluster key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterKey([u8; KEY_BYTES]);
 
-/// Makes a new cluster key. Give the same key to every node of a cluster, and keep it secret: whoever has it
-/// can act as any node.
+/// Generates a cluster key. Give the same key to every node of a cluster, and keep it secret:
+/// anyone who has it can impersonate any node.
 ///
-/// **Errors**: `Io` if the system has no random numbers.
+/// **Errors**: `Io` if the system's random number generator fails.
 pub fn generate_cluster_key() -> Result<String> {
     let key: rand::Random<[u8; KEY_BYTES]> = rand::generate(&rand::SystemRandom::new())
         .map_err(|_| Error::rejected(Code::Io, "the system gives no random numbers for a key"))?;
     Ok(ClusterKey(key.expose()).text())
 }
 
-/// Checks the option `cluster_keys`, and returns its keys as one text for [`ClusterKey::parse_list`].
+/// Validates the `cluster_keys` option and joins its keys into one string for
+/// [`ClusterKey::parse_list`].
 pub fn join_cluster_keys(keys: &[String]) -> Result<String> {
     // A key that was read from a file ends with a newline.
     let keys: Vec<&str> = keys.iter().map(|key| key.trim()).collect();
@@ -59,7 +60,7 @@ impl ClusterKey {
         }
     }
 
-    /// An error does not repeat the text, which may be a secret with a typing mistake in it.
+    /// Errors do not quote the input, which may be a mistyped secret.
     fn parse(text: &str) -> std::result::Result<ClusterKey, String> {
         if text.is_empty() {
             return Err("the key is empty".into());

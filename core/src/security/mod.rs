@@ -1,10 +1,10 @@
-//! Who may speak for a node: keys, certificates, and TLS sessions.
+//! Node authentication: keys, certificates, and TLS sessions.
 //!
-//! All connections between nodes use TLS 1.3, and both ends prove with a certificate which node they are. The
-//! certificate comes from the cluster key, or from an authority of the user's own. `docs/security.md` says what
-//! that protects against.
+//! All connections between nodes use TLS 1.3 with mutual authentication. Certificates are derived
+//! from the cluster key or issued by the user's own authority. `docs/security.md` describes the
+//! threat model.
 //!
-//! Nothing here has a socket. `transport/` and [`TlsStream`] move the bytes.
+//! This module owns no sockets; `transport/` and [`TlsStream`] do the I/O.
 
 use std::fmt;
 use std::path::Path;
@@ -45,25 +45,24 @@ use cluster_key::ClusterKey;
 use names::NamePattern;
 use verifier::{Refusal, Verifier};
 
-/// The longest PEM file that is read.
+/// Maximum number of bytes read from a PEM file.
 const PEM_BYTES_MAX: u64 = 1 << 20;
-/// In place of the parser's error, which repeats its input: that may be a private key.
-/// No private key has fewer characters in Base64.
+/// Length of the shortest private key in Base64. Shorter input is safe to quote in an error.
 const KEY_CHARACTERS_MIN: usize = 43;
 const DAY_SECONDS: u64 = 86_400;
 const WARNING_SECONDS: u64 = 14 * DAY_SECONDS;
-/// The end of the year 9999, when certificates without an end expire.
+/// The end of the year 9999, which X.509 uses for certificates that never expire.
 const FOREVER_SECONDS: u64 = 253_402_300_799;
 
-/// What a node proves itself with, and whom it believes.
+/// How a node authenticates itself, and which peers it trusts.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Credentials {
-    /// One or more cluster keys, separated by spaces. The node proves itself with the first, and accepts nodes
-    /// that have any of them.
+    /// One or more cluster keys, separated by spaces. The node authenticates with the first, and
+    /// accepts nodes that have any of them.
     ClusterKey(String),
-    /// A certificate of an authority of your own. Each text is the path of a PEM file, or its content.
+    /// A certificate from your own authority. Each field is the path of a PEM file, or its content.
     Certificate {
-        /// The node's certificate, followed by those between it and the authority.
+        /// The node's certificate, followed by any intermediate certificates.
         certificate: String,
         /// The private key of the certificate.
         private_key: String,
@@ -73,7 +72,7 @@ pub enum Credentials {
 }
 
 impl Credentials {
-    /// The credentials of which either the first text is set, or the other three.
+    /// Builds credentials from either `cluster_key` or the other three arguments.
     pub fn new(
         cluster_key: String,
         certificate: String,
@@ -94,7 +93,7 @@ impl Credentials {
     }
 }
 
-/// Keys must not get into logs.
+/// Keys must not appear in logs.
 impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -104,16 +103,16 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// The credentials of a node in use. They can be replaced while it runs.
+/// The active credentials of a node. They can be replaced at run time.
 pub struct Security {
     node_id: NodeId,
     names: NamePattern,
     trust: Arc<Trust>,
-    /// When the log was last told that the certificate expires, in seconds since 1970.
+    /// When the last expiry warning was logged, in Unix seconds.
     warned_seconds: AtomicU64,
 }
 
-/// The credentials in force. Blocking connections share them, to check their other end again.
+/// The current credentials, shared with blocking connections so that they can reverify their peers.
 struct Trust {
     /// Counts replacements, so that connections notice them without a lock.
     generation: AtomicU64,
@@ -143,9 +142,9 @@ struct Current {
 }
 
 impl Security {
-    /// `name` is the pattern of the names in certificates; empty for the usual one.
+    /// `name` is the pattern for names in certificates; empty selects the default.
     ///
-    /// **Errors**: `InvalidArgument` if the credentials cannot work, with the reason.
+    /// **Errors**: `InvalidArgument`, with the reason, if the credentials are unusable.
     pub fn new(
         credentials: &Credentials,
         name: &str,
@@ -159,7 +158,7 @@ impl Security {
         Ok(Security { node_id, names, trust, warned_seconds: AtomicU64::new(0) })
     }
 
-    /// Replaces the credentials. Connections made from now on use the new ones. On an error nothing changes.
+    /// Replaces the credentials for all new connections. On error, nothing changes.
     pub fn replace(&self, credentials: &Credentials) -> Result<()> {
         let current = Current::new(credentials, &self.names, self.node_id)?;
         *self.trust.current.lock() = Arc::new(current);
@@ -172,7 +171,7 @@ impl Security {
         self.trust.generation()
     }
 
-    /// When the certificate of this node expires, in seconds since 1970; 0 if it never does.
+    /// When this node's certificate expires, in Unix seconds; 0 if it never does.
     pub fn expires_seconds(&self) -> u64 {
         match self.current().expires_seconds {
             FOREVER_SECONDS.. => 0,
@@ -180,7 +179,8 @@ impl Security {
         }
     }
 
-    /// Warns in the log once a day if the certificate expires within 14 days. Returns whether it did.
+    /// Logs a warning, at most once a day, if the certificate expires within 14 days. Returns
+    /// whether it logged one.
     pub fn warn_of_expiry(&self, now_seconds: u64) -> bool {
         let expires = self.expires_seconds();
         let warned = self.warned_seconds.load(Ordering::Relaxed);
@@ -216,13 +216,13 @@ impl Security {
         Session::server(self.current().server.clone())
     }
 
-    /// The node at the other end, which has proved itself when the session was established.
+    /// The peer's node id, as authenticated when the session was established.
     pub fn peer(&self, session: &Session) -> Option<NodeId> {
         let certificate = EndEntityCert::try_from(session.peer_certificates().first()?).ok()?;
         self.names.node_id(certificate.valid_uri_names().next()?)
     }
 
-    /// The node that a chain of certificates names, if it would be accepted now. Each is given as DER.
+    /// The node named by a chain of DER certificates, if the chain is currently valid.
     #[doc(hidden)] // The fuzzer uses it.
     pub fn node_named_in(&self, chain: &[Vec<u8>]) -> std::result::Result<NodeId, String> {
         let chain: Vec<_> = chain.iter().map(|der| CertificateDer::from(&der[..])).collect();
@@ -237,7 +237,7 @@ impl Security {
         self.current().chain.iter().map(|der| der.to_vec()).collect()
     }
 
-    /// Whether the other end would be accepted now: with the present credentials, and at the present time.
+    /// Verifies the peer again, against the current credentials and the current time.
     pub fn still_accepts(&self, session: &Session) -> std::result::Result<(), String> {
         self.trust.accepts(session)
     }
@@ -288,7 +288,7 @@ impl Current {
             .map_err(failed)?
             .with_client_cert_verifier(verifier.clone())
             .with_cert_resolver(own);
-        // Who comes back proves itself again.
+        // Disable session resumption, so that every connection is fully authenticated.
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         let (client, server) = (Arc::new(client), Arc::new(server));
@@ -296,7 +296,7 @@ impl Current {
     }
 }
 
-/// The algorithms of `ring`, the quickest first.
+/// The algorithms of `ring`, fastest first.
 #[allow(deprecated)] // It has no algorithms against quantum computers: docs/security.md says so.
 fn crypto() -> CryptoProvider {
     use provider::cipher_suite::{
@@ -314,7 +314,8 @@ fn crypto() -> CryptoProvider {
 
 type Authorities = Vec<TrustAnchor<'static>>;
 
-/// Issues a certificate for this node. Its private key is new at every start, and only in memory.
+/// Issues a certificate for this node. Its private key is generated at every start and exists only
+/// in memory.
 fn from_cluster_key(
     text: &str,
     name: &str,
@@ -374,7 +375,7 @@ fn certified(
     })
 }
 
-/// Checks what the other nodes will check. Returns when the certificate expires, in seconds since 1970.
+/// Verifies this node's certificate as its peers will. Returns the expiry time in Unix seconds.
 fn check_own(verifier: &Verifier, chain: &[CertificateDer<'_>], node_id: NodeId) -> Result<u64> {
     let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
     let now = UnixTime::now().as_secs();
@@ -387,7 +388,7 @@ fn check_own(verifier: &Verifier, chain: &[CertificateDer<'_>], node_id: NodeId)
         let why = format!("it is the certificate of node {named}, but this is node {node_id}");
         return Err(invalid("certificate", &why));
     }
-    // The chain is valid as long as each certificate in it is. Look for the last second.
+    // The chain expires with its earliest certificate. Binary-search for the last valid second.
     let (mut valid, mut over) = (now, FOREVER_SECONDS + 1);
     while over - valid > 1 {
         let middle = valid + (over - valid) / 2;
@@ -409,7 +410,7 @@ fn certificates(option: &str, given: &str) -> Result<Vec<CertificateDer<'static>
     }
 }
 
-/// The error itself is not shown: it may quote a secret.
+/// The parser's error is not included, because it may quote a secret.
 fn not_pem(option: &str, pem: &[u8], error: &PemError) -> Error {
     let why = match error {
         _ if !pem.trim_ascii().contains(&b'\n') => "it has no line breaks",
@@ -437,7 +438,7 @@ fn pem(option: &str, given: &str) -> Result<Vec<u8>> {
         std::io::Read::read_to_end(&mut std::io::Read::take(file, PEM_BYTES_MAX), &mut content)?;
         Ok(content)
     };
-    // A key in Base64 must not get into the message. It has no dot, as most paths do.
+    // A Base64 key must not appear in the message. Unlike most paths, it contains no dot.
     let shown = match given.len() < KEY_CHARACTERS_MIN || given.contains('.') {
         true => given,
         false => "it has no line `-----BEGIN`, and is no file that can be read",

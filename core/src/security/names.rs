@@ -3,12 +3,12 @@
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::NodeId;
 
-/// The name of a node unless the options say otherwise.
+/// The default pattern for node names.
 pub const DEFAULT_PATTERN: &str = "libraft://{cluster}/node/{node_id}";
 const CLUSTER: &str = "{cluster}";
 const NODE_ID: &str = "{node_id}";
 
-/// How certificates name the nodes of one cluster: a URI with a place for the node's id.
+/// How certificates name the nodes of one cluster: a URI with a placeholder for the node id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamePattern {
     before: String,
@@ -16,8 +16,8 @@ pub struct NamePattern {
 }
 
 impl NamePattern {
-    /// `pattern` may have a place for the cluster, and must have one for the node's id. It is empty for
-    /// [`DEFAULT_PATTERN`].
+    /// `pattern` must contain the node id placeholder and may contain the cluster placeholder.
+    /// Empty selects [`DEFAULT_PATTERN`].
     pub fn new(pattern: &str, cluster: &str) -> Result<NamePattern> {
         let pattern = if pattern.is_empty() { DEFAULT_PATTERN } else { pattern };
         let named = pattern.replace(CLUSTER, &percent_encoded(cluster));
@@ -47,7 +47,7 @@ impl NamePattern {
     }
 }
 
-/// Encodes all bytes that have a meaning in URIs, so that two clusters never have the same name.
+/// Percent-encodes all but the unreserved URI characters, so that cluster names never collide.
 fn percent_encoded(text: &str) -> String {
     let mut encoded = String::new();
     for byte in text.bytes() {

@@ -1,7 +1,7 @@
-//! One TLS session, without a socket: bytes of the network on one side, bytes of the protocol on the other.
+//! One TLS session without I/O: ciphertext on one side, plaintext on the other.
 //!
-//! The event loop and the threads that move snapshots both use it. rustls decrypts in our buffer and encrypts
-//! into it, so that large entries are copied as little as possible.
+//! Both the event loop and the snapshot threads use it. rustls encrypts and decrypts directly in
+//! our buffers, which minimizes copies of large entries.
 
 use std::fmt;
 use std::io::IoSlice;
@@ -16,13 +16,14 @@ use rustls::{AlertDescription, ClientConfig, Error as TlsError, ServerConfig};
 
 use crate::diagnostics::printable::printable;
 
-/// How much of an error of rustls is shown.
+/// Maximum displayed length of a rustls error.
 const ERROR_BYTES_MAX: usize = 200;
-/// How many encrypted bytes are read at once after the handshake, and until then. A chain of certificates
-/// must fit into the latter.
+/// Size of the receive buffer after and during the handshake. A certificate chain must fit into the
+/// latter.
 const INCOMING_BYTES: usize = 64 << 10;
 const HANDSHAKE_BYTES: usize = 16 << 10;
-/// How many bytes are encrypted before they are sent. What is encrypted already cannot be overtaken.
+/// Limit on the bytes encrypted ahead of sending. Urgent messages cannot overtake data that is
+/// already encrypted.
 const OUTGOING_BYTES: usize = 64 << 10;
 
 pub struct Session {
@@ -31,7 +32,7 @@ pub struct Session {
     incoming: Vec<u8>,
     incoming_from: usize,
     incoming_to: usize,
-    /// Decrypted bytes that the reader had no room for, from `decrypted_from` on.
+    /// Decrypted bytes that did not fit into the reader's buffer: `decrypted[decrypted_from..]`.
     decrypted: Vec<u8>,
     decrypted_from: usize,
     /// Encrypted bytes to be sent: `outgoing[outgoing_from..outgoing_to]`.
@@ -49,23 +50,23 @@ enum Side {
     Server(UnbufferedServerConnection),
 }
 
-/// What one step of rustls led to.
+/// The result of one rustls step.
 enum Step {
     Again,
-    /// Nothing is left to do until more arrives.
+    /// No progress is possible until more data arrives.
     Idle,
 }
 
-/// A way to write to the other end. rustls has a type for each side, with the same methods.
+/// The output buffer. rustls has separate client and server types with the same methods.
 struct Outlet<'a> {
     outgoing: &'a mut Vec<u8>,
     to: &'a mut usize,
 }
 
 impl Session {
-    /// The side that dials. Its first message is ready to be sent.
+    /// Creates the client side, with its first handshake message ready to send.
     pub fn client(config: Arc<ClientConfig>) -> Result<Session, SessionError> {
-        // The name is not sent: the verifier knows which names are right.
+        // The name is not sent; the verifier checks names itself.
         let name =
             ServerName::try_from("node.libraft").map_err(|_| TlsError::General(String::new()))?;
         let connection = UnbufferedClientConnection::new(config, name)?;
@@ -75,7 +76,7 @@ impl Session {
         Ok(session)
     }
 
-    /// The side that accepts.
+    /// Creates the server side.
     pub fn server(config: Arc<ServerConfig>) -> Result<Session, SessionError> {
         Ok(Session::new(Side::Server(UnbufferedServerConnection::new(config)?)))
     }
@@ -97,12 +98,12 @@ impl Session {
         }
     }
 
-    /// Whether both sides have proved themselves, as far as this side knows.
+    /// Whether the handshake is complete on this side.
     pub fn is_established(&self) -> bool {
         self.is_established
     }
 
-    /// Whether the other end has said that it sends nothing more.
+    /// Whether the peer has closed its sending direction.
     pub fn is_closed(&self) -> bool {
         self.is_closed && self.decrypted.is_empty()
     }
@@ -116,7 +117,7 @@ impl Session {
         self.has_decrypted() || self.incoming_from < self.incoming_to
     }
 
-    /// The certificates of the other end, its own first. Empty until the handshake has got so far.
+    /// The peer's certificate chain, leaf first. Empty until the handshake has delivered it.
     pub fn peer_certificates(&self) -> &[CertificateDer<'static>] {
         let certificates = match &self.side {
             Side::Client(connection) => connection.peer_certificates(),
@@ -146,12 +147,12 @@ impl Session {
         self.incoming_to += bytes;
     }
 
-    /// Decrypts what was received, as far as `into` has room. Returns how many bytes were added to it. After
-    /// an error, what is left to send tells the other end.
+    /// Decrypts received data until `into` is full, and returns the number of bytes added. After an
+    /// error, the pending output contains the alert for the peer.
     pub fn read(&mut self, into: &mut impl BufMut) -> Result<usize, SessionError> {
         let room = into.remaining_mut();
         self.take_decrypted(into);
-        // While decrypted bytes wait for room, no more are decrypted.
+        // Do not decrypt more while plaintext is waiting for buffer space.
         while !self.has_decrypted() {
             let before = into.remaining_mut();
             self.advance(into)?;
@@ -173,7 +174,7 @@ impl Session {
         }
     }
 
-    /// Handles records until one had data for the program, or none is left.
+    /// Processes records until one yields application data or none is left.
     fn advance(&mut self, into: &mut impl BufMut) -> Result<(), SessionError> {
         loop {
             let before = into.remaining_mut();
@@ -184,14 +185,14 @@ impl Session {
         }
     }
 
-    /// Encrypts some of `slices`, and returns how many bytes; 0 if the handshake is not done, or if enough is
-    /// waiting to be sent already.
+    /// Encrypts a prefix of `slices` and returns its length: 0 if the handshake is incomplete or
+    /// the output buffer is full.
     pub fn write(&mut self, slices: &[IoSlice<'_>]) -> Result<usize, SessionError> {
         if self.outgoing_to - self.outgoing_from >= OUTGOING_BYTES {
             return Ok(0);
         }
         let mut written = 0;
-        // What arrives meanwhile is kept for the next read.
+        // Plaintext decrypted here is buffered for the next read.
         let mut nothing: &mut [u8] = &mut [];
         while !matches!(self.step(&mut nothing, slices, &mut written)?, Step::Idle) {}
         Ok(written)
@@ -221,8 +222,8 @@ impl Session {
         }
         let step = self.try_step(into, slices, written);
         if let Err(failure) = &step {
-            // The next step takes the alert that tells the other end, if there is one. Any further step would
-            // meet the same error again.
+            // One more step collects the alert for the peer, if there is one. Any further step
+            // would hit the same error.
             let _ = self.try_step(into, &[], &mut 0);
             self.failure = Some(failure.clone());
         }
@@ -270,7 +271,7 @@ struct State<'a, B> {
 }
 
 impl<B: BufMut> State<'_, B> {
-    /// Also returns how many received bytes are done with.
+    /// Also returns how many received bytes can be discarded.
     fn handle<D>(
         &mut self,
         status: UnbufferedStatus<'_, '_, D>,
@@ -375,7 +376,7 @@ impl Outlet<'_> {
     }
 }
 
-/// Why a TLS session ended. The text is for logs, and goes on after "the other end".
+/// Why a TLS session ended. The text is for logs; "it" refers to the peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionError(pub String);
 
@@ -398,7 +399,7 @@ impl From<TlsError> for SessionError {
                 "it does not speak TLS, which this node requires".to_string()
             }
             TlsError::AlertReceived(alert) => told(*alert),
-            // Some errors list what the other end has offered.
+            // Some errors list what the peer offered.
             other => format!("TLS failed: {}", printable(&other.to_string(), ERROR_BYTES_MAX)),
         })
     }

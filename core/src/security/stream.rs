@@ -1,7 +1,8 @@
 //! A blocking connection with TLS, for snapshots and control requests.
 //!
-//! It may last for hours, or wait for a thread while a key is revoked. So it checks the certificate of the other end again before it
-//! passes on bytes: whenever the credentials have changed, and from time to time, because certificates expire.
+//! It may last for hours, or wait for a thread while a key is revoked. It therefore reverifies the
+//! peer's certificate before passing on data: whenever the credentials have changed, and
+//! periodically, because certificates expire.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::{Shutdown, TcpStream};
@@ -18,7 +19,7 @@ pub struct TlsStream {
     stream: TcpStream,
     session: Session,
     trust: Arc<Trust>,
-    /// With which generation of the credentials, and when, the other end was last accepted.
+    /// The credentials generation and the time of the peer's last successful verification.
     accepted: Option<(u64, Instant)>,
 }
 
@@ -27,7 +28,7 @@ impl TlsStream {
         TlsStream { stream, session, trust: security.trust.clone(), accepted: None }
     }
 
-    /// Fails if the other end would not be accepted any more.
+    /// Fails if the peer's certificate is no longer valid.
     fn check_again(&mut self) -> io::Result<()> {
         let generation = self.trust.generation();
         let is_fresh =
@@ -43,7 +44,7 @@ impl TlsStream {
         &self.session
     }
 
-    /// Goes on with the handshake until it is done.
+    /// Drives the handshake to completion.
     pub fn shake_hands(&mut self, timeout: Duration) -> io::Result<()> {
         let deadline = Instant::now() + timeout;
         while !self.session.is_established() {
@@ -54,11 +55,12 @@ impl TlsStream {
             self.flush(left)?;
             match self.receive(left) {
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-                // Even with all signals blocked, this happens when the process is stopped and continued.
+                // Even with all signals blocked, this happens when the process is stopped and
+                // continued.
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 received => received?,
             };
-            // Nothing of the protocol comes before our own first message.
+            // The peer sends no application data before our first message.
             let mut nothing: &mut [u8] = &mut [];
             let advanced = self.session.read(&mut nothing);
             self.flush(left)?;
@@ -67,7 +69,7 @@ impl TlsStream {
         self.flush(timeout)
     }
 
-    /// Sends what is encrypted already.
+    /// Sends the buffered ciphertext.
     fn flush(&mut self, timeout: Duration) -> io::Result<()> {
         while !self.session.to_send().is_empty() {
             let sent = Stream::write(&mut self.stream, self.session.to_send(), timeout)?;
@@ -115,12 +117,12 @@ impl Stream for TlsStream {
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
         self.check_again()?;
-        // Until this succeeds nothing of `bytes` is taken, so the caller may repeat the call.
+        // None of `bytes` is consumed until this succeeds, so the caller may retry.
         self.flush(timeout)?;
         let written = self.session.write(&[IoSlice::new(bytes)]).map_err(failed)?;
         match self.flush(timeout) {
             Err(error) if !is_late(&error) => Err(error),
-            // What could not be sent in time is sent by the next call.
+            // The next call sends whatever timed out here.
             _ => Ok(written),
         }
     }
@@ -133,7 +135,7 @@ impl Stream for TlsStream {
         self.stream.shut_down(how)
     }
 
-    /// The other handle can only end the connection.
+    /// The clone can only be used to shut the connection down.
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
         Stream::try_clone(&self.stream)
     }

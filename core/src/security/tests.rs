@@ -1,4 +1,4 @@
-//! Sessions between two ends in memory.
+//! Tests of in-memory TLS sessions.
 
 use std::io::IoSlice;
 
@@ -17,7 +17,7 @@ fn exchange(one: &mut Session, two: &mut Session) -> std::result::Result<Vec<u8>
     Ok(read)
 }
 
-/// Returns whether there was something to move.
+/// Returns whether any bytes were moved.
 fn move_all(
     from: &mut Session,
     to: &mut Session,
@@ -30,7 +30,7 @@ fn move_all(
         room[..count].copy_from_slice(&from.to_send()[..count]);
         to.received(count);
         from.sent(count);
-        // Less room than a record has, so that some of it must wait.
+        // The buffer is smaller than a record, so some plaintext must be held back.
         while to.read(&mut BufMut::limit(&mut *read, 1000))? > 0 {}
     }
     Ok(moves)
@@ -124,7 +124,8 @@ fn no_session_is_resumed_even_if_the_other_end_is_willing() {
 fn the_reason_for_refusing_a_certificate_does_not_repeat_its_bytes() {
     let own = security(&generate_cluster_key().unwrap(), "orchard", 1);
     let mut certificate = own.own_chain().remove(0);
-    // It now claims to be signed with an unknown algorithm, in both places that name Ed25519 as the signature.
+    // It now claims to be signed with an unknown algorithm, in both places that name Ed25519 as the
+    // signature.
     let ed25519 = [0x06, 0x03, 0x2b, 0x65, 0x70];
     let places = certificate.windows(5).enumerate().filter(|(_, bytes)| *bytes == ed25519);
     let places: Vec<usize> = places.map(|(at, _)| at).collect();

@@ -1,4 +1,4 @@
-//! Checks the certificate of the other end of a connection: its chain, and that its only URI name is that of a
+//! Verifies the peer's certificate: the chain must be valid, and its only URI name must identify a
 //! node of this cluster.
 
 use std::fmt;
@@ -17,18 +17,18 @@ use super::names::NamePattern;
 use crate::diagnostics::printable::printable;
 use crate::types::ids::NodeId;
 
-/// Whose certificates are accepted, and for which names.
+/// The trusted authorities and the accepted names.
 #[derive(Debug)]
 pub struct Verifier {
     pub authorities: Vec<TrustAnchor<'static>>,
-    /// The authorities are made from cluster keys.
+    /// Whether the authorities are derived from cluster keys.
     pub has_cluster_key: bool,
     pub names: NamePattern,
     pub algorithms: WebPkiSupportedAlgorithms,
 }
 
-/// Why a certificate was refused. The text is for the log of the node that refuses. The other end learns only
-/// the alert of TLS.
+/// Why a certificate was refused. The text is for the local log; the peer receives only a TLS
+/// alert.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal(pub String);
 
@@ -47,7 +47,7 @@ impl From<Refusal> for rustls::Error {
 }
 
 impl Verifier {
-    /// Returns the node that the certificate names. `chain` begins with the certificate of the node itself.
+    /// Returns the node that the certificate names. `chain` begins with the leaf certificate.
     pub fn verify(
         &self,
         chain: &[CertificateDer<'_>],
@@ -84,7 +84,7 @@ impl Verifier {
     }
 }
 
-/// A name from the network, for the log.
+/// Sanitizes a name from the network for logging.
 fn shown(name: &str) -> String {
     const SHOWN_BYTES_MAX: usize = 200;
     format!("\"{}\"", printable(name, SHOWN_BYTES_MAX))
@@ -111,7 +111,8 @@ fn refusal(error: &webpki::Error, has_cluster_key: bool) -> Refusal {
             "its certificate must allow both the use as a client and as a server".to_string()
         }
         other => {
-            // Only the name of the error: its fields hold bytes of the certificate, as many as a stranger likes.
+            // Use only the error's name: its fields contain an attacker-controlled amount of
+            // certificate data.
             let error = format!("{other:?}");
             let name = error.split(|character: char| !character.is_ascii_alphanumeric()).next();
             format!("its certificate is refused: {}", name.unwrap_or_default())
@@ -158,7 +159,8 @@ impl ServerCertVerifier for Verifier {
 
 impl ClientCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // Nodes have one certificate each, so they need no hints, and strangers learn no names.
+        // Each node has only one certificate, so hints are unnecessary and would leak names to
+        // unauthenticated peers.
         &[]
     }
 
