@@ -1,8 +1,8 @@
 //! Passes the library's log records to the host program.
 //!
-//! The library logs through `tracing`. A Rust program with its own subscriber receives the records there. A
-//! host program in another language sets a [`LogListener`] instead, and the library then installs a
-//! subscriber of its own.
+//! The library logs through `tracing`. A Rust program with its own subscriber receives the records
+//! there. A host program in another language sets a [`LogListener`] instead, and the library then
+//! installs a subscriber of its own.
 
 use std::cell::Cell;
 use std::fmt::Write;
@@ -17,22 +17,22 @@ use crate::diagnostics::printable::printable;
 use crate::os::lock::RwLock;
 use crate::types::error::{Code, Error, Result};
 
-/// The longest message of a record.
+/// Maximum length of a record's message.
 const RECORD_BYTES_MAX: usize = 8 << 10;
 
 /// The severity of a record. A listener receives records of its level and more severe ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(i32)]
 pub enum LogLevel {
-    /// Nothing.
+    /// Logging is disabled.
     Off = 0,
     /// Something is out of service.
     Error = 1,
     /// Something went wrong, and the library recovered from it.
     Warn = 2,
-    /// What an operator wants to know.
+    /// Information for operators.
     Info = 3,
-    /// What a developer wants to know.
+    /// Information for developers.
     Debug = 4,
     /// Everything.
     Trace = 5,
@@ -54,10 +54,10 @@ pub struct LogRecord {
     pub target: &'static str,
     /// The line in the library's source; 0 if it is not known.
     pub line: u32,
-    /// The text, followed by the record's fields: `message key=value ...`. It is one line of at most 8 KiB; control characters are
-    /// escaped.
+    /// The text, followed by the record's fields: `message key=value ...`. It is one line of at
+    /// most 8 KiB; control characters are escaped.
     pub message: String,
-    /// The number that [`with_log_origin`] gave to the node that logged it; 0 if there is none.
+    /// The origin that [`with_log_origin`] assigned to the logging node, or 0.
     pub origin: u64,
 }
 
@@ -65,9 +65,9 @@ thread_local! {
     static ORIGIN: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Runs `body`. The log records of this thread, and of all library threads that it starts in the meantime,
-/// carry `origin`. When several hosts share a process, each opens its nodes in here, so that a listener can
-/// tell whose records it receives.
+/// Runs `body`. The log records of this thread, and of all library threads that it starts in the
+/// meantime, carry `origin`. When several hosts share a process, each opens its nodes in here, so
+/// that a listener can tell whose records it receives.
 pub fn with_log_origin<R>(origin: u64, body: impl FnOnce() -> R) -> R {
     struct Restore(u64);
     impl Drop for Restore {
@@ -84,14 +84,14 @@ pub(crate) fn log_origin() -> u64 {
     ORIGIN.get()
 }
 
-/// Called for each record, on any thread, possibly on several at once, and possibly inside a call to the
-/// library. It must not block for long. What the library logs on a thread while that thread runs the listener
-/// is lost. If it panics, only that record is lost.
+/// Called for each record, on any thread, possibly concurrently, and possibly inside a call to the
+/// library. It must not block for long. Records that a thread logs while it runs the listener are
+/// dropped. If the listener panics, only that record is lost.
 pub type LogListener = Arc<dyn Fn(&LogRecord) + Send + Sync>;
 
-/// Sets the log listener of the whole process, and replaces the previous one. It receives records of `level`
-/// and more severe ones. `None` removes it. The previous listener is dropped here, or by the last thread that
-/// is still running it.
+/// Sets the log listener of the whole process, and replaces the previous one. It receives records
+/// of `level` and more severe ones. `None` removes it. The previous listener is dropped here, or by
+/// the last thread that is still running it.
 ///
 /// **Threads**: any; never blocks.
 /// **Errors**: `Unsupported` if the program has a global subscriber of its own.
@@ -116,8 +116,8 @@ struct Hook {
     listener: LogListener,
 }
 
-/// The hook of one process. A forked child starts without one. It must never touch its parent's lock, which
-/// may be held by a thread that does not exist in the child.
+/// The hook of one process. A forked child starts without one. It must never touch its parent's
+/// lock, which may be held by a thread that does not exist in the child.
 struct ProcessCell {
     process: u32,
     hook: RwLock<Option<Hook>>,
@@ -133,7 +133,7 @@ fn cell() -> &'static ProcessCell {
     let process = std::process::id();
     loop {
         let current = CELL.load(Ordering::Acquire);
-        // SAFETY: what was published here is never freed.
+        // SAFETY: a published cell is never freed.
         if let Some(cell) = unsafe { current.as_ref() }.filter(|cell| cell.process == process) {
             return cell;
         }
@@ -164,7 +164,7 @@ fn install_subscriber() -> Result<()> {
 struct HookSubscriber;
 
 thread_local! {
-    /// Whether this thread runs the listener.
+    /// Whether this thread is running the listener.
     static INSIDE: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -1,7 +1,7 @@
-//! What a node counts and measures, and the text in which Prometheus reads it.
+//! A node's metrics and their Prometheus text format.
 //!
-//! Counting must cost nothing that a benchmark can see. So durations are measured for one call in [`SAMPLED_EVERY`], and
-//! everything else is an atomic number, or taken from the status when somebody asks.
+//! Metrics must not show up in benchmarks. Durations are therefore sampled for one call in
+//! [`SAMPLED_EVERY`]; everything else is an atomic counter, or is read from the status on request.
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
@@ -13,20 +13,20 @@ use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::NodeId;
 use crate::types::status::{GroupStatus, Member, MemberRole, NodeStatus, Role};
 
-/// One call in so many is timed.
+/// One in this many calls is timed.
 pub const SAMPLED_EVERY: u64 = 64;
 
-/// The upper bounds of the buckets, in microseconds. Those of etcd begin at a millisecond, which is too long for a local
-/// disk.
+/// Upper bounds of the buckets, in microseconds. etcd's start at a millisecond, which is too coarse
+/// for a local disk.
 const BOUNDS_US: [u64; 14] = [
     100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
     1_000_000, 5_000_000,
 ];
 
-/// How many durations fell into each bucket. Any thread may add to it.
+/// A histogram of durations. Any thread may add to it.
 #[derive(Debug, Default)]
 pub struct Histogram {
-    /// The last one has what is longer than all bounds.
+    /// The last bucket counts durations above the highest bound.
     counts: [AtomicU64; BOUNDS_US.len() + 1],
     sum_us: AtomicU64,
 }
@@ -40,32 +40,33 @@ impl Histogram {
     }
 }
 
-/// What a group counts.
+/// The metrics of a group.
 #[derive(Debug, Default)]
 pub struct GroupMetrics {
     calls: AtomicU64,
     succeeded: AtomicU64,
     rejected: AtomicU64,
     unknown: AtomicU64,
-    /// By the number of the error code.
+    /// Failure counts by error code.
     failures: Mutex<BTreeMap<i32, u64>>,
     pub leader_changes: AtomicU64,
     snapshot_index: AtomicU64,
-    /// When there was a new snapshot, in seconds since the beginning of 1970.
+    /// When the latest snapshot was first seen, in Unix seconds.
     snapshot_at_seconds: AtomicU64,
-    /// From the call of the program to its completion.
+    /// Latency from the program's call to its completion.
     pub call_times: Histogram,
-    /// From the request to the state machine to its answer.
+    /// Latency from an apply request to the state machine's response.
     pub apply_times: Histogram,
 }
 
 impl GroupMetrics {
-    /// Whether the call that begins now should be timed.
+    /// Whether the current call should be timed.
     pub fn samples_call(&self) -> bool {
         self.calls.fetch_add(1, Ordering::Relaxed) % SAMPLED_EVERY == 0
     }
 
-    /// Remembers since when the group has its newest snapshot. Call it often: usually it only compares two numbers.
+    /// Records the time at which the snapshot index changes. Cheap to call often: it usually only
+    /// compares two numbers.
     pub fn note_snapshot(&self, index: u64, now_seconds: impl FnOnce() -> u64) {
         if self.snapshot_index.swap(index, Ordering::Relaxed) != index {
             self.snapshot_at_seconds.store(now_seconds(), Ordering::Relaxed);
@@ -92,22 +93,22 @@ impl GroupMetrics {
     }
 }
 
-/// One group of a node, as it is now.
+/// The current state of one group.
 pub struct GroupView<'a> {
     pub status: GroupStatus,
     pub members: Vec<Member>,
     pub metrics: &'a GroupMetrics,
 }
 
-/// What a node measures that belongs to no group.
+/// Node-wide timings.
 pub struct NodeTimes<'a> {
-    /// How long writing and syncing the log takes.
+    /// Time to write and sync the log.
     pub sync: &'a Histogram,
-    /// How long messages to each peer and back take.
+    /// Round-trip time to each peer.
     pub round_trips: &'a BTreeMap<NodeId, Histogram>,
 }
 
-/// Writes everything in the text format of Prometheus, version 0.0.4.
+/// Renders all metrics in the Prometheus text format, version 0.0.4.
 pub fn text(
     node: &NodeStatus,
     healthy: bool,
@@ -320,7 +321,7 @@ fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     groups.iter().for_each(|group| text.histogram(&labels(group), &group.metrics.apply_times));
 }
 
-/// What only leaders know.
+/// Metrics that only leaders report.
 fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     let led = || groups.iter().filter(|group| group.status.role == Role::Leader);
     text.family(
@@ -371,8 +372,8 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     }
 }
 
-/// One member of each node. A node that returns with an empty directory is two members for a while, and
-/// Prometheus takes only one sample with the same labels.
+/// The newest member of each node. A node that rejoins with an empty directory temporarily has two
+/// members, but Prometheus accepts only one sample per label set.
 fn newest_members<'a>(group: &'a GroupView<'_>) -> impl Iterator<Item = &'a Member> {
     group.members.iter().filter(|member| {
         let mut of_node = group.members.iter().filter(|other| other.node_id == member.node_id);
@@ -396,12 +397,12 @@ fn seconds(milliseconds: u64) -> f64 {
     milliseconds as f64 / 1e3
 }
 
-/// A label value may have any characters, but these three need a backslash.
+/// Escapes the three characters that need a backslash in a label value.
 fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
 
-/// The text, and the name of the metric that is being written. Writing to a string cannot fail.
+/// The output and the name of the current metric. Writing to a string cannot fail.
 #[derive(Default)]
 struct Text {
     text: String,

@@ -1,4 +1,4 @@
-//! What operators read: log records and metrics.
+//! Diagnostics for operators: log records and metrics.
 
 pub mod logging;
 pub mod metrics;

@@ -1,15 +1,16 @@
-//! Makes text from a peer or an archive fit for a log or a terminal.
+//! Sanitizes text from a peer or an archive for a log or a terminal.
 
-/// How much is shown of the name of a file or an object.
+/// Maximum displayed length of a file or object name.
 pub(crate) const NAME_BYTES_MAX: usize = 512;
-/// Ends a text that was cut.
+/// Marks truncated text.
 const CUT: &str = "...";
 
-/// Returns `text` in one line of at most `bytes_max` bytes. Characters that move the cursor, begin a command of a terminal, or
-/// reorder the line are escaped as in Rust: `\n`, `\u{1b}`. Backslashes are not, so that a second call changes nothing.
+/// Returns `text` as one line of at most `bytes_max` bytes. Characters that move the cursor, start
+/// a terminal escape sequence, or reorder the line are escaped as in Rust: `\n`, `\u{1b}`.
+/// Backslashes are not escaped, so the function is idempotent.
 pub fn printable(text: &str, bytes_max: usize) -> String {
     let mut shown = String::with_capacity(text.len().min(bytes_max));
-    // Where to cut if the whole does not fit.
+    // Where to truncate if the text does not fit.
     let mut fitting = 0;
     for character in text.chars() {
         match is_unprintable(character) {
@@ -28,7 +29,7 @@ pub fn printable(text: &str, bytes_max: usize) -> String {
     shown
 }
 
-/// Control characters, the separators of lines and paragraphs, and the marks that change the direction of writing.
+/// Control characters, line and paragraph separators, and bidirectional formatting marks.
 pub(crate) fn is_unprintable(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
