@@ -1,7 +1,7 @@
 //! Locks that a panic does not poison.
 //!
-//! The library catches panics of the program's code where they happen, and never leaves its own state inconsistent while it
-//! calls that code. So a lock whose holder panicked can be used as before.
+//! The library catches panics in the program's code at the call site, and its own state is always
+//! consistent during such a call. A lock therefore remains usable after its holder panics.
 
 use std::fmt;
 use std::sync::{PoisonError, TryLockError};
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 pub use std::sync::{MutexGuard, RwLockReadGuard, RwLockWriteGuard};
 
-/// As `std::sync::Mutex`, without poisoning.
+/// Like `std::sync::Mutex`, without poisoning.
 #[derive(Default)]
 pub struct Mutex<T: ?Sized>(std::sync::Mutex<T>);
 
@@ -44,7 +44,7 @@ impl<T: ?Sized + fmt::Debug> fmt::Debug for Mutex<T> {
     }
 }
 
-/// As `std::sync::RwLock`, without poisoning.
+/// Like `std::sync::RwLock`, without poisoning.
 #[derive(Debug, Default)]
 pub struct RwLock<T>(std::sync::RwLock<T>);
 
@@ -62,7 +62,7 @@ impl<T> RwLock<T> {
     }
 }
 
-/// As `std::sync::Condvar`, without poisoning.
+/// Like `std::sync::Condvar`, without poisoning.
 #[derive(Debug, Default)]
 pub struct Condvar(std::sync::Condvar);
 
@@ -75,7 +75,7 @@ impl Condvar {
         self.0.wait(guard).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns when it was notified or the time is over: the caller looks at the state to learn which.
+    /// Returns on notification or timeout; the caller checks the guarded state to find out which.
     pub fn wait_timeout<'a, T>(
         &self,
         guard: MutexGuard<'a, T>,
@@ -93,7 +93,7 @@ impl Condvar {
     }
 }
 
-/// Tells threads that something has happened, once and for all.
+/// A one-shot signal between threads. Once given, it stays set.
 #[derive(Debug, Default)]
 pub struct Signal {
     is_given: Mutex<bool>,
@@ -110,7 +110,7 @@ impl Signal {
         *self.is_given.lock()
     }
 
-    /// Blocks until the signal is given, or for `most`. It may return earlier.
+    /// Blocks until the signal is given, for at most `most`. It may wake spuriously.
     pub(crate) fn wait(&self, most: Duration) {
         let is_given = self.is_given.lock();
         if !*is_given {

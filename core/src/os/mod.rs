@@ -1,4 +1,4 @@
-//! Thin wrappers around the locks and the blocking sockets of the operating system.
+//! Thin wrappers around the operating system's locks and blocking sockets.
 
 pub mod lock;
 pub mod stream;

@@ -1,7 +1,7 @@
-//! A blocking connection, for the transfer of snapshots, and for `raftctl`.
+//! A blocking connection for snapshot transfers and `raftctl`.
 //!
-//! A node uses a TCP socket or a Unix socket, and the simulator has its own. As in [`crate::disk`], a call is one system call,
-//! and an error is the system's error.
+//! A node uses a TCP or Unix socket, and the simulator has its own implementation. As in
+//! [`crate::disk`], each method is one system call and returns the OS error.
 
 use std::fmt;
 use std::io::{self, Read, Write};
@@ -11,27 +11,28 @@ use std::time::{Duration, Instant};
 
 use socket2::{SockRef, TcpKeepalive};
 
-/// A state machine may send nothing for as long as it works, so silence does not end a connection. With
-/// keepalive the system notices after about a minute that a peer is gone.
+/// A state machine may send nothing while it is busy, so idle connections are not closed. Keepalive
+/// detects a dead peer after about a minute.
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(15);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A connection whose calls block. Closed on drop.
+/// A blocking connection, closed on drop.
 pub trait Stream: Send {
-    /// Prepares the connection for short messages that wait for an answer, and for long silences in between.
+    /// Configures the connection for short request-response exchanges with long idle periods.
     fn prepare(&self) -> io::Result<()>;
     /// The current time, on the clock that this connection's deadlines use.
     fn now(&self) -> Instant;
-    /// Reads what has arrived, up to the length of `buffer`. Waits up to `timeout` for the first byte.
-    /// Returns 0 at the end of the stream.
+    /// Reads the available bytes, up to the length of `buffer`. Waits up to `timeout` for the first
+    /// byte. Returns 0 at the end of the stream.
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize>;
-    /// Writes some of `bytes` and returns how many; waits for room, up to `timeout`.
+    /// Writes a prefix of `bytes` and returns its length. Waits up to `timeout` for buffer space.
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize>;
-    /// Whether a read would return at once: something has arrived, or the connection is at its end.
+    /// Whether a read would return immediately, with data or at the end of the stream.
     fn has_input(&self) -> bool;
-    /// Ends the connection, or one direction of it. A thread that waits in `read` or `write` returns at once.
+    /// Shuts down one or both directions. A thread blocked in `read` or `write` returns
+    /// immediately.
     fn shut_down(&self, how: Shutdown) -> io::Result<()>;
-    /// Another handle of the same connection, with which another thread can end it.
+    /// Returns a second handle, with which another thread can shut the connection down.
     fn try_clone(&self) -> io::Result<Box<dyn Stream>>;
 }
 
@@ -89,7 +90,7 @@ impl Stream for TcpStream {
 
 #[allow(clippy::disallowed_methods)] // As above.
 impl Stream for UnixStream {
-    /// Nothing needs to be prepared: the system knows at once when the other process ends.
+    /// No keepalive is needed: the OS notices immediately when the other process exits.
     fn prepare(&self) -> io::Result<()> {
         Ok(())
     }
