@@ -1,13 +1,13 @@
-//! Deliberate bugs, to test the tests. Each breaks one rule, and some test must notice it.
+//! Deliberate bugs that test the test suite. Each breaks one rule, and some test must detect it.
 //!
-//! They exist only with the cargo feature `deliberate-bugs`, which only the tests of the tests switch on.
-//! Without it, [`is_on`] is a constant `false`, and the compiler removes the code behind it. With it, a
-//! process can have one bug at a time: the one that the environment names when [`is_on`] is first called, or
-//! the one that [`switch_on`] names.
+//! They exist only with the cargo feature `deliberate-bugs`, which is enabled only for that
+//! purpose. Without it, [`is_on`] is a constant `false` and the compiler removes the guarded code.
+//! With it, a process has at most one bug at a time: the one named in the environment when
+//! [`is_on`] is first called, or the one passed to [`switch_on`].
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident,)+) => {
-        /// The rules that can be broken. `docs/testing.md` says which test notices each.
+        /// The rules that can be broken. `docs/testing.md` lists the test that detects each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Bug {
             $($(#[$doc])* $bug,)+
@@ -22,49 +22,49 @@ macro_rules! bugs {
 
 bugs! {
     // The journal and its checkpoint.
-    /// A barrier ends without a sync: a power cut loses what was acknowledged.
+    /// A barrier completes without a sync, so a power failure loses acknowledged writes.
     SkipTheSync,
-    /// A failed sync counts as done. This is the mistake of a program that tries again: the system reports
-    /// the second sync as a success.
+    /// A failed sync counts as successful. This models a program that retries: the OS reports
+    /// success for the second sync.
     PassOverAFailedSync,
-    /// A segment that is used again keeps its salt, so what is left of its earlier use looks valid.
+    /// A recycled segment keeps its salt, so its stale records look valid.
     SameSaltAfterRecycling,
-    /// A segment is used again before the entries that were moved out of it are synced in the checkpoint.
+    /// A segment is recycled before the entries moved out of it are synced in the checkpoint.
     ReleaseBeforeTheCheckpointIsSynced,
-    /// Entries are moved too early. Some are left out because later records replace them, and
-    /// those are not durable yet.
+    /// Entries are moved too early: some are omitted because later records supersede them, but
+    /// those records are not durable yet.
     MoveBeforeTheRestIsDurable,
     /// Entries that were overwritten stay in the checkpoint.
     KeepTruncatedInTheCheckpoint,
-    /// A damaged batch counts as the torn end of the journal, even if valid ones follow.
+    /// A corrupt batch is treated as the torn tail of the journal, even if valid batches follow.
     TakeDamageForATornEnd,
 
     // The directory and the snapshot store.
-    /// A copy of a data directory takes the place of the original, although that is still running.
+    /// A copy of a data directory displaces the original, which is still running.
     LetACopyIn,
-    /// A node that a member has told that its directory is rolled back goes on voting.
+    /// A node keeps voting after a member has reported that its directory was rolled back.
     VoteAfterARollback,
     /// A node whose directory is marked as rolled back or copied starts again.
     StartWithAMarkedDirectory,
-    /// A node is believed to be whoever it says it is, whatever its certificate says.
+    /// A node's claimed identity is accepted regardless of its certificate.
     BelieveAnyClaim,
-    /// A node that is no member of a group may change it with a control request.
+    /// A node that is not a member of a group may change it with a control request.
     ObeyAnyNode,
-    /// A node that claims a raft id that the group has not assigned may propose, read, and get the state.
+    /// A node with a raft id that the group never assigned may propose, read, and fetch the state.
     ServeAnyRaftId,
-    /// Such a node may also displace a leader that is alive.
+    /// Such a node may also displace a live leader.
     FollowAnyRaftId,
     /// A connection whose handshake began before its key was revoked is accepted.
     FinishAHandshakeWithARevokedKey,
-    /// The boot counter stays the same when a directory is opened again, so ids are used twice.
+    /// The boot counter is not incremented when a directory is reopened, so ids are reused.
     KeepTheBootCounter,
     /// A received snapshot is announced before its body is durable.
     AnnounceASnapshotBeforeItIsDurable,
-    /// When a transfer is interrupted, what has arrived of the snapshot is deleted.
+    /// The partial snapshot of an interrupted transfer is deleted.
     DeleteWhatHasArrived,
-    /// After a restart, blocks that no snapshot names are used without being checked.
+    /// After a restart, blocks that no snapshot references are used without verification.
     TrustBlocksFoundAtTheStart,
-    /// What could not be deleted stays until the next snapshot, which a quiet group never takes.
+    /// A failed deletion is not retried until the next snapshot, which an idle group never takes.
     LeaveWhatCouldNotBeDeleted,
     /// A block is not checked against its name when it is read.
     ReadDamagedBlocks,
@@ -76,7 +76,7 @@ bugs! {
     NameBlocksBeforeTheyAreDurable,
     /// A backup is reported as removed before the removal is durable.
     RemoveABackupWithoutASync,
-    /// A group that was interrupted while it formed goes on without the backup that `restore_from` names.
+    /// A group that was interrupted during formation continues without its `restore_from` backup.
     ForgetTheBackupAtARestart,
 
     // Persistence of the replica.
@@ -84,133 +84,141 @@ bugs! {
     AcknowledgeBeforeTheBarrier,
     /// A single voter sends messages of a new term to its learners before the term is durable.
     TellOfATermBeforeItIsDurable,
-    /// A replica that restarts votes a second time in a term.
+    /// A restarted replica votes a second time in the same term.
     ForgetTheVote,
-    /// A replica that restarts goes back to the term of its last entry.
+    /// A restarted replica reverts to the term of its last entry.
     ForgetTheTerm,
     /// A leader counts an entry as committed once it is on its own disk, and completes the call.
     CommitWithoutAQuorum,
-    /// A leader stays although its disk hangs or is full, or its machine applies nothing.
+    /// A leader keeps leading although its disk hangs or is full, or its state machine is stalled.
     KeepASickLeader,
-    /// Leadership is offered to a member whatever it reports, and however often it has not taken over.
+    /// Leadership is offered to a member regardless of its reported health and of earlier failed
+    /// transfers.
     OfferLeadershipBlindly,
     /// A member whose state machine has failed never compacts its log.
     KeepTheLogOfAFailedMachine,
-    /// For every heartbeat response, a lagging member is sent all the entries that it lacks.
+    /// Every heartbeat response makes the leader resend all entries that a lagging member lacks.
     HeedEveryAnswer,
     /// The commit index of a heartbeat is trusted, even if it is beyond the end of the log.
     TrustACommitBeyondTheLog,
 
     // Configurations.
-    /// At the start, configuration entries after the last recorded membership are ignored.
+    /// At startup, configuration entries after the last recorded membership are ignored.
     ForgetTheConfigurationAtRestart,
-    /// A replica that restarts with entries but without their commit index is two configurations behind its log.
+    /// A replica that restarts with entries but without their commit index is two configurations
+    /// behind its log.
     TrustTheRecordedCommitIndex,
     /// A snapshot replaces the log, but not the membership.
     LoseTheMembershipOfASnapshot,
     /// After a restart, the votes of learners count.
     CountTheVotesOfLearners,
-    /// After a restart, the old half of a joint configuration does not vote.
+    /// After a restart, the outgoing voters of a joint configuration do not vote.
     ForgetTheOldHalf,
     /// A joint configuration is never left.
     StayInTheJointConfiguration,
-    /// The membership changes although most of the new voters are away, or lack the log.
+    /// The membership changes although most of the new voters are unreachable or lack the log.
     CountVotersThatAreAway,
-    /// A member counts as ready for a change of the voters although its state machine lacks the state.
+    /// A member counts as ready for a voter change although its state machine has no state yet.
     PromoteAVoterWithoutState,
-    /// The timeout of a change does not run although no new voter makes progress.
+    /// A membership change does not time out although no new voter makes progress.
     ExtendTheTimeoutOfAnyChange,
-    /// A change of the voters succeeds while the new voters still need the old ones to elect a leader.
+    /// A voter change succeeds while the new voters still need the old ones to elect a leader.
     SucceedBeforeTheVotersKnow,
-    /// The old member of a node that was emptied is removed before the new one has its vote.
+    /// The old member of a wiped node is removed before the new one becomes a voter.
     RemoveBeforeTheReturn,
-    /// A voter gets no messages once its node has a newer member, although its own directory is back.
+    /// A voter gets no messages once its node has a newer member, even if its own directory is
+    /// back.
     IgnoreTheOlderMemberOfANode,
     /// One node that was recovered by mistake stops the others.
     StopForAMistakenRecovery,
-    /// A member that has had no leader for long goes on although the group was recovered without it.
+    /// A member that has long been leaderless keeps running although the group was recovered
+    /// without it.
     TakeAnyPastLeaderForLife,
-    /// An emptied founder goes on with its second group although the leader of the first one lists it.
+    /// A wiped founder keeps serving its second group although the leader of the first lists it.
     ServeASecondFormation,
-    /// A replica whose state machine has failed does not vote any more.
+    /// A replica stops voting when its state machine fails.
     StopVotingWithTheMachine,
-    /// A member keeps the state into which it has applied an entry that the group skips.
+    /// A member keeps its state although it has applied an entry that the group skips.
     KeepAStateWithASkippedEntry,
-    /// A machine that is still opening when the group skips an entry is taken not to have applied it.
+    /// A state machine that is still opening when the group skips an entry is assumed not to have
+    /// applied it.
     TrustAMachineThatOpens,
-    /// A member that has failed at a skipped entry starts from a snapshot that it once received of a member that applied it.
+    /// A member that failed on a skipped entry restarts from a snapshot that it received earlier
+    /// from a member that applied the entry.
     StartFromASnapshotWithASkippedEntry,
-    /// A member gets a snapshot from before the group was recovered, or skipped an entry.
+    /// A member is sent a snapshot that predates a recovery or a skipped entry.
     SendASnapshotFromBeforeARepair,
     /// A recovery ignores the configuration entries at the end of the log.
     RecoverWithAnOldMembership,
-    /// A program that is too old for its group takes a snapshot, and goes on from there.
+    /// A program that is too old for its group accepts a snapshot and continues from it.
     IgnoreTheVersionOfASnapshot,
-    /// A new member gets a raft id that a removed one had.
+    /// A new member reuses the raft id of a removed one.
     ReuseRaftIds,
-    /// A node that has forgotten a group takes its old raft id again, without its votes and entries.
+    /// A node that has forgotten a group resumes its old raft id, without its votes and entries.
     ForgetWithoutATombstone,
     /// Messages for an earlier incarnation of the node are accepted.
     IgnoreTheIncarnation,
-    /// An initial member votes before it knows that all others have stored the incarnations of all. A member
-    /// could be wiped then, and vote again.
+    /// An initial member votes before it knows that all others have stored every incarnation. A
+    /// member could then be wiped and vote again.
     FormBeforeAllHaveStoredAll,
-    /// A node runs with only itself as initial member, although its group has others. If its directory is emptied, it forms a
-    /// second group.
+    /// A node runs with itself as the only initial member although its group has other members. If
+    /// its directory is wiped, it forms a second group.
     GrowFromAListOfOne,
-    /// A new group begins at version 0 of the state machine, even with the backup of a later one.
+    /// A new group starts at state machine version 0, even from a backup of a later version.
     BeginAtVersionZero,
 
     // The state machine and its snapshots.
-    /// After a restart, the machine gets an entry that it has applied already.
+    /// After a restart, the state machine receives an entry that it has already applied.
     ApplyTwiceAfterARestart,
-    /// After a restart, the machine does not get an entry that it lacks.
+    /// After a restart, the state machine misses an entry.
     SkipAnEntryAfterARestart,
-    /// A snapshot is recorded at the index of the last committed entry, although the
-    /// machine has been handed fewer.
+    /// A snapshot is recorded at the commit index, although the state machine has not received all
+    /// entries up to it.
     DateASnapshotAhead,
-    /// A state machine that blocks a thread makes other machines wait for it.
+    /// A state machine that blocks its thread stalls other state machines.
     LetABlockedMachineStopTheOthers,
-    /// The log is compacted beyond the entries that the machine has been handed.
+    /// The log is compacted beyond the last entry passed to the state machine.
     CompactBeyondTheApplied,
-    /// A machine that lost its state continues from a snapshot that ends before its log begins.
+    /// A state machine that lost its state resumes from a snapshot that ends before the log begins.
     GoOnFromAnOldState,
-    /// A state that another member has offered is restored although a newer snapshot has replaced the log since.
+    /// A state offered by another member is restored although a newer snapshot has since replaced
+    /// the log.
     RestoreAnOldOffer,
-    /// An on-disk state machine keeps a state of another history, if the log grows past its index while it opens.
+    /// An on-disk state machine keeps a state from a different history if the log grows past its
+    /// index while it is opening.
     AdoptAForeignState,
     /// A member that lost its state refuses a snapshot that was taken before it joined.
     RefuseStateFromBeforeItJoined,
     /// The log that a peer needs after its snapshot is compacted during the transfer.
     DropThePinOfASnapshot,
-    /// A received snapshot is recorded as restored before the machine has restored it.
+    /// A received snapshot is recorded as restored before the state machine has restored it.
     RecordARestoreBeforeItIsDone,
 
     // Calls.
-    /// Proposals of all boots of a replica have the same ids.
+    /// A replica reuses proposal ids across restarts.
     ReuseProposalIds,
-    /// Reads of all boots of a replica have the same ids.
+    /// A replica reuses read ids across restarts.
     ReuseReadIds,
-    /// A read that is asked for again reaches raft-rs under the same context.
+    /// A retried read reaches raft-rs with the same context.
     ReuseReadContexts,
-    /// A leader appends proposals again that a follower sent twice, because it had lost its connection.
+    /// A leader appends duplicates of proposals that a follower resent after losing its connection.
     AppendWhatWasSentAgain,
-    /// A proposal that ran out of time is reported as rejected, although it may still be applied.
+    /// A proposal that timed out is reported as rejected, although it may still be applied.
     RejectWhatIsUnknown,
-    /// When an entry is applied, pending proposals of the same term are proposed again. Only those of earlier
-    /// terms are certain never to be applied.
+    /// When an entry is applied, pending proposals of the same term are proposed again. Only those
+    /// of earlier terms are certain never to be applied.
     ProposeAgainWhatMayBeApplied,
     /// The result of an entry completes the call of another one.
     AnswerAnotherCall,
-    /// Proposals that a new leader has overwritten are not proposed again, and their calls never complete.
+    /// Proposals overwritten by a new leader are not proposed again, so their calls never complete.
     LoseWhatWasOverwritten,
-    /// The bytes of pending proposals are not bounded.
+    /// The total size of pending proposals is unbounded.
     AdmitAnyBytes,
-    /// A read is answered before the machine has applied up to the read index.
+    /// A read completes before the state machine has applied up to the read index.
     AnswerReadsBeforeTheApply,
-    /// A leader gives a read index before it has committed an entry of its term.
+    /// A leader returns a read index before it has committed an entry in its term.
     ReadBeforeACommitInTheTerm,
-    /// A leader gives a read index without asking a quorum whether it still leads.
+    /// A leader returns a read index without confirming its leadership with a quorum.
     ReadWithoutAQuorum,
 }
 
@@ -234,7 +242,7 @@ mod switch {
 
     use super::Bug;
 
-    /// The environment variable with the name of the bug that is on from the start of the process.
+    /// The environment variable that names the bug to enable at process start.
     const VARIABLE: &str = "LIBRAFT_DELIBERATE_BUG";
     const NONE: usize = usize::MAX;
 
@@ -242,8 +250,8 @@ mod switch {
     static ON: AtomicUsize = AtomicUsize::new(NONE);
     static REACHED: AtomicU64 = AtomicU64::new(0);
 
-    /// Whether to break the rule here and now. Ask this last in a condition, and only where the answer makes
-    /// a difference: every `true` is counted.
+    /// Whether to break the rule now. Call this last in a condition, and only where the result
+    /// changes behavior: every `true` is counted.
     pub(crate) fn is_on(bug: Bug) -> bool {
         ENVIRONMENT.call_once(obey_environment);
         if ON.load(Ordering::Relaxed) != bug as usize {
@@ -257,7 +265,7 @@ mod switch {
         true
     }
 
-    /// Switches this bug on, and any other off.
+    /// Enables this bug and disables any other.
     pub fn switch_on(bug: Bug) {
         ENVIRONMENT.call_once(|| {});
         REACHED.store(0, Ordering::Relaxed);
@@ -269,7 +277,7 @@ mod switch {
         ON.store(NONE, Ordering::Relaxed);
     }
 
-    /// How often the rule was broken since it was switched on.
+    /// How often the rule was broken since the bug was enabled.
     pub fn reached() -> u64 {
         REACHED.load(Ordering::Relaxed)
     }
