@@ -1,6 +1,6 @@
 # libraft: build, try, test, install. `make help` lists the common targets, `make help-all` all.
 
-# Where `make install` puts things; DESTDIR is prepended for packagers.
+# The installation directories; DESTDIR is prepended for packagers.
 PREFIX     ?= /usr/local
 INCLUDEDIR ?= $(PREFIX)/include
 LIBDIR     ?= $(PREFIX)/lib
@@ -18,7 +18,7 @@ CC      ?= cc
 CFLAGS  ?= -O2 -g
 
 export CARGO_TARGET_DIR := $(CURDIR)/target
-# .ci/setup installs tools here that the system lacks.
+# .ci/setup installs missing tools here.
 export PATH := $(CURDIR)/target/tools/bin:$(PATH)
 BUILD        = target/$(if $(filter dev test,$(PROFILE)),debug,$(PROFILE))
 VERSION     := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
@@ -50,7 +50,7 @@ help-all: ## list all targets, the single parts of the tests, and the settings
 demo: kv ## see libraft work: four processes, a killed leader, a new node (needs cargo, gcc, make)
 	@$(run-demo)
 
-# make runs the demo without a shell in between, so that the demo notices when make is killed.
+# make runs the demo without an intermediate shell, so that the demo detects when make is killed.
 define run-demo
 $(CARGO) build --locked --quiet --profile $(PROFILE) -p libraft-demo
 @$(BUILD)/demo --kv $(BUILD)/kv --source . --work target/demo
@@ -59,8 +59,8 @@ endef
 demo-rocksdb: lib ## the key-value store on RocksDB, with crashes and backups (needs librocksdb-dev)
 	@tests/examples/rocksdb/run $(BUILD)
 
-# tests/run lists the parts of the tests, and installs their tools. make runs each command without a shell in
-# between, so that the command ends when make is killed.
+# tests/run lists the parts of the tests, and installs their tools. make runs each command without
+# an intermediate shell, so that the command exits when make is killed.
 RUN = @tests/run --with-parent
 
 test: runner ## the tests to run after every change: about ten minutes the first time
@@ -156,7 +156,8 @@ bench: bench-chart ## measure throughput, latency, snapshots and each language, 
 	@echo
 	@$(MAKE) --no-print-directory bench-languages
 
-# For example BENCH="--seconds 1 --sizes 16". Only a full run of a release build replaces the README's chart.
+# For example BENCH="--seconds 1 --sizes 16". Only a full run of a release build replaces
+# the README's chart.
 BENCH ?=
 CHART ?= $(if $(BENCH)$(filter-out release,$(PROFILE)),target,docs/images)/performance.svg
 bench-chart: raftctl ## the first part of bench: throughput, latency and CPU time of three replicas, and their chart
@@ -210,7 +211,7 @@ power-cuts: build ## STATES=50000 power cuts during a load, and as many damaged 
 	LIBRAFT_SEED=$(SEED) LIBRAFT_POWER_CUTS=$(STATES) LIBRAFT_DAMAGES=$(STATES) $(CARGO) test --locked \
 	    -p libraft-storage --test power_cut --test damage -- --nocapture --test-threads 1
 
-# The release profile optimises the whole program at once, which takes long.
+# The release profile optimises the whole program at once, which is slow.
 MINUTES = $(if $(filter release,$(PROFILE)),three to five minutes,a minute)
 TAKES   = "building with the $(PROFILE) profile: $(MINUTES) on two cores"
 
@@ -250,8 +251,8 @@ abi-accept: ## accept the current ABI as the one to keep
 third-party: ## generate THIRD-PARTY-LICENSES
 	.ci/third-party-licenses
 
-# If there is no cargo, this installs the library that is already built. That often happens with `sudo make install`,
-# because root has no cargo.
+# If there is no cargo, this installs the library that is already built. That often happens with
+# `sudo make install`, because root has no cargo.
 raftctl: build ## the command line tool for operators, target/release/raftctl
 	@$(CARGO) build --locked --profile $(PROFILE) -p raftctl
 

@@ -1,4 +1,5 @@
-/* Backups: made while the group goes on, delivered in every way, found, checked and removed. */
+/* Backups: created while the group is running, completed through every delivery method, found,
+ * verified and removed. */
 #include "harness.h"
 
 static libraft_storage *open_archive(const char *path) {
@@ -92,7 +93,7 @@ static void a_backup_is_delivered_by_a_callback_or_a_queue_and_costs_nothing_if_
   completer.callback = NULL;
   completer.queue = queue;
   OK(libraft_group_backup(w.group, r.archive, &completer, &r, &failure));
-  /* The library keeps what it needs of the archive. */
+  /* The library keeps its own reference to the archive. */
   libraft_storage_free(r.archive);
   OK(libraft_queue_poll(queue, &event, 1, 60000, &count, &failure));
   CHECK(count == 1 && event.completions->code == LIBRAFT_OK);

@@ -1,5 +1,5 @@
-/* Several threads make random calls on the same nodes, groups and queues. Nothing may hang or crash, and
- * whatever must happen exactly once does. */
+/* Several threads make random calls on the same nodes, groups and queues. Nothing may hang or
+ * crash, and every exactly-once guarantee must hold. */
 #include "harness.h"
 
 enum { NODES = 2, THREADS = 4, STEPS = 2500 };
@@ -12,7 +12,8 @@ static const char *addresses[NODES], *directories[NODES];
 static uint64_t started, accepted;
 static gate destroyed = GATE, completed = GATE;
 
-/* Other threads use the handles while they are read and replaced, so many calls come too late. */
+/* Other threads use the handles while they are read and replaced, so many calls use a
+ * stale handle. */
 #define PEEK(slot) \
   (pthread_mutex_lock(&lock), peeked = (void *)(slot), pthread_mutex_unlock(&lock), peeked)
 

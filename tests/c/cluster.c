@@ -1,8 +1,9 @@
-/* Three nodes in one process: forming, following, leading, and changing who is a member. */
+/* Three nodes in one process: formation, following, leadership and membership changes. */
 #include "harness.h"
 
 enum { NODES = 3 };
-/* Under valgrind on a busy machine, the first handshake and the first snapshot each take minutes. */
+/* Under valgrind on a busy machine, the first handshake and the first snapshot each
+ * take minutes. */
 enum { READY_MS = 600000 };
 
 typedef struct {
@@ -56,7 +57,7 @@ static cluster *form_with(uint64_t election_ticks, uint64_t proposal_timeout_ms)
   return c;
 }
 
-/* A cluster whose leader stays. */
+/* A cluster with a stable leader. */
 static cluster *form(void) { return form_with(LONG_ELECTION_TICKS, 60000); }
 
 static void close_member(cluster *c, int i) {
@@ -76,7 +77,7 @@ static void close_cluster(cluster *c) {
   free(c);
 }
 
-/* The position of the node that sees itself as the leader. */
+/* The position of the node that reports itself as leader. */
 static int leader_of(cluster *c) {
   for (;;) {
     for (int i = 0; i <= NODES; i++) {
@@ -170,7 +171,7 @@ static void leadership_moves_to_where_it_is_asked_to(void) {
   close_cluster(c);
 }
 
-/* The events about snapshots that the nodes sent to each other. */
+/* The events for snapshot transfers between the nodes. */
 typedef struct {
   gate sending, receiving, installed;
   uint64_t peer;
@@ -408,7 +409,7 @@ static void without_a_majority_a_proposal_fails_in_time_and_its_outcome_is_told(
     CHECK_EQ(libraft_error_retriable(error), 0);
   }
   libraft_error_free(error);
-  /* By now it has seen that it does not lead any more. */
+  /* By now it has stepped down. */
   code = libraft_group_propose_wait(c->group[leader], "x", 1, NULL, NULL, NULL, NULL);
   record_code(code);
   CHECK(code == LIBRAFT_ERR_NO_LEADER || code == LIBRAFT_ERR_TIMEOUT);
@@ -428,7 +429,7 @@ static void metrics_tell_the_leader_and_the_calls(void) {
   propose_until_it_works(c->group[0], "x");
   libraft_node *leader = c->node[leader_of(c)];
   CHECK(metrics_have(leader, "libraft_group_is_leader{group=\"1\"} 1\n"));
-  /* The leader counts its voters once in a tick. */
+  /* The leader counts its voters once per tick. */
   for (int polls = 0; !metrics_have(leader, "libraft_group_failures_tolerated{group=\"1\"} 1\n"); polls++) {
     CHECK(polls < 6000);
     usleep(10000);
@@ -513,7 +514,8 @@ int main(void) {
   RUN(existing_data_wins_over_initial_members);
   RUN(initial_members_without_this_node_are_refused);
   RUN(a_group_that_forms_says_so);
-  /* This test has a short election timeout. Under valgrind on a busy machine, a TLS handshake does not fit into it. */
+  /* This test has a short election timeout. Under valgrind on a busy machine, a TLS handshake takes
+   * longer than that. */
   cluster_key[0] = 0;
   RUN(without_a_majority_a_proposal_fails_in_time_and_its_outcome_is_told);
   return 0;

@@ -55,7 +55,7 @@ static void two_nodes_of_one_process_live_side_by_side(void) {
   libraft_node_free(two);
 }
 
-/* Root may write everywhere, so a child without rights opens the directory. The child must be forked
+/* Root can write anywhere, so an unprivileged child opens the directory. The child must be forked
  * before this process opens its first node. */
 static void a_directory_that_this_user_cannot_write_is_refused(void) {
   const char *directory = fresh_directory();
@@ -136,7 +136,8 @@ static uint32_t crc32c(const unsigned char *bytes, size_t length) {
   return ~crc;
 }
 
-/* docs/format.md: the version is at offset 8, and the last four bytes are a CRC-32C of the others. */
+/* docs/format.md: the version is at offset 8, and the last four bytes are a CRC-32C
+ * of the others. */
 static void a_directory_of_a_newer_format_is_refused(void) {
   const char *directory = fresh_directory();
   libraft_node_options options = node_options(1, directory);

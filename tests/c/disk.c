@@ -1,5 +1,5 @@
-/* A disk that fills up and has space again, and a disk that breaks. This program defines its own versions
- * of some system calls. They are found before those of the C library, also by libraft. */
+/* A disk that fills up and is freed again, and a disk that fails. This program interposes some
+ * system calls: its definitions take precedence over the C library's, also for libraft. */
 #include "harness.h"
 
 #include <dlfcn.h>
@@ -24,7 +24,7 @@ int fdatasync(int fd) {
 
 int fsync(int fd) { return IS(broken_flag) ? fails(EIO) : (int)syscall(SYS_fsync, fd); }
 
-/* Whether a file would become larger than it is, on a disk that is full. */
+/* Whether the disk is full and the file would grow. */
 static int has_no_room(int fd, off_t end) {
   struct stat file;
   return IS(full_flag) && fstat(fd, &file) == 0 && S_ISREG(file.st_mode) && end > file.st_size;
@@ -85,7 +85,8 @@ static int32_t status_of(world *w, int32_t *full) {
   return info.failure_code;
 }
 
-/* Entries that need new space are refused. The space that is already allocated still takes a few. */
+/* Entries that need new space are refused. The space that is already allocated
+ * still holds a few. */
 static void a_full_disk_refuses_proposals_until_there_is_space_again(void) {
   static const char large[64 << 10];
   world w = open_world();
@@ -98,7 +99,7 @@ static void a_full_disk_refuses_proposals_until_there_is_space_again(void) {
   CHECK_EQ(outcome, LIBRAFT_OUTCOME_REJECTED);
   CHECK_EQ(status_of(&w, &full), LIBRAFT_OK);
   SET(full_flag, 0);
-  /* The node checks for space from time to time, and needs no restart. */
+  /* The node checks for space periodically, and needs no restart. */
   time_t deadline = time(NULL) + 60;
   while ((code = propose(&w, large, sizeof(large), &outcome)) != LIBRAFT_OK) {
     CHECK_EQ(code, LIBRAFT_ERR_NO_SPACE);

@@ -41,8 +41,8 @@ static void on_listener_destroyed(void *user_data) {
   gate_pass(&((listener *)user_data)->destroyed);
 }
 
-/* One thread delivers events and completions, in order. So once a later call has completed, all earlier
- * events were delivered. */
+/* One thread delivers events and completions, in order. So once a later call has completed, all
+ * earlier events were delivered. */
 static void settle(world *w) {
   recorder r = RECORDER;
   libraft_completer completer = recording_completer(0);

@@ -1,5 +1,5 @@
-/* What the C tests share: checks, a record of the codes they saw, gates to wait at, and a state machine
- * that records its callbacks. */
+/* Shared by the C tests: assertions, a record of observed error codes, gates to wait on, and a
+ * state machine that records its callbacks. */
 #ifndef HARNESS_H
 #define HARNESS_H
 
@@ -21,7 +21,7 @@
 
 #define UNUSED __attribute__((unused))
 
-/* Checks. The first that fails ends the program. */
+/* Assertions. The first failure ends the program. */
 
 #define CHECK(condition)                                                              \
   do {                                                                                \
@@ -55,7 +55,7 @@
 
 #define OK(call) EXPECT(LIBRAFT_OK, call)
 
-/* Writes the code to a file. From this file, tests/c/run knows which codes no test observes. */
+/* Writes the code to a file, from which tests/c/run finds the codes that no test observes. */
 static inline void record_code(int32_t code) {
   const char *path = getenv("LIBRAFT_TEST_CODES");
   if (code != LIBRAFT_OK && path != NULL) {
@@ -92,7 +92,8 @@ static inline void check_code(int32_t expected, int32_t returned, const libraft_
     fflush(stdout);                                                                   \
   } while (0)
 
-/* A gate counts how often it was passed. Threads can wait for a count, so no test needs to sleep. */
+/* A gate counts how often it was passed. Threads can wait for a count, so no test
+ * needs to sleep. */
 typedef struct {
   pthread_mutex_t mutex;
   pthread_cond_t changed;
@@ -233,7 +234,8 @@ static inline libraft_state_machine memory_machine(memory *m) {
   return machine;
 }
 
-/* Nodes and groups. Data directories are made below the working directory, which tests/c/run removes. */
+/* Nodes and groups. Data directories are created under the working directory, which
+ * tests/c/run removes. */
 
 static inline const char *fresh_directory(void) {
   static int count;
@@ -243,7 +245,7 @@ static inline const char *fresh_directory(void) {
   return names[count++];
 }
 
-/* An address that only this process uses: every address in 127.0.0.0/8 belongs to this machine. */
+/* An address that only this process uses: every address in 127.0.0.0/8 is local to this host. */
 static inline const char *fresh_address(void) {
   static int count;
   static char names[64][32];
@@ -257,10 +259,12 @@ static inline const char *fresh_address(void) {
 /* The cluster key of all nodes; empty for plain connections. */
 static char cluster_key[LIBRAFT_CLUSTER_KEY_BYTES];
 
-/* Clusters have slower ticks, since under valgrind their heartbeats would use up a busy processor. */
+/* Clusters have slower ticks, since under valgrind their heartbeats would saturate a
+ * busy processor. */
 enum { CLUSTER_TICK_MS = 100 };
-/* Their election timeouts. With the long one, 20 s, a busy machine or a slow sync does not move the leadership. A new group
- * does not wait for it. A test that takes the short one must expect a new leader at any time. */
+/* The election timeouts of clusters. With the long one, 20 s, a busy host or a slow sync does not
+ * cause a leader change. A new group does not wait for it. A test that uses the short one must
+ * expect a new leader at any time. */
 enum { LONG_ELECTION_TICKS = 200, SHORT_ELECTION_TICKS = 10 };
 
 static inline libraft_node_options node_options(uint64_t node_id, const char *directory) {
@@ -292,7 +296,7 @@ static inline void node_address(libraft_node *node, char *address, size_t capaci
   strcpy(address, info.address);
 }
 
-/* Starts group 1 with this node as its only member, or continues an existing group 1. */
+/* Starts group 1 with this node as its only member, or resumes an existing group 1. */
 static inline libraft_group *start_alone_keeping(libraft_node *node, uint64_t node_id,
                                                  const libraft_state_machine *machine,
                                                  uint64_t retained_entries) {
@@ -320,7 +324,7 @@ static inline libraft_group *start_alone(libraft_node *node, uint64_t node_id,
   return start_alone_keeping(node, node_id, machine, 10000);
 }
 
-/* A node with one group, and a machine that records its callbacks. */
+/* A node with one group, and a state machine that records its callbacks. */
 typedef struct {
   libraft_node *node;
   libraft_group *group;

@@ -1,5 +1,5 @@
-/* Sizes and offsets are part of the ABI and never change, so they are written out here. A struct that
- * begins with its size may grow at its end, so only its offsets are listed. */
+/* Sizes and offsets are part of the ABI and never change, so they are written out here. A struct
+ * that begins with its size may grow at its end, so only its offsets are listed. */
 #include "harness.h"
 
 #define SIZE(type, size) typedef char size_of_##type[sizeof(type) == (size) ? 1 : -1] UNUSED
@@ -159,8 +159,8 @@ static void initialized_structs_have_their_size_and_defaults(void) {
   CHECK_EQ(group_status.size, sizeof(group_status));
 }
 
-/* A newer program has a longer struct. The library sets the fields that it does not know to zero, and
- * writes nothing beyond the struct. */
+/* A newer program has a longer struct. The library sets the fields that it does not know to zero,
+ * and writes nothing beyond the struct. */
 static void initializing_never_writes_past_the_size(void) {
   uint64_t words[40];
   memset(words, 0xEE, sizeof(words));

@@ -1,7 +1,8 @@
 /* State machines of all kinds: pending answers, snapshots, failures, and `destroy` exactly once. */
 #include "harness.h"
 
-/* A machine that answers each request from a thread of its own, after the callback has returned. */
+/* A state machine that answers each request from a separate thread, after the callback
+ * has returned. */
 typedef struct {
   libraft_request *request;
   const libraft_entry *entries;
@@ -77,7 +78,8 @@ static void an_entry_has_the_version_in_force_and_members_know_what_others_say(v
   libraft_state_machine machine = memory_machine(m);
   machine.apply = note_versions;
   libraft_node *node = open_node(1, fresh_directory());
-  /* An older program writes the first entry. The newer one applies it again, with the version of that time. */
+  /* An older program writes the first entry. The newer one replays it with the version that was
+   * in effect then. */
   memory *older = memory_new();
   libraft_state_machine older_machine = memory_machine(older);
   libraft_group *group = start_alone(node, 1, &older_machine);
@@ -249,7 +251,8 @@ static void a_failing_save_fails_the_snapshot_and_not_the_group(void) {
   memory_free(m);
 }
 
-/* A concurrent machine: prepare_snapshot copies, save_snapshot writes the copy from a thread of its own. */
+/* A concurrent state machine: prepare_snapshot copies the state, and save_snapshot writes the copy
+ * from a separate thread. */
 typedef struct {
   memory *memory;
   libraft_request *request;
@@ -322,7 +325,8 @@ static void a_concurrent_machine_prepares_saves_and_releases(void) {
   memory_free(m);
 }
 
-/* Prepares a second view in place of the first one. While the first one is released, the request is still in use. */
+/* Prepares a second view in place of the first one. While the first one is released, the request is
+ * still in use. */
 static libraft_request *preparing;
 
 static int32_t prepare_twice(void *user_data, libraft_request *request) {
@@ -358,7 +362,7 @@ static void a_view_that_is_replaced_is_released_and_may_use_its_request_then(voi
   memory_free(m);
 }
 
-/* An on-disk machine, whose disk is a struct that outlives it. */
+/* An on-disk state machine, whose disk is a struct that outlives it. */
 typedef struct {
   memory state;
   uint64_t applied_index, synced_index, claims;
@@ -441,7 +445,7 @@ static libraft_state_machine disk_machine(disk *d) {
   return machine;
 }
 
-/* Opens the node, starts the group, and returns what libraft_group_wait_ready says. */
+/* Opens the node, starts the group, and returns the result of libraft_group_wait_ready. */
 static int32_t run_disk(disk *d, const char *directory, const char *address, int proposals) {
   libraft_node *node = NULL;
   libraft_group *group = NULL;
@@ -511,7 +515,7 @@ static void a_failing_sync_stops_the_group(void) {
   libraft_group *group = start_alone(node, 1, &machine);
   OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
   d->sync_with = 9;
-  /* A snapshot needs a durable state, so the machine is synced first. */
+  /* A snapshot needs a durable state, so the state machine is synced first. */
   EXPECT(LIBRAFT_ERR_SYNC_FAILED, libraft_group_take_snapshot_wait(group, NULL, &failure));
   EXPECT(LIBRAFT_ERR_SYNC_FAILED,
          libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));

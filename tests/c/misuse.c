@@ -1,7 +1,7 @@
-/* Whatever mistake a host makes, it gets an error code and a message, and nothing crashes. */
+/* Every misuse of the API returns an error code and a message, and nothing crashes. */
 #include "harness.h"
 
-/* A valid machine, for calls that fail before they use it. */
+/* A valid state machine, for calls that fail before they use it. */
 static libraft_state_machine unused_machine(memory *m) { return memory_machine(m); }
 
 static void null_is_an_invalid_argument_everywhere(void) {
@@ -271,7 +271,7 @@ static void group_options_and_callback_tables_are_checked(void) {
   EXPECT(LIBRAFT_ERR_INVALID_SIZE,
          libraft_group_start(node, &options, &future.machine, &group, &failure));
   CHECK_EQ(gate_passed(&m->destroyed), ++destroyed);
-  /* If the size is impossible, the library reads no other field. */
+  /* If the size is invalid, the library reads no other field. */
   machine.size = 8;
   EXPECT(LIBRAFT_ERR_INVALID_SIZE,
          libraft_group_start(node, &options, &machine, &group, &failure));

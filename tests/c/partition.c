@@ -1,5 +1,5 @@
-/* Three nodes, one of which is cut off for a while. The tests check what its callers are told once it is
- * back. */
+/* Three nodes, one of which is partitioned for a while. The tests check the results that its
+ * callers get after it reconnects. */
 #include "harness.h"
 
 #include <arpa/inet.h>
@@ -45,7 +45,7 @@ static int pass_on(int from, int to) {
   return count > 0;
 }
 
-/* The connections at `at` and behind it are the two sides of one relayed connection. */
+/* The connections at `at` and `at + 1` are the two sides of one relayed connection. */
 static void drop_pair(struct pollfd *polled, nfds_t *count, nfds_t at) {
   CHECK(close(polled[at].fd) == 0 && close(polled[at + 1].fd) == 0);
   polled[at] = polled[*count - 2];
@@ -141,7 +141,7 @@ static void end_relay(relay *r) {
   CHECK(close(r->listener) == 0 && close(r->wake[0]) == 0 && close(r->wake[1]) == 0);
 }
 
-/* A member, at an address that stays the same when it is opened again. */
+/* A member whose address stays the same when it is reopened. */
 typedef struct {
   libraft_node *node;
   libraft_group *group;
@@ -243,7 +243,8 @@ static void a_new_leader_costs_proposals_time_and_undoes_a_change_that_nobody_el
   close_member(&members[2]);
   OK(libraft_group_propose(members[0].group, "late;", 5, &completer, &r, &failure));
   OK(libraft_group_change_membership(members[0].group, &demote, 1, &completer, &change, &failure));
-  /* The old leader appends both to its log, which no other member has. Then it is blocked again. */
+  /* The old leader appends both entries to its log, and no other member has them. Then it is
+   * blocked again. */
   begin_to_block(members[0].group, &until_others_decided);
   gate_pass(&until_others_are_gone.go_on);
   gate_wait(&until_others_decided.blocked, 1);
@@ -278,7 +279,8 @@ static void what_became_of_a_proposal_that_a_snapshot_jumped_over_is_unknown(voi
   /* The other members receive its messages, but it receives none of theirs. */
   turn_relay(&r, 1, 0);
   OK(libraft_group_propose(members[2].group, "jumped over;", 12, &completer, &s, &failure));
-  /* Wait for both entries: the leader may apply the first one later than the member that proposed it. */
+  /* Wait for both entries: the leader may apply the first one later than the member
+   * that proposed it. */
   gate_wait(&members[0].memory->applied, 2);
   OK(libraft_group_take_snapshot_wait(members[0].group, NULL, &failure));
   CHECK_EQ(gate_passed(&s.done), 0);

@@ -1,11 +1,11 @@
-/* Forks, signals, and what belongs to the process as a whole. */
+/* Forks, signals, and other process-wide behaviour. */
 #include "harness.h"
 
 #include <dirent.h>
 #include <signal.h>
 #include <sys/wait.h>
 
-/* Runs `body` in a forked child, which must end by itself. */
+/* Runs `body` in a forked child, which must exit by itself. */
 static void in_child(void (*body)(world *), world *w) {
   fflush(NULL);
   pid_t child = fork();
@@ -14,7 +14,8 @@ static void in_child(void (*body)(world *), world *w) {
     alarm(300); /* a hang is a failure */
     body(w);
     fflush(NULL);
-    /* Do not use _exit: a leak checker would report memory that only the parent's threads refer to. */
+    /* Do not use _exit: a leak checker would report memory that only the parent's
+     * threads refer to. */
     execl("/bin/true", "true", (char *)NULL);
     _exit(1);
   }
@@ -89,7 +90,7 @@ static void on_signal(int number) {
   signals_elsewhere += !pthread_equal(pthread_self(), main_thread);
 }
 
-/* The process's signals are the host's: the library's threads block all of them. */
+/* Signals belong to the host: the library's threads block all of them. */
 static void signals_never_arrive_on_the_librarys_threads(void) {
   struct sigaction action;
   sigset_t set, old;
@@ -100,7 +101,7 @@ static void signals_never_arrive_on_the_librarys_threads(void) {
   CHECK(sigaction(SIGUSR1, &action, NULL) == 0);
   sigemptyset(&set);
   sigaddset(&set, SIGUSR1);
-  /* The signal is blocked here, so only another thread could take it. It must stay pending. */
+  /* The signal is blocked here, so only another thread could receive it. It must stay pending. */
   CHECK(pthread_sigmask(SIG_BLOCK, &set, &old) == 0);
   CHECK(kill(getpid(), SIGUSR1) == 0);
   OK(libraft_group_propose_wait(w.group, "x", 1, NULL, NULL, NULL, &failure));
@@ -129,7 +130,7 @@ static size_t threads_of_the_library(void) {
   return count;
 }
 
-/* The kernel lists a thread for a moment longer than it takes to join it. */
+/* The kernel still lists a thread for a moment after it has been joined. */
 static int no_thread_of_the_library_is_left(void) {
   for (int i = 0; i < 10000 && threads_of_the_library() > 0; i++) {
     nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);

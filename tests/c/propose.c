@@ -1,4 +1,5 @@
-/* Proposing and reading on a group of one member: what completes, how, and with what. */
+/* Proposals and reads on a group of one member: which calls complete, how, and with
+ * what results. */
 #include "harness.h"
 
 static void a_proposal_returns_its_index_term_and_result(void) {
@@ -169,7 +170,7 @@ static void what_is_acknowledged_is_there_after_reopening(void) {
   libraft_group_free(group);
   libraft_node_free(node);
 
-  /* An existing group goes on without a list of members. */
+  /* An existing group resumes without a list of members. */
   libraft_group_options group_options;
   libraft_node_status info;
   OK(libraft_group_options_init(&group_options));
@@ -233,7 +234,7 @@ static void status_tells_role_leader_and_indexes(void) {
   close_world(&w);
 }
 
-/* A group of one with small limits on what may be pending. */
+/* A group of one with small limits on pending calls. */
 static libraft_group *start_with_limit(libraft_node *node, memory *m, uint64_t pending_count_max) {
   libraft_group *group = NULL;
   libraft_group_options options;

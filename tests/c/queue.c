@@ -1,4 +1,5 @@
-/* Hosts with an event loop: completions through a queue, and a state machine that is served from one. */
+/* Hosts with an event loop: completions through a queue, and a state machine that is
+ * served from one. */
 #include "harness.h"
 
 #include <poll.h>
@@ -74,7 +75,7 @@ static void unreaped_completions_count_against_the_limit(void) {
   OK(libraft_queue_poll(queue, events, 1, 60000, &count, &failure));
   CHECK_EQ(count, 1);
   OK(libraft_group_propose(w.group, "3", 1, &completer, NULL, &failure));
-  /* Calls that the group refuses take no room in the queue. */
+  /* Rejected calls take no room in the queue. */
   for (size_t reaped = 0; reaped < 2; reaped += count) {
     OK(libraft_queue_poll(queue, events, 2, 60000, &count, &failure));
   }
@@ -142,7 +143,7 @@ static void a_queue_may_be_freed_while_calls_are_under_way(void) {
   close_world(&w);
 }
 
-/* A host that serves its state machine from an event loop of its own. */
+/* A host that serves its state machine from its own event loop. */
 typedef struct {
   libraft_queue *queue;
   memory *memory;

@@ -1,4 +1,5 @@
-/* What a state machine reads and writes: folders, and what is known of a snapshot. And how fast snapshots travel. */
+/* Snapshot folders and metadata as a state machine sees them, and the rate of
+ * snapshot transfers. */
 #include "harness.h"
 
 static void write_file(const char *path, const char *text) {
@@ -6,7 +7,7 @@ static void write_file(const char *path, const char *text) {
   CHECK(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
 }
 
-/* A machine whose state is the folder `from`, and which restores it to the folder `to`. */
+/* A state machine whose state is the folder `from`, and which restores it to the folder `to`. */
 typedef struct {
   const char *from, *to;
   libraft_snapshot_info info;

@@ -1,4 +1,4 @@
-/* Storages of the program's own. One that fails, blocks, or damages objects costs snapshots, and nothing else. */
+/* Application storages. One that fails, blocks, or damages objects affects only snapshots. */
 #include "harness.h"
 
 typedef struct {
@@ -7,7 +7,7 @@ typedef struct {
   size_t length;
 } object;
 
-/* A storage in memory, which misbehaves as a test wants it. */
+/* An in-memory storage with configurable faults. */
 typedef struct {
   pthread_mutex_t mutex;
   object objects[64];
@@ -181,7 +181,8 @@ static void close_node(libraft_node *node, libraft_group *group) {
   libraft_node_free(node);
 }
 
-/* Leaves a snapshot with the state "saved" in the storage, and the handle of the storage open. The log does not have the state. */
+/* Leaves a snapshot with the state "saved" in the storage, and the handle of the storage open. The
+ * log does not have the state. */
 static libraft_storage *save_state(store *s, const char *directory) {
   memory *m = memory_new();
   libraft_state_machine machine = memory_machine(m);
@@ -203,7 +204,7 @@ static void a_snapshot_is_kept_in_the_programs_storage_and_restored_from_it(void
   libraft_storage *storage = save_state(s, directory);
   CHECK(s->count >= 2 && s->syncs > 0);
   libraft_node *node = open_with(storage, directory);
-  /* The node goes on with the storage. */
+  /* The node keeps using the storage. */
   libraft_storage_free(storage);
   libraft_storage_free(storage);
   libraft_state_machine machine = memory_machine(m);
@@ -257,7 +258,8 @@ static int32_t try_to_restore(void *user_data, libraft_request *request,
   return code;
 }
 
-/* Starts the group, and checks that its machine cannot be restored, and why. No other member has the state. */
+/* Starts the group, and checks that its state machine cannot be restored, and why. No other member
+ * has the state. */
 static void cannot_restore(libraft_storage *storage, const char *directory, int32_t code,
                            const char *why) {
   memory *m = memory_new();
@@ -270,7 +272,7 @@ static void cannot_restore(libraft_storage *storage, const char *directory, int3
   OK(libraft_group_options_init(&options));
   options.group_id = 1;
   OK(libraft_group_start(node, &options, &machine, &group, &failure));
-  /* The time may be over before the restore has failed. */
+  /* The wait may time out before the restore has failed. */
   do {
     libraft_error_free(error);
     error = NULL;
@@ -296,7 +298,7 @@ static void a_damaged_or_lost_object_is_noticed_before_the_machine_sees_a_byte(v
   cannot_restore(storage, directory, LIBRAFT_ERR_CORRUPTED, "is missing");
   s->loses_blocks = 0;
   s->claims_too_much = 1;
-  /* That may end, so it is tried again. */
+  /* The fault may be temporary, so the restore is retried. */
   cannot_restore(storage, directory, LIBRAFT_ERR_TIMEOUT, "to a buffer of");
   s->claims_too_much = 0;
 
@@ -367,7 +369,7 @@ static void a_node_serves_without_its_storage_until_that_can_list_its_objects(vo
   EXPECT(LIBRAFT_ERR_INVALID_HANDLE, libraft_names_add(last_names, "blocks/late", &failure));
   s->list_with = LIBRAFT_OK;
   s->lists_wrong_names = 0;
-  /* The node asks again by itself. */
+  /* The node retries by itself. */
   while (libraft_group_take_snapshot_wait(group, NULL, NULL) != LIBRAFT_OK) {
     usleep(10000);
   }

@@ -1,6 +1,6 @@
-/* Debian ships another library called libraft, with the SONAME libraft.so.2 and names such as raft_apply.
- * A process must be able to use both. This program is linked against both, and also loads both with
- * dlopen. */
+/* Debian ships another library called libraft, with the SONAME libraft.so.2 and names such as
+ * raft_apply. A process must be able to use both. This program is linked against both, and also
+ * loads both with dlopen. */
 #include "harness.h"
 
 #include <dlfcn.h>

@@ -1,4 +1,4 @@
-"""Makes a cluster key, as `raftctl cluster-key` does, without building that."""
+"""Generates a cluster key like `raftctl cluster-key`, without building raftctl."""
 
 import hashlib
 import secrets

@@ -1,4 +1,5 @@
-//! The nodes: processes of the key-value store with default options, each at its own place in the network.
+//! The nodes: processes of the key-value store with default options, each at its own
+//! place in the network.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -25,7 +26,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the nodes, all with the same initial members, and waits until they have formed the group.
+    /// Starts the nodes, all with the same initial members, and waits until they have
+    /// formed the group.
     pub fn form(program: &str, folder: &Path, nodes: usize) -> Result<Cluster, Failure> {
         std::fs::create_dir_all(folder)
             .map_err(|error| Failure(format!("{}: {error}", folder.display())))?;
@@ -83,7 +85,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Sends SIGTERM to a node, waits until it has ended, and starts it again.
+    /// Sends SIGTERM to a node, waits until it has exited, and restarts it.
     pub fn restart(&mut self, node: usize) -> Result<(), Failure> {
         if let Some(process) = self.processes[node - 1].take() {
             process.signal(libc::SIGTERM);
@@ -160,7 +162,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         (1..=self.nodes()).for_each(|node| self.kill(node));
-        // Nothing else uses the switch. What is left of it disappears with the namespace.
+        // Nothing else uses the switch. Anything left of it disappears with the namespace.
         let _ = network::remove_switch();
     }
 }

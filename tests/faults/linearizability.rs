@@ -1,12 +1,13 @@
-//! Checks whether an order of all operations explains what the clients saw of a register. In this order each
-//! operation takes effect at some moment between its call and its end.
+//! Checks that the history of a register is linearizable: some total order of the
+//! operations explains what the clients saw, with each operation taking effect between its
+//! call and its completion.
 //!
-//! No value is written twice, which makes the question easy (Gibbons and Korach, "Testing Shared Memories",
-//! 1997). A write and the reads that saw its value form a cluster, which occupies a zone of time. The zone is
-//! forward if one of its operations ended before another one began: in all that time the register held this
-//! value. Otherwise the zone is backward, and the register may have held the value for a single moment. The
-//! clusters can be put in an order exactly when no two forward zones overlap, and no backward zone lies
-//! within a forward one.
+//! No value is written twice, which makes the check efficient (Gibbons and Korach, "Testing Shared
+//! Memories", 1997). A write and the reads that saw its value form a cluster, which occupies a zone
+//! of time. The zone is forward if one of its operations ended before another one began: in all
+//! that time the register held this value. Otherwise the zone is backward, and the register may
+//! have held the value for a single moment. The clusters can be ordered exactly when no two forward
+//! zones overlap, and no backward zone lies within a forward one.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,8 @@ pub type Moment = u64;
 pub struct Operation {
     pub action: Action,
     pub called: Moment,
-    /// `None` if nobody knows whether it took effect. It may then have done so at any time after the call.
+    /// `None` if the outcome is unknown. The operation may then have taken effect at any
+    /// time after the call.
     pub ended: Option<Moment>,
 }
 
@@ -28,8 +30,8 @@ pub enum Action {
     Read(Option<u64>),
 }
 
-/// The time in which a value was certainly in the register; or, for a backward zone, the time in which it was
-/// there for at least a moment.
+/// The time in which a value was certainly in the register; or, for a backward zone, the time in
+/// which it was there for at least a moment.
 #[derive(Clone, Copy, Debug)]
 struct Zone {
     value: Option<u64>,
@@ -46,7 +48,7 @@ struct Cluster {
     is_read: bool,
 }
 
-/// The error says which values cannot be put in an order.
+/// The error names the values that cannot be ordered.
 pub fn check(operations: &[Operation]) -> Result<(), String> {
     let mut clusters: BTreeMap<Option<u64>, Cluster> = BTreeMap::new();
     // The initial state counts as a write of nothing before everything else.
@@ -71,7 +73,7 @@ pub fn check(operations: &[Operation]) -> Result<(), String> {
         let Some(written) = cluster.written else {
             return Err(format!("somebody read {name}, which nobody had written"));
         };
-        // This write may never have taken effect, and nobody saw it.
+        // This write may never have taken effect, and no read saw it.
         let Some(first_end) = cluster.first_end else { continue };
         if first_end < written {
             return Err(format!("somebody had read {name} before it was written"));
@@ -125,7 +127,7 @@ mod tests {
             // Concurrent operations, in either order.
             vec![write(1, 1, 10), write(2, 2, 9), read(1, 11, 12), read(1, 13, 14)],
             vec![write(1, 1, 10), read(None, 2, 3), read(1, 4, 5)],
-            // A write whose result nobody knows took effect late, or never.
+            // A write with an unknown outcome took effect late, or never.
             vec![lost(1, 1), write(2, 2, 3), read(2, 4, 5), read(1, 6, 7)],
             vec![lost(1, 1), write(2, 2, 3), read(2, 4, 5)],
         ] {
@@ -142,7 +144,7 @@ mod tests {
             // A write that was acknowledged and lost.
             vec![write(1, 1, 2), read(None, 3, 4)],
             vec![write(1, 1, 2), write(2, 3, 4), read(1, 5, 6), read(1, 7, 8)],
-            // A value that nobody wrote, or that was written later.
+            // A value that was never written, or only later.
             vec![read(7, 1, 2)],
             vec![read(1, 1, 2), write(1, 3, 4)],
             // The value changes back.

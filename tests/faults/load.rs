@@ -13,7 +13,7 @@ use crate::linearizability::{check, Action, Moment, Operation};
 
 const REGISTERS: u64 = 4;
 const CLIENTS_PER_NODE: usize = 2;
-/// The pause after an error, so that clients do not disturb the nodes with retries.
+/// The pause after an error, so that clients do not flood the nodes with retries.
 const PAUSE: Duration = Duration::from_millis(10);
 const OPERATIONS_MIN: usize = 500;
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -50,7 +50,7 @@ impl<'a> Load<'a> {
         Load { began: Instant::now(), name, nodes, is_over, seen }
     }
 
-    /// Runs the clients as long as `body` does.
+    /// Runs the clients for the duration of `body`.
     pub fn run<T>(&self, body: impl FnOnce(&Self) -> T) -> T {
         std::thread::scope(|scope| {
             for client in 0..self.nodes.len() * CLIENTS_PER_NODE {
@@ -62,7 +62,8 @@ impl<'a> Load<'a> {
         })
     }
 
-    /// Waits until all clients have made calls, and until there are enough of them for a meaningful check.
+    /// Waits until all clients have made calls, and until there are enough of them for a
+    /// meaningful check.
     pub fn wait_for_work(&self, nodes: &[usize]) -> Result<(), Failure> {
         let until = Instant::now() + TIMEOUT;
         let count = || {
@@ -109,7 +110,7 @@ impl<'a> Load<'a> {
             if self.is_over.load(Ordering::Relaxed) {
                 return;
             }
-            // The values of all clients are different.
+            // Values are unique across all clients.
             let value = (count * self.nodes.len() * CLIENTS_PER_NODE + number) as u64;
             let (register, is_write) = (value / 7 % REGISTERS, count % 2 == 0);
             let key = format!("{}-{register}", self.name);
@@ -162,9 +163,9 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// The cost of a fault that began at `from`, when the `faulty` nodes were still well and all clients
-    /// wrote. Call this after the clients have ended. Returns an error if the results that the clients saw
-    /// are not linearizable.
+    /// The cost of a fault that began at `from`, when the `faulty` nodes were still healthy and all
+    /// clients were writing. Call this after the clients have stopped. Returns an error if the
+    /// clients' history is not linearizable.
     pub fn cost(&self, from: Moment, faulty: &[usize]) -> Result<Cost, Failure> {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         for (register, operations) in &seen.registers {

@@ -1,6 +1,6 @@
-//! Measures what a fault costs. It runs clusters of `examples/c/kv.c` with default options and with clients
-//! at every node, and causes one fault after the other. For each fault it shows the longest time in which
-//! nobody could write, and it checks that the results that the clients saw were linearizable.
+//! Measures the cost of faults. It runs clusters of `examples/c/kv.c` with default options and with
+//! clients at every node, and injects one fault after another. For each fault it shows the longest
+//! write outage, and checks that the clients' history is linearizable.
 //!
 //!     faults --kv PROGRAM --work FOLDER [--nodes 3,5] [--rounds 1] [--only TEXT]
 
@@ -22,9 +22,9 @@ use load::{Cost, Load};
 
 const USAGE: &str = "usage: faults --kv PROGRAM --work FOLDER [--nodes 3,5] [--rounds 1] [--only TEXT]; `make test-faults` runs it";
 const NARROW: &str = "full load on links of 100 Mbit/s";
-/// How long a fault lasts: several times as long as the nodes need to notice it.
+/// How long a fault lasts: several times as long as the nodes need to detect it.
 const FAULT: Duration = Duration::from_secs(5);
-/// A longer time without any write gets a remark.
+/// A longer write outage is flagged in the report.
 const LIMIT: Duration = Duration::from_secs(3);
 const PLANNED_LIMIT: Duration = Duration::from_millis(100);
 
@@ -117,7 +117,7 @@ impl Fault {
             Fault::LeaderDiskFails => {
                 cluster.set_disk(node, disk(DiskFault::Broken));
                 if !begins {
-                    // A sync that failed is final for a node.
+                    // A failed sync is fatal for a node.
                     cluster.kill(node);
                     cluster.start(node)?;
                 }
@@ -145,7 +145,7 @@ struct Arguments {
     folder: PathBuf,
     sizes: Vec<usize>,
     rounds: usize,
-    /// Only faults are tried whose name contains this text.
+    /// Runs only the faults whose name contains this text.
     only: String,
 }
 

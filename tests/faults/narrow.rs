@@ -1,5 +1,5 @@
-//! Full load on links of 100 Mbit/s. Heartbeats must overtake the entries that wait for a link, or the followers hold an
-//! election although nothing is wrong.
+//! Full load on links of 100 Mbit/s. Heartbeats must overtake the entries queued on a link, or the
+//! followers hold an election although nothing is wrong.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,7 +15,8 @@ const NODES: usize = 3;
 const MEGABITS: u32 = 100;
 /// Ten times the default election timeout.
 const LENGTH: Duration = Duration::from_secs(10);
-/// Together these values keep the leader's queues full: more would be on their way than a link sends in two seconds.
+/// Together these values keep the leader's queues full: more is in flight than a link
+/// sends in two seconds.
 const CLIENTS: usize = 8;
 const VALUE_BYTES: usize = 6 << 20;
 

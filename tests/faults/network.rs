@@ -1,6 +1,6 @@
-//! A network for the nodes. Each node has its own network namespace, and a link to a common switch. The test
-//! can cut the link. All of it disappears with the processes. If the system allows no namespaces, the nodes
-//! share the loopback device.
+//! A network for the nodes. Each node has its own network namespace, and a link to a common switch.
+//! The test can cut the link. All of it disappears with the processes. If the system allows no
+//! namespaces, the nodes share the loopback device.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
@@ -19,7 +19,7 @@ const RAFT_PORT: u16 = 7000;
 const CLIENT_PORT: u16 = 8000;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Where a node is.
+/// A node's location in the network.
 pub struct Place {
     pub raft: SocketAddr,
     pub clients: SocketAddr,
@@ -29,8 +29,8 @@ pub struct Place {
     _ports: Vec<Port>,
 }
 
-/// Runs this program again inside a new network namespace, and returns whether it succeeded. Returns `None`
-/// if this process is already inside, or if there is no way to get a namespace.
+/// Runs this program again inside a new network namespace, and returns whether it succeeded.
+/// Returns `None` if this process is already inside, or if there is no way to get a namespace.
 pub fn enter() -> Option<bool> {
     if std::env::var_os(INSIDE).is_some() {
         return None;
@@ -117,14 +117,14 @@ impl Place {
 impl Drop for Place {
     fn drop(&mut self) {
         if self.holder.is_some() {
-            // The system removes the link only a moment after the namespace, which may be too late for the
-            // next one.
+            // The system removes the link only a moment after the namespace, which may be too late
+            // for the next one.
             let _ = ip(&["link", "delete", &link(self.node)]);
         }
     }
 }
 
-/// Limits how quickly a node sends, for as long as it has this place.
+/// Limits a node's send rate for the lifetime of this place.
 pub fn narrow(place: &Place, megabits: u32) -> Result<(), Failure> {
     let rate = format!("{megabits}mbit");
     let limit = ["qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", &rate];
@@ -136,7 +136,7 @@ pub fn connect(node: usize, is_connected: bool) -> Result<(), Failure> {
     ip(&["link", "set", &link(node), if is_connected { "up" } else { "down" }])
 }
 
-/// Cuts the connection between all nodes that are set apart. The other nodes still reach them.
+/// Isolates the marked nodes from each other. The other nodes still reach them.
 pub fn set_apart(node: usize, is_apart: bool) -> Result<(), Failure> {
     let state = if is_apart { "on" } else { "off" };
     run(Command::new("bridge").args(["link", "set", "dev", &link(node), "isolated", state]))

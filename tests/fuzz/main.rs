@@ -1,5 +1,5 @@
-//! One program for all targets: the environment variable `LIBRAFT_FUZZ` names the one to run. `tests/fuzz/run` builds and
-//! runs it.
+//! One program for all targets: the environment variable `LIBRAFT_FUZZ` names the one to run.
+//! `tests/fuzz/run` builds and runs it.
 #![no_main]
 
 use std::path::Path;

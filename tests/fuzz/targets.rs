@@ -1,6 +1,7 @@
-//! What reads bytes from the network. Each target must take any bytes without a panic, and without much memory.
+//! Fuzz targets for the code that parses network input. Each must accept any bytes without
+//! panicking or allocating much memory.
 //!
-//! `core/tests/fuzz_corpus.rs` runs the same functions on the bytes that were interesting once.
+//! `core/tests/fuzz_corpus.rs` runs the same functions on the saved corpus.
 
 use std::sync::OnceLock;
 
@@ -16,18 +17,18 @@ use libraft::wire::{
 };
 use libraft::{generate_cluster_key, Credentials};
 
-/// No target may read a frame that is longer.
+/// The maximum frame length that a target may read.
 const FRAME_BYTES_MAX: usize = 1 << 20;
 
 pub struct Target {
     pub name: &'static str,
     pub run: fn(&[u8]),
-    /// Bytes that the production code has written.
+    /// Seed inputs, written by the production code.
     pub seeds: fn() -> Vec<Vec<u8>>,
 }
 
 pub const TARGETS: &[Target] = &[
-    // Read before a peer has proved itself:
+    // Read before a peer is authenticated:
     Target {
         name: "tls-accepted",
         run: |bytes| tls(security().accepted(), bytes),
@@ -35,7 +36,7 @@ pub const TARGETS: &[Target] = &[
     },
     Target { name: "tls-dialed", run: |bytes| tls(security().dialed(), bytes), seeds: tls_seeds },
     Target { name: "certificate", run: certificate, seeds: certificate_seeds },
-    // Before and without TLS, also read from strangers:
+    // Before and without TLS, also read from unauthenticated peers:
     Target { name: "handshake", run: handshake, seeds: handshake_seeds },
     // Read from peers:
     Target { name: "messages", run: messages, seeds: message_seeds },
@@ -95,7 +96,7 @@ fn handshake(bytes: &[u8]) {
             });
         }
     }
-    // The same bytes as the body of a frame whose checksum is right.
+    // The same bytes as the body of a frame with a valid checksum.
     for kind in [FrameKind::Hello, FrameKind::Welcome, FrameKind::Refuse] {
         if let Some(frame) = framed(kind, bytes) {
             let _ = Hello::decode(&frame).map(|hello| hello.answer(&peer_info(2)));

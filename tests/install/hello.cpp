@@ -1,7 +1,7 @@
 #include <iostream>
 #include <libraft.hpp>
 
-// Says the version of the library, and that a call without a node is refused, not followed.
+// Prints the library version, and shows that a call on an empty node handle returns an error.
 int main() {
   const libraft::Error error = libraft::Node().status().error();
   std::cout << "libraft " << libraft::version() << "\n";

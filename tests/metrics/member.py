@@ -1,4 +1,4 @@
-"""A member of a cluster that shows its metrics as HTTP: member.py NUMBER DIRECTORY HOST KEY."""
+"""A cluster member that serves its metrics over HTTP: member.py NUMBER DIRECTORY HOST KEY."""
 
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -42,6 +42,6 @@ with libraft.Node.open(
             self.wfile.write(node.metrics().encode())
 
         def log_message(self, *_: object) -> None:
-            """Says nothing."""
+            """Suppresses request logging."""
 
     ThreadingHTTPServer((host, 9000 + number), Metrics).serve_forever()

@@ -1,5 +1,5 @@
 /*
- * allocated_bytes() for tests in Java and Node.js, which cannot call C by themselves:
+ * allocated_bytes() for tests in Java and Node.js, which cannot call C directly:
  *
  *   cc -shared -fPIC tests/shim/allocated.c -o allocated.node
  *
@@ -15,8 +15,8 @@ int64_t Java_io_libraft_Allocated_bytes(void *environment, void *class) {
   return (int64_t)allocated_bytes();
 }
 
-/* Two functions of Node-API, declared as in node_api.h, which is not installed with every Node.js. They
- * are weak because Java has neither of them. */
+/* Two functions of Node-API, declared as in node_api.h, which is not installed with every Node.js.
+ * They are weak because Java has neither of them. */
 typedef void *(*callback)(void *environment, void *info);
 __attribute__((weak)) int napi_create_function(void *environment, const char *name, size_t length, callback function,
                                                void *data, void **result);

@@ -1,9 +1,9 @@
 /*
- * Makes the disk of one process slow, broken or full. It is loaded with LD_PRELOAD. At every call it reads
- * the fault from the file that DISK_SHIM names:
+ * Makes the disk of one process slow, broken or full. It is loaded with LD_PRELOAD. At every call
+ * it reads the fault from the file that DISK_SHIM names:
  *
  *   slow <ms>   every sync takes this much longer
- *   hung        no sync ends until the file says something else
+ *   hung        every sync blocks until the file changes
  *   broken      every sync fails with EIO, and syncs nothing
  *   full        no file can grow: ENOSPC, and statvfs reports that nothing is free
  *

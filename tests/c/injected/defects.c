@@ -1,12 +1,12 @@
-/* Defects of the library, injected by its feature `injected-faults`. The library reports each of them to
- * the host with its code, and the host keeps running. See tests/c/run --asan. */
+/* Library defects, injected by the feature `injected-faults`. The library reports each to the host
+ * with its error code, and the host keeps running. See tests/c/run --asan. */
 #include "harness.h"
 
 /* See ffi/src/injected_faults.rs. */
 int32_t libraft_inject_panic(libraft_group *group, libraft_error **error);
 int32_t libraft_inject_gap(libraft_group *group, libraft_error **error);
 
-/* A panic inside of a call: the call fails, and everything else goes on. */
+/* A panic inside a call fails that call, and everything else keeps running. */
 static void a_panic_becomes_an_error_of_the_call(void) {
   world w = open_world();
   libraft_error *error = NULL;
@@ -20,9 +20,9 @@ static void a_panic_becomes_an_error_of_the_call(void) {
   close_world(&w);
 }
 
-/* This entry would leave a gap in the log. The node goes out of service before any part of the entry is on
- * the disk. Another node of the process goes on, and everything acknowledged is still there when the
- * directory is opened again. */
+/* This entry would leave a gap in the log. The node goes out of service before any part of the
+ * entry reaches the disk. Another node in the process keeps running, and all acknowledged entries
+ * are intact when the directory is reopened. */
 static void a_broken_invariant_takes_the_node_out_of_service_and_loses_nothing(void) {
   world w = open_world(), other = open_world();
   libraft_node_status info;

@@ -1,6 +1,6 @@
-/* An injected defect: two threads of the host use a number without synchronisation. ThreadSanitizer must
- * report this race, although one of the threads belongs to the library, and must report nothing else. See
- * tests/c/run --tsan. */
+/* An injected defect: two threads of the host access a variable without synchronisation.
+ * ThreadSanitizer must report this race, although one of the threads belongs to the library, and
+ * must report nothing else. See tests/c/run --tsan. */
 #include "harness.h"
 
 static uint64_t unguarded;

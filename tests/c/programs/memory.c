@@ -1,6 +1,6 @@
-/* Memory use does not grow, however many proposals, batches, completions, errors and snapshots there are.
- * LIBRAFT_MEMORY_PROPOSALS sets the number of proposals; the default is a million. tests/c/run --memory
- * runs this program. */
+/* Memory use does not grow, however many proposals, batches, completions, errors and snapshots
+ * there are. LIBRAFT_MEMORY_PROPOSALS sets the number of proposals; the default is a million.
+ * tests/c/run --memory runs this program. */
 #include "../../shim/allocated.h"
 #include "../harness.h"
 
@@ -34,8 +34,8 @@ static void drain(libraft_queue *queue, size_t wanted) {
   }
 }
 
-/* Makes single proposals with callbacks and through the queue, a batch in each of the two ways, and some
- * invalid calls. */
+/* Makes single proposals with callbacks and through the queue, a batch in each of the two ways, and
+ * some invalid calls. */
 static uint64_t round_of_proposals(libraft_group *group, libraft_queue *queue, const char *data,
                                    const size_t *offsets) {
   libraft_completer by_callback, by_queue;

@@ -1,4 +1,5 @@
-"""Processes of the SQL example, and a client for them. They end with the program that started them."""
+"""Processes of the SQL example, and a client for them. They exit with the program that
+started them."""
 
 import copy
 import ctypes
@@ -25,7 +26,8 @@ os.environ.setdefault("LIBRAFT_CLUSTER_KEY", new_cluster_key())
 
 
 class RefusedError(Exception):
-    """The answer was an error. `may_repeat` says whether the request had no effect, and may succeed later."""
+    """The answer was an error. `may_repeat` says whether the request had no effect, and may
+    succeed later."""
 
     def __init__(self, line: str) -> None:
         super().__init__(line)
@@ -53,7 +55,7 @@ class Member:
         self.command, self.number = command, number
         self.directory = folder / f"member-{number}"
         self.log = folder / f"member-{number}.log"
-        # No other process uses these addresses, because they contain the number of this one.
+        # No other process uses these addresses, because they contain this process's id.
         pid = os.getpid()
         self.host = f"127.{1 + (pid >> 16)}.{pid >> 8 & 255}.{pid & 255}"
         self.address = f"{self.host}:{7000 + number}"
@@ -61,7 +63,8 @@ class Member:
         self.connection = None
 
     def for_another_thread(self) -> "Member":
-        """The same process, with a connection of its own. Threads that share one read each other's answers."""
+        """The same process, with a separate connection. Threads that share one would read each
+        other's answers."""
         other = copy.copy(self)
         other.connection = None
         return other
@@ -123,7 +126,7 @@ class Member:
         return dict(word.split("=") for word in self.end_line.split()[1:])
 
     def database(self) -> sqlite3.Connection:
-        """Opens the file beside the program, as `sqlite3 -readonly` does."""
+        """Opens the database file while the program runs, as `sqlite3 -readonly` does."""
         return sqlite3.connect(f"file:{self.directory}/sql.db?mode=ro", uri=True, timeout=WAIT_S)
 
     def content(self) -> tuple[int, str]:
@@ -165,8 +168,8 @@ class Cluster:
         return wait_for("a leader", find)
 
     def ask(self, request: str | list, member: Member | None = None) -> list:
-        """Asks any member, and again if nothing is known to have happened. The request must be one that may take
-        effect twice."""
+        """Sends a request to any member, and retries unless it is known to have taken effect. The
+        request must be safe to repeat."""
 
         def attempt() -> list | None:
             nonlocal member
@@ -183,7 +186,7 @@ class Cluster:
         return wait_for(f"an answer to {str(request)[:100]}", attempt)[0]
 
     def order(self, request: str) -> None:
-        """Asks the leader for a change of the membership."""
+        """Asks the leader for a membership change."""
 
         def attempt() -> bool:
             try:
@@ -195,7 +198,7 @@ class Cluster:
         wait_for(request, attempt)
 
     def join(self) -> Member:
-        """A new member joins, and votes."""
+        """Adds a new member as a voter."""
         member = Member(self.command, self.folder, len(self.members) + 1)
         member.start(*self.options)
         self.order(f".add {member.number} {member.address}")
@@ -210,7 +213,8 @@ class Cluster:
             found = [member.content() for member in self.running()]
             return [content for _, content in found] if len({applied for applied, _ in found}) == 1 else None
 
-        # After a snapshot, a member's index may be that of an entry of libraft itself. After this one, it is not.
+        # After a snapshot, a member's index may be that of an internal libraft entry. After this
+        # statement, it is not.
         self.ask("CREATE TABLE IF NOT EXISTS the_end(a)")
         return wait_for("all members to apply the same entries", hashes)
 

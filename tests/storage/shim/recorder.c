@@ -1,14 +1,14 @@
 /*
- * Records what a process does to the files below one folder: every call that changes something, with its
- * bytes, in the order in which the calls took effect. It is loaded with LD_PRELOAD.
+ * Records what a process does to the files under one folder: every modifying call, with its bytes,
+ * in the order in which the calls took effect. It is loaded with LD_PRELOAD.
  *
  *   RECORD_ROOT    the folder, an absolute path without symbolic links
  *   RECORD_TRACE   the file to which the records are appended, outside that folder
- *   RECORD_NOTES   a file to which the process writes notes; each write becomes a record in the same order
+ *   RECORD_NOTES   a file for the process's notes; each write becomes a record in the same order
  *
- * A lock is held around each call and its record, so the order of the records is the order of the calls.
- * Only a sync runs without the lock, between two records: everything recorded before the first one is durable
- * at the second one.
+ * A lock is held around each call and its record, so the order of the records is the order of the
+ * calls. Only a sync runs without the lock, between two records: everything recorded before the
+ * first one is durable at the second one.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -106,7 +106,7 @@ static int path_of(int fd, char *path) {
   return length >= 0;
 }
 
-/* The path below the root that `path`, relative to `dir`, names, in `buffer`; or NULL. */
+/* Resolves `path`, relative to `dir`, to a path under the root, in `buffer`; or returns NULL. */
 static const char *resolve(int dir, const char *path, char *buffer) {
   if (path[0] == '/') {
     snprintf(buffer, PATH_MAX, "%s", path);
@@ -244,7 +244,7 @@ int rmdir(const char *path) { return unlink_at(AT_FDCWD, path, AT_REMOVEDIR); }
 
 /* --- Contents --- */
 
-/* Records a write that has happened, of `count` bytes at `offset`. */
+/* Records a completed write of `count` bytes at `offset`. */
 static void wrote(uint64_t file, const void *data, ssize_t count, off_t offset) {
   if (count > 0)
     record((struct record){.kind = WRITE, .file = file, .offset = (uint64_t)offset, .data_length = (uint32_t)count},
@@ -362,7 +362,7 @@ int fdatasync(int fd) { return sync_file(SYS_fdatasync, fd); }
 
 int fsync(int fd) { return sync_file(SYS_fsync, fd); }
 
-/* This call promises nothing for a power cut. */
+/* This call gives no durability guarantee. */
 int sync_file_range(int fd, off_t offset, off_t length, unsigned flags) {
   uint64_t file;
   int is_recorded = recorded(fd, &file);
@@ -376,7 +376,7 @@ int sync_file_range(int fd, off_t offset, off_t length, unsigned flags) {
   return result;
 }
 
-/* --- Calls that the library does not make. If it begins to, the recorder must learn them. --- */
+/* --- Calls that the library does not make. If it starts to, the recorder must support them. --- */
 
 static void unknown(int fd, const char *name) {
   uint64_t file;

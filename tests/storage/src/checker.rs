@@ -1,4 +1,4 @@
-//! Opens a directory and compares what it finds with the notes of the load.
+//! Opens a directory and compares its contents with the notes of the load.
 
 use std::fmt;
 use std::io::Read;
@@ -12,10 +12,10 @@ use crate::history::{appended, apply, durable, model_at, Note, SnapshotNote, Wha
 use crate::model::{content, entry, Model};
 use crate::node::{Node, Settings};
 
-/// Why a directory is not what it should be.
+/// Why a directory fails the check.
 #[derive(Debug)]
 pub enum Fault {
-    /// The log itself reports what is wrong.
+    /// The log itself reports an error.
     Refused(Error),
     /// The log opens, but does not hold what was written.
     Wrong(String),
@@ -39,7 +39,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// What was found.
+/// The result of a successful check.
 #[derive(Clone, Copy, Debug)]
 pub struct Found {
     /// The last position in the log.
@@ -48,8 +48,9 @@ pub struct Found {
     pub snapshots: usize,
 }
 
-/// Opens the directory, and checks that it holds everything that the notes call durable, and nothing that was
-/// truncated or never written. Then it writes more, closes the directory, and opens it again.
+/// Opens the directory, and checks that it holds everything that the notes mark as durable,
+/// and nothing that was truncated or never written. Then it writes more, closes the
+/// directory, and reopens it.
 pub fn check(root: &Path, notes: &[Note], settings: Settings) -> Result<Found, Fault> {
     let mut node = Node::open(root, settings)?;
     check_identity(&node, notes)?;
@@ -94,8 +95,8 @@ fn check_identity(node: &Node, notes: &[Note]) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Checks that every group has the snapshot that it may need, with the content that was written. Returns how
-/// many snapshots there are.
+/// Checks that every group has the snapshot that it may need, with the content that was written.
+/// Returns how many snapshots there are.
 fn check_snapshots(model: &Model, node: &Node, notes: &[Note]) -> Result<usize, Fault> {
     let mut count = 0;
     for (log_id, group) in &model.groups {

@@ -1,5 +1,5 @@
-//! Processes that check directories, one for each core. If a check hangs or kills its process, the test
-//! notices it and the other checks are not affected.
+//! Worker processes that check directories, one per core. If a check hangs or kills its process,
+//! the test detects it and the other checks are unaffected.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, SyncSender};
@@ -31,10 +31,10 @@ pub struct Task {
 /// The result of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It opened, held what it should, and went on. Has the last position that was found, and the number of
-    /// snapshots.
+    /// The directory opened, had the expected contents, and accepted more writes. Holds the last
+    /// position found and the number of snapshots.
     Good { lsn: u64, snapshots: usize },
-    /// An error reported what is wrong with it.
+    /// Opening it failed with an error that describes the damage.
     Refused { code: String, message: String },
     /// It held only what was written up to a position, but more was acknowledged.
     Lost { lsn: u64 },
@@ -50,7 +50,7 @@ pub struct Crew {
 }
 
 impl Crew {
-    /// `program` is the path of `storage_node`. Directories are made below `scratch`.
+    /// `program` is the path of `storage_node`. Directories are created under `scratch`.
     pub fn start(program: &'static str, scratch: &Scratch) -> Crew {
         let count = std::thread::available_parallelism().map_or(1, |count| count.get());
         let (tasks, waiting) = mpsc::sync_channel::<Task>(count);

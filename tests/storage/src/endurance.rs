@@ -1,8 +1,9 @@
-//! Writes many times as much as a log holds, and measures the disk space, memory and opening time that this
-//! takes.
+//! Writes many times the capacity of a log, and measures disk space, memory and the
+//! time to open it.
 //!
-//! Busy groups write all the time and keep little. Quiet groups keep most of the data, and write so seldom
-//! that the journal would be full of segments that only they need. So their entries go into sled.
+//! Busy groups write all the time and keep little. Quiet groups keep most of the data, and
+//! write so seldom that the journal would be full of segments that only they need. So their
+//! entries go into sled.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +15,7 @@ use libraft::log::{HardState, LogId, Record};
 use crate::model::{content, entry};
 use crate::node::{Node, Settings};
 
-/// What the log holds at any time, once it is full.
+/// The amount of live data once the log is full.
 pub const LIVE_BYTES: u64 = 256 << 20;
 const BUSY_GROUPS: u64 = 4;
 const QUIET_GROUPS: u64 = 4;
@@ -29,7 +30,7 @@ const SETTINGS: Settings = Settings { segment_bytes: 16 << 20, segments_max: 8, 
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// What was measured at one moment.
+/// One set of measurements.
 #[derive(Clone, Copy, Debug)]
 pub struct Sample {
     pub written_bytes: u64,
@@ -51,8 +52,8 @@ struct Group {
     kept: u64,
 }
 
-/// Writes `bytes` bytes of entries below `root`, in `samples` parts, and reports after each part. Meanwhile
-/// the directory is closed and opened again.
+/// Writes `bytes` bytes of entries below `root`, in `samples` parts, and reports after each part.
+/// Meanwhile the directory is closed and opened again.
 pub fn run(root: &Path, bytes: u64, samples: u64, mut report: impl FnMut(Sample)) -> Result<()> {
     let mut node = Node::open(root, SETTINGS)?;
     let kept = |number: u64| match number < BUSY_GROUPS {
@@ -103,11 +104,12 @@ pub fn run(root: &Path, bytes: u64, samples: u64, mut report: impl FnMut(Sample)
     Ok(node.close()?)
 }
 
-/// Appends a record of entries and compacts what the group does not keep. Returns how many bytes were
-/// written.
+/// Appends a record of entries and compacts what the group does not keep. Returns how many
+/// bytes were written.
 fn append(node: &mut Node, group: &mut Group) -> u64 {
     let log_id = group.log_id;
-    // All entries of a record have the same content, because making it must not take most of the time.
+    // All entries of a record have the same content, so that generating it does not
+    // dominate the run time.
     let data = content(log_id << 32 ^ group.next, ENTRY_BYTES);
     let entries = (group.next..group.next + RECORD_ENTRIES).map(|index| {
         let mut entry = entry(log_id, index, 1, 0);
@@ -132,7 +134,7 @@ fn reopen(node: Node, root: &Path) -> Result<(Node, u64)> {
     Ok((node, started.elapsed().as_millis() as u64))
 }
 
-/// Checks that each group holds what it keeps, and that its first and last entries can be read.
+/// Checks that each group holds the entries it retains, and that the first and last can be read.
 fn check(node: &Node, groups: &[Group]) -> Result<()> {
     for group in groups {
         let reader = node.log.reader(group.log_id);

@@ -1,4 +1,4 @@
-//! What a load did, and what the log reported as durable: notes, one on each line.
+//! A load's operations and the log's durability acknowledgements, as one note per line.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,7 +16,7 @@ pub enum Note {
     Boot { counter: u64, incarnation: Uuid },
     /// A record was appended.
     Appended { lsn: Lsn, log_id: LogId, what: What },
-    /// Everything up to here is durable.
+    /// Everything up to this position is durable.
     Durable { lsn: Lsn },
     /// A snapshot is complete and durable.
     Snapshot(SnapshotNote),
@@ -38,13 +38,13 @@ pub enum What {
 
 #[derive(Clone, Debug)]
 pub struct SnapshotNote {
-    /// The log id of the group, which names one life of it.
+    /// The log id, which identifies one incarnation of the group's log.
     pub log_id: LogId,
     pub group_id: GroupId,
     pub snapshot: Uuid,
     pub index: Index,
     pub bytes: usize,
-    /// The snapshot came from a peer. It counts from the reset that names it.
+    /// The snapshot came from a peer. It takes effect with the reset that names it.
     pub is_received: bool,
 }
 
@@ -157,7 +157,7 @@ impl fmt::Display for What {
 struct Hex<'a>(&'a [u8]);
 
 impl fmt::Display for Hex<'_> {
-    /// Begins with a dot, so that an empty value is a word, too.
+    /// Begins with a dot, so that an empty value is still a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, ".")?;
         self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))

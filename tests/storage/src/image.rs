@@ -1,10 +1,10 @@
-//! The state of a disk at any moment of a recording: what is durable, and what a power cut may leave of the
-//! rest.
+//! The state of a disk at any moment of a recording: what is durable, and what a power cut may
+//! leave of the rest.
 //!
-//! The rules are the weakest ones that POSIX allows. A sync of a file makes its content and length durable,
-//! and a sync of a folder makes the names in it durable. Nothing else is durable: any combination of the
-//! other changes may survive, and written data may survive by sectors of 512 bytes. A change of a name
-//! survives completely or not at all.
+//! The rules are the weakest ones that POSIX allows. A sync of a file makes its content and length
+//! durable, and a sync of a folder makes the names in it durable. Nothing else is durable: any
+//! combination of the other changes may survive, and written data may survive by sectors of 512
+//! bytes. A change of a name is atomic.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
@@ -20,7 +20,7 @@ use crate::recording::Operation;
 const SECTOR_BYTES: usize = 512;
 const ROOT: Place = 0;
 
-/// Identifies a file or folder of the image. Inodes cannot do that, because they are used again.
+/// Identifies a file or folder of the image. Inodes cannot do that, because they are reused.
 type Place = usize;
 
 pub struct Image {
@@ -39,7 +39,7 @@ enum Content {
 
 #[derive(Default)]
 struct File {
-    /// Shared with the states that are made from it.
+    /// Shared with the states derived from it.
     durable: Arc<Vec<u8>>,
     pending: Vec<(u64, Change)>,
 }
@@ -76,7 +76,8 @@ pub enum Loss {
     Suffix,
     /// Each change, with a certain probability.
     Changes,
-    /// Each sector and each other change, with a certain probability; if a file grew, maybe its growth.
+    /// Each sector and each other change, with a certain probability. If a file grew, its new
+    /// length may be lost too.
     Sectors,
     /// Bytes, but neither lengths nor names.
     Bytes,
@@ -96,7 +97,7 @@ impl Loss {
     ];
 }
 
-/// Files by path. Folders have no content. The root is left out.
+/// Files by path. Folders have no content. The root is omitted.
 #[derive(Clone, Default)]
 pub struct Tree(pub BTreeMap<String, Option<Arc<Vec<u8>>>>);
 
@@ -193,7 +194,7 @@ impl Image {
         folder.pending.push((now, NameChange::Move { from, to: to.to_string(), place }));
     }
 
-    /// The folder that holds `path`, and the last part of it.
+    /// The folder that holds `path`, and the last path component.
     fn parent(&mut self, path: &str) -> (&mut Folder, String) {
         let (above, name) = split(path);
         let mut place = ROOT;
@@ -332,7 +333,7 @@ fn overwrite(bytes: &mut Vec<u8>, offset: usize, data: &[u8]) {
 /// Decides at random what survives of the data that was not synced.
 struct Survival<'a> {
     loss: Loss,
-    /// Where chance decides, this many of ten changes survive.
+    /// For random losses: how many in ten changes survive.
     chance: u64,
     /// For [`Loss::Suffix`]: the operation that is torn.
     torn_at: u64,
@@ -397,7 +398,7 @@ impl Survival<'_> {
 }
 
 impl Tree {
-    /// Reads what is below `root`.
+    /// Reads the tree under `root`.
     pub fn read(root: &Path) -> io::Result<Tree> {
         let mut tree = Tree::default();
         tree.enter(root, "")?;

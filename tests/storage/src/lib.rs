@@ -1,12 +1,12 @@
 //! Tests of the log under power cuts, damage and full disks.
 //!
 //! - *Power cuts*: a [`load`] works on a real [`node`] directory while the [`recorder`] runs. Its
-//!   [`recording`] is played back into an [`image`] of the disk, which makes the states that a power cut at
-//!   any moment could leave. The [`checker`] opens each state and compares it with the [`history`] of
-//!   the load.
+//!   [`recording`] is played back into an [`image`] of the disk, which produces the states that a
+//!   power cut at any moment could leave. The [`checker`] opens each state and compares it with the
+//!   [`history`] of the load.
 //! - *Damage*: one file of an intact directory is damaged, and the same check follows.
-//! - *Endurance*: [`endurance`] writes many times as much as a log holds, and a [`plot`] shows what that
-//!   took.
+//! - *Endurance*: [`endurance`] writes many times the capacity of a log, and a [`plot`] shows
+//!   the resources used.
 
 pub mod checker;
 pub mod crew;

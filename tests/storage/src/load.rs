@@ -1,5 +1,5 @@
-//! Works on a node's log and snapshots, in a way that a seed decides: appends, truncations, compaction, its
-//! own snapshots and those of a peer, groups that are created and removed, full disks, and closing.
+//! A seeded random workload on a node's log and snapshots: appends, truncations, compaction, local
+//! and received snapshots, group creation and removal, full disks, and closing.
 //!
 //! Barriers run on this thread. Maintenance and snapshots have one thread each, as in a node.
 
@@ -28,7 +28,7 @@ const GROUPS_MAX: usize = 4;
 
 pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// Makes `steps` steps in the directory `root`, and closes it.
+/// Runs `steps` steps in the directory `root`, and closes it.
 pub fn run(root: &Path, notes: Box<dyn Write>, settings: Settings, steps: u64) -> Result<()> {
     let mut load = Load::open(root, notes, settings)?;
     for _ in 0..steps {
@@ -74,7 +74,7 @@ impl Load {
             snapshotter: None,
             is_tight: false,
         };
-        // What was recovered is noted first, so that it is known even if noting the boot fails.
+        // The recovered state is noted first, so that it is known even if noting the boot fails.
         load.note_recovered()?;
         load.note_boot()?;
         Ok(load)
@@ -91,7 +91,7 @@ impl Load {
         self.note(&Note::Boot { counter, incarnation })
     }
 
-    /// Notes what was there before as appended and durable.
+    /// Notes the recovered state as appended and durable.
     fn note_recovered(&mut self) -> io::Result<()> {
         let lsn = self.node.log.status().appended_lsn;
         for group in self.node.recovered.clone() {
@@ -296,7 +296,7 @@ impl Load {
         Ok(())
     }
 
-    /// Takes over the results of the other threads.
+    /// Collects the results of the other threads.
     fn poll(&mut self) -> Result<()> {
         if let Some(finished) = self.maintainer.done()? {
             self.node.log.finish_maintenance(finished)?;
@@ -377,8 +377,8 @@ impl Load {
             peer::send(&store, point, &content(note.seed(), bytes))?;
             Ok(Taken { note, term })
         }));
-        // The same happens while a peer sends. What is appended meanwhile must not become final, or the
-        // snapshot is refused.
+        // This also happens while a peer sends. Entries appended meanwhile must not become final,
+        // or the snapshot is refused.
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! What a log must hold, in the simplest form.
+//! A minimal reference model of a log.
 
 use std::collections::BTreeMap;
 
@@ -57,7 +57,7 @@ impl ModelGroup {
         self.entries.values().next_back().map_or(self.compacted.1, |(term, _)| *term)
     }
 
-    /// The term of an entry that is held, or that was the last one to be compacted.
+    /// The term of an entry in the log, or of the last compacted one.
     pub fn term(&self, index: Index) -> Option<Term> {
         match self.entries.get(&index) {
             Some((term, _)) => Some(*term),
@@ -113,7 +113,7 @@ impl ModelGroup {
         terms
     }
 
-    /// How the group that a log recovered differs, or how its entries do.
+    /// How a recovered group, or its entries, differ from this one.
     fn difference(&self, log: &Log, group: &RecoveredGroup) -> libraft::Result<Option<String>> {
         let expected = (
             self.group_id,
@@ -160,7 +160,7 @@ fn describe(entry: &Entry) -> String {
 impl Model {
     /// How this model differs from what a log recovered and can read; `None` if they are equal.
     ///
-    /// **Errors**: those of reading.
+    /// **Errors**: any error from reading the log.
     pub fn difference(
         &self,
         log: &Log,

@@ -1,4 +1,4 @@
-//! A node's directory with its log and snapshots, opened in the same way as by a node.
+//! A node's directory with its log and snapshots, opened as a real node opens it.
 
 use std::io;
 use std::path::Path;
@@ -15,7 +15,7 @@ use libraft::Result;
 const CLUSTER: &str = "storage";
 const NODE_ID: u64 = 1;
 const FREE_BYTES_MIN: u64 = 1 << 20;
-/// Small, so that the snapshots of the tests have several.
+/// Small, so that test snapshots consist of several blocks.
 pub const BLOCK_SIZES: BlockSizes = BlockSizes {
     bytes_min: 16 << 10,
     bytes_average: 64 << 10,
@@ -61,7 +61,7 @@ impl Node {
         Ok(Node { directory, log, snapshots, recovered, disk })
     }
 
-    /// Makes everything durable that was appended. Returns the last position.
+    /// Makes all appended records durable. Returns the last position.
     pub fn barrier(&mut self) -> Result<Lsn> {
         match self.log.begin_barrier() {
             Some(barrier) => self.log.finish_barrier(barrier.run()),
@@ -85,8 +85,7 @@ impl Node {
     }
 }
 
-/// A disk that can pretend to be full. So a test can make the log write its checkpoint anew, as after a full
-/// disk.
+/// A disk that can pretend to be full, so that a test can make the log rewrite its checkpoint.
 pub struct TightDisk {
     disk: FileSystem,
     is_tight: AtomicBool,

@@ -1,4 +1,4 @@
-//! A peer that sends snapshots from a store in memory.
+//! A peer that sends snapshots from an in-memory store.
 
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};

@@ -24,8 +24,8 @@ impl Recorder {
         Recorder { library }
     }
 
-    /// Makes `command` record into `trace` what it does below `root`, and what it writes to the file `notes`.
-    /// All are absolute paths.
+    /// Makes `command` record into `trace` its operations under `root` and its writes to the file
+    /// `notes`. All paths are absolute.
     pub fn record(&self, command: &mut Command, root: &Path, notes: &Path, trace: &Path) {
         command.env("LD_PRELOAD", &self.library);
         command.env("RECORD_ROOT", root).env("RECORD_NOTES", notes).env("RECORD_TRACE", trace);

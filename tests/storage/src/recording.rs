@@ -5,7 +5,7 @@ use std::path::Path;
 /// A change of the recorded folder, or a note. They are in the order in which they took effect.
 #[derive(Debug)]
 pub enum Operation {
-    /// A new file. Files are identified by their inode, which may be used again after an unlink.
+    /// A new file. Files are identified by their inode, which may be reused after an unlink.
     Create {
         path: String,
         file: u64,
@@ -46,7 +46,7 @@ pub enum Operation {
         file: u64,
         end: u64,
     },
-    /// `sync_file_range`, which promises nothing.
+    /// `sync_file_range`, which guarantees nothing.
     SyncRange {
         file: u64,
     },
@@ -64,8 +64,8 @@ impl Operation {
 
 const HEADER_BYTES: usize = 40;
 
-/// Reads a trace. **Panics** if the trace is invalid, or if it has a call that the recorder does not
-/// understand, because such a trace proves nothing.
+/// Reads a trace. **Panics** if the trace is invalid, or if it has a call that the recorder does
+/// not understand, because such a trace proves nothing.
 pub fn read(trace: &Path) -> Vec<Operation> {
     let bytes = std::fs::read(trace).expect("the recorder has written a trace");
     let mut rest = &bytes[..];
@@ -87,7 +87,7 @@ fn take(rest: &mut &[u8]) -> Operation {
     let long = |at: usize| u64::from_le_bytes(header[at..at + 8].try_into().expect("eight bytes"));
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("paths and notes are text");
     let (file, offset, length) = (long(16), long(24), long(32));
-    // A folder may be named with a slash at the end.
+    // A folder's path may have a trailing slash.
     let path = text(cut(short(4) as usize)).trim_end_matches('/').to_string();
     let target = text(cut(short(8) as usize));
     let data = cut(short(12) as usize);

@@ -5,15 +5,16 @@ use std::path::{Path, PathBuf};
 /// Shared memory, where a sync takes no time.
 const MEMORY: &str = "/dev/shm";
 
-/// A folder of this process, deleted on drop. If a process was killed, the next one deletes its folder.
+/// A folder of this process, deleted on drop. If a process was killed, the next one
+/// deletes its folder.
 pub struct Scratch {
     path: PathBuf,
 }
 
 impl Scratch {
-    /// Makes the folder in memory if the system has such a place, and otherwise below `fallback`. There is no
-    /// power cut here, so real syncs of thousands of states would prove nothing, and would take most of the
-    /// test's time.
+    /// Creates the folder in memory if the system supports that, and otherwise under `fallback`.
+    /// There is no real power cut, so syncing thousands of states would prove nothing and would
+    /// take most of the test's time.
     pub fn in_memory(name: &str, fallback: &Path) -> Scratch {
         match Scratch::below(Path::new(MEMORY), name) {
             Ok(scratch) => scratch,
@@ -27,7 +28,7 @@ impl Scratch {
             let file_name = entry.file_name().to_string_lossy().into_owned();
             let owner = file_name.strip_prefix(&prefix).and_then(|id| id.parse::<u32>().ok());
             if owner.is_some_and(|id| !Path::new("/proc").join(id.to_string()).exists()) {
-                // The folder of another user may not be deleted. Their next process deletes it.
+                // Deleting another user's folder may fail. That user's next process deletes it.
                 let _ = std::fs::remove_dir_all(entry.path());
             }
         }

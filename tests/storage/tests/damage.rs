@@ -1,5 +1,5 @@
-//! Damages or deletes every kind of file of a directory. Afterwards either all data is there, or an error
-//! says which file is damaged, and where.
+//! Damages or deletes every kind of file in a directory. Afterwards either all data is intact, or
+//! an error says which file is damaged, and where.
 //!
 //! `LIBRAFT_DAMAGES=20000` sets the number of trials, and `LIBRAFT_SEED=7` chooses them.
 
@@ -88,8 +88,8 @@ struct Victim {
     file: PathBuf,
 }
 
-/// Two states of one load: closed, and as a process leaves it that is killed while it is busy. None if there
-/// was no moment with all kinds of files.
+/// Two states of one load: cleanly closed, and killed while busy. `None` if there was no moment
+/// with all kinds of files.
 fn victims(recorder: &Recorder, directory: &Path, number: usize, seed: u64) -> Option<[Victim; 2]> {
     let path = |name: &str| directory.join(format!("{name}-{number}"));
     let (root, notes, trace) = (path("node"), path("sent"), path("trace"));
@@ -216,8 +216,8 @@ impl Victim {
         let path = self.choose(random);
         let mut tree = self.tree.clone();
         let length = tree.0[path].as_ref().expect("it is a file").len() as u64;
-        // The log opens without a snapshot. Only a replica would notice that one is missing, and no replica
-        // runs here.
+        // The log opens without a snapshot. Only a replica would detect that one is missing, and no
+        // replica runs here.
         let may_delete = kind_of(path) != "manifest";
         let damage = loop {
             match Damage::draw(length, random) {
@@ -253,8 +253,8 @@ impl Victim {
         }
     }
 
-    /// The last position that was durable before the last barrier. That barrier may have written several
-    /// batches.
+    /// The last position that was durable before the last barrier. That barrier may have written
+    /// several batches.
     fn before_last_barrier(&self) -> Option<u64> {
         let durable = durable(&self.notes);
         let last = durable.last()?;
@@ -267,7 +267,7 @@ impl Victim {
 struct Outcomes {
     recovered: u64,
     named: u64,
-    /// The very last batch of a busy node was taken for a torn write.
+    /// The very last batch of a busy node was mistaken for a torn write.
     windows: u64,
 }
 
@@ -277,15 +277,15 @@ impl Outcomes {
             Verdict::Good { .. } => self.recovered += 1,
             Verdict::Refused { code, message } => {
                 let names_file = message.contains(path);
-                // If an identity is missing, the error names its folder, because the disk of that folder may
-                // not be mounted.
+                // If an identity is missing, the error names its folder, because the disk of that
+                // folder may not be mounted.
                 let is_foreign = code == "WrongIdentity" && kind_of(path).ends_with("identity");
                 let folders = [" log directory ", " snapshot directory "];
                 if is_foreign && folders.iter().any(|folder| message.contains(folder)) {
                     self.named += 1;
                     return Ok(());
                 }
-                // In sled, a place is a position in sled's log, or an entry.
+                // In sled, a location is a position in sled's log, or an entry.
                 let places = ["offset", " bytes", "position", "entry", "row", "missing"];
                 let names_place = places.iter().any(|place| message.contains(place));
                 if code != "Corrupted" || !names_file || !names_place {

@@ -1,7 +1,8 @@
-//! Writes many times as much as a log holds. The disk space, the memory and the time to open the log must not
-//! grow.
+//! Writes many times the capacity of a log. The disk space, the memory and the time to open the
+//! log must not grow.
 //!
-//! `LIBRAFT_ENDURANCE_MIB=51200` sets how much is written. `target/endurance.png` shows the measurements.
+//! `LIBRAFT_ENDURANCE_MIB=51200` sets how much is written. `target/endurance.png` shows
+//! the measurements.
 
 use std::path::Path;
 use std::process::Command;
@@ -15,11 +16,10 @@ use libraft_tests::process::Process;
 const WRITTEN_MIB: u64 = 2048;
 const SAMPLES: u64 = 64;
 const MIB: u64 = 1 << 20;
-/// Buffers of the journal, sled's index and buffers (twice while a new generation is made), and the buffers
-/// of a move.
+/// Buffers of the journal, sled's index and buffers (twice while a new generation is made), and the
+/// buffers of a move.
 const MEMORY_BYTES_MAX: u64 = 640 * MIB;
-/// Opening reads what is in the journal and the checkpoint. Even a busy machine needs no longer than this for
-/// it.
+/// Opening reads the journal and the checkpoint. Even a busy host needs no longer than this.
 const OPEN_MS_MAX: u64 = 30_000;
 const TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -43,7 +43,7 @@ fn what_is_written_through_a_log_leaves_directory_memory_and_opening_as_they_wer
     }
     let last = samples.last().expect("there are samples");
     println!("{} MiB written: {last:?}", last.written_bytes / MIB);
-    // Otherwise the test shows nothing.
+    // Otherwise the test proves nothing.
     assert!(last.live_bytes >= LIVE_BYTES, "the log never held what it should");
     assert!(last.checkpoint_bytes > LIVE_BYTES / 4, "sled had nothing to do");
     assert!(samples.iter().any(|sample| sample.open_ms > 0), "it was never opened again");

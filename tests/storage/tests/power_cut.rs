@@ -1,6 +1,7 @@
 //! Simulates power cuts at thousands of moments of a load on the real file system.
 //!
-//! `LIBRAFT_POWER_CUTS=50000` sets the number of states to check, and `LIBRAFT_SEED=7` chooses them.
+//! `LIBRAFT_POWER_CUTS=50000` sets the number of states to check, and
+//! `LIBRAFT_SEED=7` chooses them.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -20,8 +21,8 @@ use libraft_tests::random::Random;
 /// `make test-power-cuts` checks other states, and more of them.
 const STATES: usize = 500;
 const STEPS: u64 = 1500;
-/// The segment size of each recording. Each one starts from a state that a power cut left in the previous
-/// one.
+/// The segment size of each recording. Each one starts from a state that a power cut left in
+/// the previous one.
 const SEGMENT_BYTES: [u64; 4] = [64 << 10, 128 << 10, 256 << 10, 1 << 20];
 
 /// The files of further failures are not kept.
@@ -74,7 +75,7 @@ struct Recording {
     image: Image,
     operations: Vec<Operation>,
     notes: Vec<Note>,
-    /// The file with the notes, for the processes that check.
+    /// The file with the notes, for the checker processes.
     file: PathBuf,
 }
 
@@ -169,7 +170,7 @@ fn keep_failures(directory: &Path, verdicts: &[(Task, Verdict)]) -> Vec<String> 
     texts
 }
 
-/// What happened in the recordings. If too little happened, the test would mean nothing.
+/// Event counts of the recordings. With too few events, the test would prove nothing.
 #[derive(Debug, Default)]
 struct Counts {
     records: usize,
@@ -244,8 +245,8 @@ impl Counts {
             && self.snapshots > 50
             && self.segments_reused > 60
             && self.writes_to_sled > 150
-            // How much sled grows depends on when its threads write, not on the seed. So there may be two
-            // renewals or many.
+            // How much sled grows depends on when its threads write, not on the seed. So there may
+            // be two renewals or many.
             && self.renewals > 0
             && self.syncs > 1000;
         assert!(enough, "too little happened: {self:?}");

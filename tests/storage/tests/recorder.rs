@@ -1,4 +1,5 @@
-//! Checks that the recorder misses nothing: it must record the same calls of a load that strace sees.
+//! Checks that the recorder misses nothing: it must record the same calls of a load
+//! that strace sees.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,7 +11,7 @@ use libraft_tests::fresh_directory;
 
 const STEPS: &str = "600";
 const SEGMENT_BYTES: &str = "131072";
-/// All calls that could change a file or a name. The recorder makes the calls by their numbers, so strace
+/// All calls that could change a file or a name. The recorder issues raw system calls, so strace
 /// sees exactly those that the program requested.
 const CALLS: &str = "write,pwrite64,writev,pwritev,pwritev2,sendfile,splice,copy_file_range,\
     io_uring_setup,fsync,fdatasync,sync_file_range,syncfs,sync,msync,rename,renameat,renameat2,\
@@ -48,8 +49,8 @@ fn the_recorder_sees_every_call_that_changes_something() {
     let _ = std::fs::remove_dir_all(&directory);
 }
 
-/// How many calls of each kind there were, how many bytes were written, and which files were created. strace
-/// cannot tell which of several opens created a file.
+/// How many calls of each kind there were, how many bytes were written, and which files were
+/// created. strace cannot tell which of several opens created a file.
 fn kept_by_recorder(operations: &[Operation]) -> Counts {
     let mut counts = Counts::new();
     let mut created = Counts::new();

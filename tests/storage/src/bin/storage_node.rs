@@ -1,14 +1,14 @@
 //! A separate process for the tests of the log.
 //!
-//! `load <root> <notes> <segment bytes> <seed> <steps>`: works on the directory `root`, and writes
-//! notes of what it does.
+//! `load <root> <notes> <segment bytes> <seed> <steps>`: runs a workload on the directory `root`,
+//! and writes notes of its operations.
 //!
-//! `check`: for each line `<root> <notes> <count> <segment bytes> <segments> <seed>` on its input, compares
-//! `root` with the first `count` notes, and prints `good <position> <snapshots>`, `refused <code> <message>`,
-//! `lost <position>` or `wrong <what>`.
+//! `check`: for each line `<root> <notes> <count> <segment bytes> <segments>
+//! <seed>` on its input, compares `root` with the first `count` notes, and prints `good <position>
+//! <snapshots>`, `refused <code> <message>`, `lost <position>` or `wrong <what>`.
 //!
-//! `endure <root> <bytes> <samples>`: writes this many bytes through a log, and prints a line of numbers
-//! after each part: the fields of `endurance::Sample`.
+//! `endure <root> <bytes> <samples>`: writes this many bytes through a log, and prints a line of
+//! numbers after each part: the fields of `endurance::Sample`.
 
 use std::collections::HashMap;
 use std::fs::{self, File};
