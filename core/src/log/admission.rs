@@ -5,11 +5,11 @@ use super::maintenance::READY_SEGMENTS_MAX;
 use super::Log;
 use crate::types::error::{Code, Error};
 
-/// An entry of the largest size, with its header. The journal may always grow by this much, however small its
-/// segments are. Otherwise such an entry might never be admitted.
+/// The maximum size of an entry with its header. The journal may always grow by this much, however
+/// small its segments are. Otherwise such an entry might never be admitted.
 const APPEND_BYTES_MAX: u64 = 40 << 20;
 
-/// Whether a log takes entries now.
+/// Whether a log currently accepts entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Admission {
     #[default]
@@ -39,11 +39,11 @@ impl Admission {
 }
 
 impl Log {
-    /// Whether there is room for another `bytes` bytes of entries. Ask *before* raft-rs sees a proposal or an
-    /// append, because nothing can be undone afterwards. Hard states and compactions are never refused: a
-    /// spare segment is kept for them.
+    /// Whether there is room for another `bytes` bytes of entries. Call this *before* raft-rs sees
+    /// a proposal or an append, because that cannot be undone. Hard states and compactions are
+    /// never refused: a spare segment is reserved for them.
     ///
-    /// This does not consider [`Log::failure`]: callers must not hear that the disk is full when it has failed.
+    /// This ignores [`Log::failure`], so that a failed disk is not reported as full.
     pub fn admission(&self, bytes: u64) -> Admission {
         // Every batch is padded to whole blocks, and every entry has a header of a few bytes.
         let wanted = bytes.saturating_add(bytes / 8).saturating_add(2 * BLOCK_BYTES as u64);
@@ -64,15 +64,15 @@ impl Log {
         self.admission(bytes) == Admission::Admitted
     }
 
-    /// Whether the disk has too little room to keep entries that a snapshot covers. There must be enough to move the whole journal
-    /// into sled, and to renew sled, which copies it.
+    /// Whether disk space is too low to retain entries that a snapshot covers. There must be enough
+    /// to move the whole journal into sled, and to renew sled, which copies it.
     pub fn is_space_scarce(&self) -> bool {
         let journal_bytes = self.segment_bytes * self.options.segments_max as u64;
         self.allocatable_bytes() < journal_bytes + self.maintenance.disk_bytes
     }
 
-    /// Bytes that the journal may still allocate. The free space on the disk limits them, and so does the
-    /// largest number of segments that the journal may have.
+    /// Bytes that the journal may still allocate, limited by free disk space and by the maximum
+    /// number of segments.
     pub(super) fn growth_bytes(&self) -> u64 {
         let segment_bytes = self.segment_bytes;
         let for_largest = APPEND_BYTES_MAX.div_ceil(segment_bytes) as usize;

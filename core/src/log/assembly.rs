@@ -1,4 +1,4 @@
-//! Puts records together from frames that are spread over several batches.
+//! Reassembles records whose frames are spread over several batches.
 
 use std::borrow::Cow;
 
@@ -36,8 +36,8 @@ pub(super) enum Assembled<'a> {
 }
 
 impl Assembly {
-    /// The position of the incomplete record, if there is one. A power cut may have kept the rest from being
-    /// written. The record after it then has the same position.
+    /// The position of the incomplete record, if any. If a power cut kept the rest from being
+    /// written, the next record reuses this position.
     pub fn partial_lsn(&self) -> Option<Lsn> {
         self.partial.as_ref().map(|partial| partial.lsn)
     }

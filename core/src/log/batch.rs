@@ -1,23 +1,23 @@
-//! A batch: frames that are written and synced together. One checksum covers them all, so recovery finds the
-//! whole batch or none of it.
+//! A batch: frames that are written and synced together. One checksum covers them all, so recovery
+//! finds the whole batch or none of it.
 
 use super::codec::{put_frame, Fields, FrameOf, FRAME_HEADER_BYTES};
 use super::summary::Summary;
 use super::Lsn;
 use crate::types::chain::{Chain, Place};
 
-/// Batches start at multiples of this, and are padded to whole blocks. So a write never touches a block that
-/// is already durable.
+/// Batches start at multiples of this, and are padded to whole blocks. So a write never touches a
+/// block that is already durable.
 pub(super) const BLOCK_BYTES: usize = 4096;
 pub(super) const BATCH_HEADER_BYTES: usize = 48;
 const MAGIC: u32 = u32::from_le_bytes(*b"RBAT");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BatchHeader {
-    /// The salt of the segment's current use. Batches left over from an earlier use have another one, and are
-    /// ignored.
+    /// The salt of the segment's current use. Stale batches from an earlier use have a different
+    /// salt, and are ignored.
     pub salt: u64,
-    /// Counts the batches of the journal, without gaps.
+    /// The batch's sequence number in the journal. There are no gaps.
     pub sequence: u64,
     /// The position of the first frame.
     pub first_lsn: Lsn,
@@ -44,7 +44,7 @@ impl Batch {
         Batch { bytes, frames: 0, first_lsn: 0, last_lsn: 0, summary: Summary::of_batch() }
     }
 
-    /// Empties it, and keeps its memory.
+    /// Empties the batch, keeping its allocation.
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.bytes.copied().resize(BATCH_HEADER_BYTES, 0);
@@ -52,8 +52,8 @@ impl Batch {
         self.summary.clear();
     }
 
-    /// Adds a frame; `payload` writes its content. It must copy everything except the data of entries,
-    /// because the summary is made from the first piece of the payload alone.
+    /// Adds a frame; `payload` writes its content. It must copy everything except the data of
+    /// entries, because the summary is made from the first piece of the payload alone.
     pub fn put(&mut self, of: FrameOf, payload: impl FnOnce(&mut Chain)) {
         let start = self.bytes.end();
         put_frame(&mut self.bytes, of, payload);
@@ -67,7 +67,7 @@ impl Batch {
         self.last_lsn = lsn;
     }
 
-    /// Adds the frames of a batch that was filled later.
+    /// Appends the frames of a later batch.
     pub fn extend(&mut self, later: &Batch) {
         self.bytes.append(&later.bytes, BATCH_HEADER_BYTES);
         self.summary.add(&later.summary);
@@ -77,8 +77,8 @@ impl Batch {
 }
 
 impl BatchHeader {
-    /// Completes a batch: writes the header into the room at the start of `chain`, and pads the end to whole
-    /// blocks.
+    /// Completes a batch: writes the header into the space reserved at the start of `chain`, and
+    /// pads the end to whole blocks.
     pub fn seal(&self, chain: &mut Chain) {
         debug_assert_eq!(chain.len(), BATCH_HEADER_BYTES + self.length as usize);
         let mut header = [0; BATCH_HEADER_BYTES];
@@ -98,8 +98,8 @@ impl BatchHeader {
         copied.resize(copied.len() + filling, 0);
     }
 
-    /// The header that `bytes` begins with, if it looks like one. It may still be damaged: see
-    /// [`is_intact`].
+    /// Parses the header at the start of `bytes`, if it has the magic number. The batch may still
+    /// be damaged: see [`is_intact`].
     pub fn parse(bytes: &[u8]) -> Option<BatchHeader> {
         let mut fields = Fields(bytes);
         if fields.u32()? != MAGIC {
@@ -121,13 +121,13 @@ impl BatchHeader {
         BATCH_HEADER_BYTES + self.length as usize
     }
 
-    /// The bytes that the batch takes in its segment, with the padding.
+    /// The size of the batch in its segment, including the padding.
     pub fn block_bytes(&self) -> u64 {
         (self.total_bytes() as u64).next_multiple_of(BLOCK_BYTES as u64)
     }
 }
 
-/// Whether the checksum of `bytes` (header and frames, without the padding) is right.
+/// Whether the checksum of `bytes` (header and frames, without the padding) matches.
 pub(super) fn is_intact(bytes: &[u8]) -> bool {
     bytes.len() >= BATCH_HEADER_BYTES && crc32c::crc32c(&bytes[8..]).to_le_bytes() == bytes[4..8]
 }

@@ -1,5 +1,4 @@
-//! The store that the journal is checkpointed into: ordered keys with values, changed in atomic
-//! batches.
+//! The store that the journal is checkpointed into: an ordered key-value store with atomic batches.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,23 +14,25 @@ use crate::types::error::{Error, Result};
 use crate::types::ids::Index;
 use raft::eraftpb::Entry;
 
-/// No value is larger, so that sled never puts one into a file of its own.
+/// Limit on the size of a value, so that sled never stores one in a separate file.
 const VALUE_BYTES_MAX: usize = 64 << 10;
 
 /// An ordered store of small values. **Threads**: all methods from any thread; `apply` and `sync`
 /// from one at a time.
 pub(super) trait CheckpointStore: Send + Sync {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>>;
-    /// Calls `visit` with the keys from `low` to `high` (both included), ascending, until it
-    /// answers `false` or fails.
+    /// Calls `visit` with the keys from `low` to `high` inclusive, in ascending order, until it
+    /// returns `false` or fails.
     fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()>;
-    /// Makes all changes or, if there is a power cut before `sync`, none of them.
+    /// Applies the changes atomically. A power cut before `sync` may lose them, but
+    /// only as a whole.
     fn apply(&self, changes: Changes) -> Result<()>;
     /// Makes everything applied durable.
     fn sync(&self) -> Result<()>;
-    /// Bytes that the store takes on the disk.
+    /// The size of the store on disk in bytes.
     fn disk_bytes(&self) -> Result<u64>;
-    /// Closes the store and releases its files. It can be opened again when this returns. Later calls fail.
+    /// Closes the store and releases its files. It can be opened again when this returns.
+    /// Later calls fail.
     fn close(&self) -> Result<()>;
     /// For messages.
     fn display(&self) -> String;
@@ -39,20 +40,22 @@ pub(super) trait CheckpointStore: Send + Sync {
 
 pub(super) type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool> + 'a;
 
-/// Where checkpoint stores are kept, each known by its generation.
+/// Holds the checkpoint stores, each identified by its generation.
 pub(super) trait CheckpointFolder: Send + Sync {
     /// The generations that exist, in ascending order.
     fn generations(&self) -> Result<Vec<u64>>;
     /// Opens a generation, or creates it.
     fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>>;
     fn delete(&self, generation: u64) -> Result<()>;
-    /// Bytes that must be free on the disk, in addition to the data, before anything is written to a store.
+    /// Bytes that must be free on the disk, in addition to the data, before anything is
+    /// written to a store.
     fn spare_bytes(&self) -> u64;
     /// For messages.
     fn display(&self) -> String;
 }
 
-/// Changes of a store: a value to put, or `None` to delete. The last one for a key counts.
+/// A batch of changes to a store: a value to put, or `None` to delete. The last change
+/// to a key wins.
 #[derive(Default)]
 pub(super) struct Changes {
     pub values: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
@@ -71,7 +74,7 @@ impl Changes {
     }
 }
 
-/// The store in use. It is replaced when a new generation is made.
+/// The store in use. It is replaced when a new generation is created.
 pub(super) struct Checkpoint {
     store: RwLock<Arc<dyn CheckpointStore>>,
 }
@@ -98,16 +101,15 @@ const STATE_BYTES: usize = 40;
 const GROUP_TAG: u8 = 1;
 const ENTRIES_TAG: u8 = 2;
 
-/// How far the journal is checkpointed into the store, and sums that reveal lost rows.
+/// How far the journal has been checkpointed into the store, and checksums that detect lost rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct CheckpointState {
-    /// Everything that is still needed of the records up to here is in the store.
+    /// The store holds all live data from the records up to this position.
     pub checkpointed_lsn: Lsn,
     pub next_log_id: LogId,
-    /// The approximate size in bytes of all keys and values, without this one.
+    /// The approximate size in bytes of all keys and values, excluding this row.
     pub live_bytes: u64,
-    /// The number of group rows, and the exclusive or of their checksums. They reveal a store that has lost a
-    /// row, or holds an old one.
+    /// The number of group rows, and the XOR of their checksums. They detect a lost or stale row.
     pub rows: u64,
     pub rows_crc: u64,
 }
@@ -152,7 +154,7 @@ pub(super) fn group_key(log_id: LogId) -> Vec<u8> {
     key
 }
 
-/// What a group row adds to [`CheckpointState::rows_crc`].
+/// A group row's contribution to [`CheckpointState::rows_crc`].
 pub(super) fn row_crc(log_id: LogId, row: &[u8]) -> u64 {
     let crc = crc32c::crc32c(&log_id.to_le_bytes());
     u64::from(crc32c::crc32c_append(crc, row))
@@ -165,9 +167,9 @@ pub(super) fn log_id_in(key: &[u8]) -> Option<LogId> {
     (*tag == GROUP_TAG).then(|| LogId::from_be_bytes(bytes))
 }
 
-/// Keys sort by descending first index. So a forward scan that starts at an index finds the chunk that holds
-/// it first. (A backward scan would need no such keys, but sled's code for it adds a constant of 1 MiB to the
-/// library.)
+/// Keys sort by descending first index, so a forward scan from an index first finds the chunk that
+/// contains it. (A backward scan would avoid the inverted keys, but sled's code for it adds a 1 MiB
+/// constant to the library.)
 fn chunk_key(log_id: LogId, first: Index, part: u32) -> Vec<u8> {
     let mut key = Vec::with_capacity(21);
     key.push(ENTRIES_TAG);
@@ -182,7 +184,7 @@ fn first_in(key: &[u8]) -> Option<Index> {
     Some(!Index::from_be_bytes(bytes))
 }
 
-/// Puts a chunk: entries of one term with consecutive indexes, in as many values as it takes.
+/// Writes a chunk (consecutive entries of one term), split into as many values as needed.
 pub(super) fn put_chunk(changes: &mut Changes, log_id: LogId, entries: &[Entry]) {
     let Some(first) = entries.first() else { return };
     let mut chain = Chain::from(vec![0; 4]);
@@ -195,8 +197,8 @@ pub(super) fn put_chunk(changes: &mut Changes, log_id: LogId, entries: &[Entry])
     }
 }
 
-/// The chunk that begins at `index` or, failing that, the last one that begins before: its first
-/// index and its entries as [`put_entries`] wrote them. `None` if there is none.
+/// Returns the last chunk that begins at or before `index`: its first index, and its entries as
+/// encoded by [`put_entries`]. `None` if there is none.
 pub(super) fn chunk_at(
     store: &dyn CheckpointStore,
     log_id: LogId,
@@ -224,8 +226,7 @@ pub(super) fn chunk_at(
     }
 }
 
-/// Deletes the chunks of a group that begin at `low` or later and before `high`; returns the bytes
-/// they took.
+/// Deletes the chunks of a group whose first index is in `low..high`. Returns the bytes freed.
 pub(super) fn delete_chunks(
     store: &dyn CheckpointStore,
     changes: &mut Changes,
@@ -246,8 +247,8 @@ pub(super) fn delete_chunks(
     Ok(bytes)
 }
 
-/// Deletes the chunks of a group whose entries are all compacted away, and returns the bytes they took. A
-/// chunk that also holds later entries stays.
+/// Deletes the chunks of a group whose entries are all compacted, and returns the bytes freed. A
+/// chunk that also holds later entries is kept.
 pub(super) fn compact_chunks(
     store: &dyn CheckpointStore,
     changes: &mut Changes,
@@ -266,8 +267,8 @@ pub(super) fn compact_chunks(
     delete_chunks(store, changes, log_id, 0, if is_empty { border + 1 } else { border })
 }
 
-/// Deletes the entries of a group from `from` on, even if that is in the middle of a chunk, and returns the
-/// bytes they took.
+/// Deletes the entries of a group starting at `from`, even in the middle of a chunk. Returns
+/// the bytes freed.
 pub(super) fn truncate_chunks(
     store: &dyn CheckpointStore,
     changes: &mut Changes,

@@ -1,4 +1,4 @@
-//! Moves what is still needed of the oldest segment into the checkpoint.
+//! Moves the live data of the oldest segment into the checkpoint.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,13 +25,14 @@ const CHUNK_BYTES: usize = 56 << 10;
 /// Changes are applied in atomic batches of about this size.
 const CHANGES_BYTES: usize = 512 << 10;
 
-/// What to move into the checkpoint. Entries that later records overwrote or compacted are left out, so the
-/// plan must not run before those records are durable.
+/// What to move into the checkpoint. Entries that later records overwrote or compacted are left
+/// out, so the plan must not run before those records are durable.
 pub(super) struct CheckpointPlan {
-    /// All live segments. The first one is to be moved; the others may hold the rest of its last record.
+    /// All live segments. The first is the one to move; the others may hold the rest of
+    /// its last record.
     pub segments: Vec<LiveSegment>,
-    /// For each group, the records that hold needed entries, as (position, first index, last index),
-    /// ascending.
+    /// For each group, the records that hold needed entries, as (position, first index, last
+    /// index), ascending.
     pub needed: BTreeMap<LogId, Vec<(Lsn, Index, Index)>>,
     /// The plan may run when everything up to this position is durable.
     pub durable_from: Lsn,
@@ -66,8 +67,8 @@ impl CheckpointPlan {
         Ok(checkpointer.state)
     }
 
-    /// Takes the records from the summary in memory. Returns `false`, and takes nothing, if the file must be
-    /// read.
+    /// Processes the records from the in-memory summary. Returns `false`, without processing any,
+    /// if the file must be read instead.
     fn take_summary(&self, checkpointer: &mut Checkpointer<'_>) -> Result<bool> {
         let Some(oldest) = self.segments.first().filter(|_| self.needed.is_empty()) else {
             return Ok(false);
@@ -106,7 +107,8 @@ impl CheckpointPlan {
         Ok(())
     }
 
-    /// Takes a frame if its record is to be moved. Returns whether the frame completed a record.
+    /// Processes a frame if its record is to be moved. Returns whether the frame
+    /// completed a record.
     fn take_frame(
         &self,
         checkpointer: &mut Checkpointer<'_>,
@@ -130,19 +132,19 @@ struct Checkpointer<'a> {
     state: CheckpointState,
     changes: Changes,
     groups: BTreeMap<LogId, CheckpointedGroup>,
-    /// Entries that wait for their chunk to be full.
+    /// Entries buffered until their chunk is full.
     chunks: BTreeMap<LogId, Chunk>,
     chunk_bytes: usize,
 }
 
 struct CheckpointedGroup {
-    /// As of the last record taken; `None` if the group was removed.
+    /// As of the last record processed; `None` if the group was removed.
     state: Option<RecoveredGroup>,
-    /// What the group's row in the store adds to `rows_crc`; `None` if it has no row.
+    /// The stored row's contribution to `rows_crc`; `None` if the group has no row.
     stored_crc: Option<u64>,
     stored_bytes: u64,
     is_changed: bool,
-    /// The changes that are not applied yet delete the entries in the store from this index on.
+    /// The pending changes delete the stored entries starting at this index.
     cut: Index,
 }
 
@@ -212,9 +214,9 @@ impl Checkpointer<'_> {
         last_before: Index,
     ) -> Option<Result<()>> {
         let log_id = record.log_id;
-        // Only the store has to be truncated: no record of the plan overwrites entries that the plan needs.
-        // Entries that a waiting change already deletes are left alone. A second truncation would start from
-        // what the store still has, and would bring back what the first one deleted.
+        // Only the store has to be truncated: no record in the plan overwrites entries that the
+        // plan needs. Skip entries that a pending change already deletes. A second truncation would
+        // start from the store's contents, and would resurrect what the first one deleted.
         let overwrites = header.first <= last_before && header.first < self.group(log_id).cut;
         if overwrites && !is_on(Bug::KeepTruncatedInTheCheckpoint) {
             self.group(log_id).cut = header.first;
@@ -348,7 +350,7 @@ pub(super) fn copy(
     })?;
     new.apply(changes)?;
     new.sync()?;
-    // This row comes last: a store without it counts as incomplete.
+    // Write this row last: a store without it is treated as incomplete.
     let mut changes = Changes::default();
     changes.put(STATE_KEY.to_vec(), state.encode());
     new.apply(changes)?;

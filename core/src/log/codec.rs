@@ -12,8 +12,8 @@ use crate::types::ids::{GroupId, Index, Term, Uuid, NUMBER_LIMIT};
 pub(super) const FRAME_HEADER_BYTES: usize = 26;
 /// The header of a payload that holds entries: first index, term and count.
 pub(super) const ENTRIES_HEADER_BYTES: usize = 20;
-/// Entries are cut into frames of about this size, so that a reader never reads much more than it
-/// wants.
+/// Entries are split into frames of about this size, so that a reader never reads much more
+/// than it needs.
 const ENTRIES_FRAME_BYTES: usize = 256 << 10;
 
 /// The kind of record in a frame. The numbers are written to disk, so they must never change.
@@ -29,13 +29,14 @@ pub(super) enum Kind {
     Restored = 7,
     Created = 8,
     Removed = 9,
-    /// An empty record, written when the node is idle and when it closes. Damage to an earlier batch can then
-    /// not pass for a torn write.
+    /// An empty record, written when the node is idle and when it closes. Damage to an earlier
+    /// batch can then not be mistaken for a torn write.
     Seal = 10,
     Restoring = 11,
 }
 
-/// Which part of its record a frame holds. The numbers are written to disk, so they must never change.
+/// Which part of its record a frame holds. The numbers are written to disk, so they must
+/// never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Part {
@@ -84,7 +85,7 @@ impl EntriesHeader {
     }
 }
 
-/// What the header of a frame says, apart from checksum and length.
+/// The fields of a frame header, except for checksum and length.
 pub(super) type FrameOf = (Lsn, LogId, Kind, Part);
 
 /// Appends a frame to `buffer`; `payload` writes its content.
@@ -109,8 +110,8 @@ pub(super) fn put_frame(
     buffer.overwrite(start, &header);
 }
 
-/// The length in bytes, header included, of the frame at the start of `bytes`. `None` if `bytes` end before
-/// the frame does.
+/// The length in bytes, header included, of the frame at the start of `bytes`. `None` if `bytes`
+/// end before the frame does.
 pub(super) fn frame_length(bytes: &[u8]) -> Option<usize> {
     let length = bytes.get(4..8)?.try_into().ok()?;
     let length = (u32::from_le_bytes(length) as usize).checked_add(FRAME_HEADER_BYTES)?;
@@ -167,8 +168,8 @@ pub(super) fn frames(mut bytes: &[u8]) -> impl Iterator<Item = Option<(&[u8], Fr
 /// A buffer grows by doubling up to this size.
 const GROWN_BYTES: usize = 1 << 20;
 
-/// How many of `entries` go into one frame. They have the same term and consecutive indexes, and are not too
-/// large together.
+/// How many of `entries` go into one frame. They must have the same term and consecutive indexes,
+/// and stay within the size limit.
 pub(super) fn frame_of_entries(entries: &[Entry]) -> usize {
     let Some(first) = entries.first() else { return 0 };
     let mut bytes = 0;
@@ -182,8 +183,8 @@ pub(super) fn frame_of_entries(entries: &[Entry]) -> usize {
     entries.len()
 }
 
-/// Makes room for `bytes` more. A large buffer grows by a quarter instead of doubling, because above
-/// `BUFFER_BYTES_MAX` it is freed after each barrier instead of being reused.
+/// Makes room for `bytes` more. A large buffer grows by a quarter instead of doubling, because
+/// above `BUFFER_BYTES_MAX` it is freed after each barrier instead of being reused.
 fn reserve(buffer: &mut Vec<u8>, bytes: usize) {
     let (capacity, needed) = (buffer.capacity(), buffer.len() + bytes);
     if needed > capacity && capacity > GROWN_BYTES {
@@ -193,8 +194,8 @@ fn reserve(buffer: &mut Vec<u8>, bytes: usize) {
     }
 }
 
-/// Writes entries of one term with consecutive indexes. Headers are copied into the chain, the data of large
-/// entries is shared.
+/// Writes entries of one term with consecutive indexes. Headers are copied into the chain, the data
+/// of large entries is shared.
 pub(super) fn put_entries(chain: &mut Chain, entries: &[Entry]) {
     let Some(first) = entries.first() else { return };
     let copied = |bytes: &Bytes| Some(bytes.len()).filter(|length| *length < SHARED_BYTES_MIN);
@@ -224,9 +225,9 @@ pub(super) fn entries_header(payload: &[u8]) -> Option<EntriesHeader> {
     valid.then_some(header)
 }
 
-/// Calls `take` with the entries of `payload` from `low` to `high` (both included) until it answers
-/// `false`. The data of an entry is a slice of `payload`, not a copy. `None` if the payload is
-/// damaged.
+/// Calls `take` with the entries of `payload` from `low` to `high` inclusive, until it
+/// returns `false`. The data of an entry is a slice of `payload`, not a copy. `None` if the
+/// payload is damaged.
 pub(super) fn take_entries(
     payload: &Bytes,
     low: Index,
@@ -378,7 +379,7 @@ pub(super) fn put_varint(buffer: &mut Vec<u8>, mut value: u64) {
     buffer.push(value as u8);
 }
 
-/// Takes little-endian fields off the front of a slice.
+/// Reads little-endian fields from the front of a slice.
 pub(super) struct Fields<'a>(pub &'a [u8]);
 
 impl<'a> Fields<'a> {

@@ -1,6 +1,6 @@
-//! A checkpoint store over the [`Disk`] trait. All of it is in memory, and every sync writes it as one file.
-//! It is for small stores, and for tests and simulations, where sled cannot run because it needs the real
-//! file system.
+//! A checkpoint store on the [`Disk`] trait. It is held in memory, and every sync writes it out as
+//! one file. It is for small stores, and for tests and simulations, where sled cannot run because
+//! it needs the real file system.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

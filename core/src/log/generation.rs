@@ -7,7 +7,8 @@ use super::segment::CheckpointMark;
 use super::Lsn;
 use crate::types::error::{Code, Error, Result};
 
-/// Opens the newest generation that holds everything the journal no longer has, and deletes the others.
+/// Opens the newest generation that holds everything the journal no longer has, and
+/// deletes the others.
 pub(super) fn open(
     folder: &dyn CheckpointFolder,
     mark: CheckpointMark,
@@ -36,8 +37,8 @@ pub(super) fn open(
     }
     let (generation, store, state) = match (chosen, failure) {
         (Some(chosen), _) => chosen,
-        // Nothing that was checkpointed is overwritten yet, so the journal still has everything. Start with
-        // an empty generation.
+        // No checkpointed segment has been overwritten yet, so the journal still has everything.
+        // Start with an empty generation.
         (None, _) if mark.checkpointed_lsn == 0 => {
             let generation = generations.last().map_or(1, |newest| newest + 1);
             let store = folder.open(generation)?;

@@ -1,4 +1,4 @@
-//! The index of a group: says where its entries lie. It is in memory, has one run per record, and is shared
+//! The in-memory index that locates a group's entries. It has one run per record, and is shared
 //! with the readers.
 
 use std::cmp::Ordering;
@@ -12,7 +12,7 @@ use super::Lsn;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::ids::Index;
 
-/// Where a record of entries lies.
+/// The location of a record of entries.
 #[derive(Clone)]
 pub(super) enum Location {
     /// In memory only: no barrier has written it yet.
@@ -40,8 +40,8 @@ impl Location {
     }
 }
 
-/// The entries from `first` to `last`, which lie in the record at `lsn`. The record may hold more: entries
-/// before `first` were compacted away, and entries after `last` were overwritten.
+/// The entries from `first` to `last`, stored in the record at `lsn`. The record may hold more:
+/// entries before `first` were compacted, and entries after `last` were overwritten.
 #[derive(Clone)]
 pub(super) struct Run {
     pub first: Index,
@@ -58,23 +58,23 @@ pub(super) struct GroupIndex {
 
 #[derive(Default)]
 pub(super) struct Runs {
-    /// The entry before the first one held.
+    /// The index before the first retained entry.
     compacted: Index,
-    /// The entries behind `compacted` and up to here are in the checkpoint; the runs follow without
-    /// a gap.
+    /// The entries after `compacted` and up to this index are in the checkpoint; the runs follow
+    /// without a gap.
     checkpointed: Index,
     /// In ascending order, by index and by position.
     runs: VecDeque<Run>,
 }
 
-/// Where an entry lies.
+/// The location of an entry.
 pub(super) enum Place {
     /// Compacted away, or never written. The log holds the entries from `first` to `last`.
     Nowhere {
         first: Index,
         last: Index,
     },
-    /// In the checkpoint, like the following ones up to `last`.
+    /// In the checkpoint, as are the following entries up to `last`.
     Checkpoint {
         last: Index,
     },
@@ -103,8 +103,8 @@ impl Runs {
         (self.compacted, self.checkpointed)
     }
 
-    /// Adds a record of entries, which replaces all entries from its first index on. Returns `false`, and
-    /// changes nothing, if it would leave a gap.
+    /// Adds a record of entries, which replaces all entries starting at its first index. Returns
+    /// `false`, and changes nothing, if it would leave a gap.
     #[must_use]
     pub fn append(&mut self, header: EntriesHeader, lsn: Lsn, location: Location) -> bool {
         let (first, last) = (header.first.max(self.compacted + 1), header.last());
@@ -118,7 +118,7 @@ impl Runs {
         true
     }
 
-    /// Removes the entries from `from` on.
+    /// Removes the entries starting at `from`.
     fn truncate(&mut self, from: Index) {
         while self.runs.back().is_some_and(|run| run.first >= from) {
             self.runs.pop_back();
@@ -129,8 +129,8 @@ impl Runs {
         }
     }
 
-    /// Removes the entries up to `index`. If `index` is beyond the last entry, the log is empty then and
-    /// continues after `index`.
+    /// Removes the entries up to `index`. If `index` is beyond the last entry, the log becomes
+    /// empty and continues after `index`.
     pub fn compact(&mut self, index: Index) {
         if index <= self.compacted {
             return;
@@ -145,21 +145,21 @@ impl Runs {
         self.checkpointed = self.checkpointed.max(index);
     }
 
-    /// Removes all entries. The log continues after `index`, which may be lower than its last index was.
+    /// Removes all entries. The log continues after `index`, which may be lower than its
+    /// previous last index.
     pub fn reset(&mut self, index: Index) {
         *self = Runs { compacted: index, checkpointed: index, runs: VecDeque::new() };
     }
 
-    /// Notes where the record at `lsn` was written, if any of its entries are still held.
+    /// Records where the record at `lsn` was written, if any of its entries are still retained.
     pub fn place(&mut self, lsn: Lsn, location: Location) {
         if let Some(position) = self.position_of_recent(lsn) {
             self.runs[position].location = location;
         }
     }
 
-    /// Finds the run of the record at `lsn`. It is close to the end, so the search starts there, in steps
-    /// that double. At every barrier, a binary search over all runs would touch memory that is not in the
-    /// cache.
+    /// Finds the run of the record at `lsn` by exponential search from the end, where it is
+    /// expected. A binary search over all runs would cause cache misses at every barrier.
     fn position_of_recent(&self, lsn: Lsn) -> Option<usize> {
         let mut end = self.runs.len();
         let mut start = end.saturating_sub(1);
@@ -191,8 +191,8 @@ impl Runs {
         Place::Run(self.runs[position].clone())
     }
 
-    /// The runs of the records up to `lsn`, each as (position, first index, last index), and their size in
-    /// bytes.
+    /// The runs of the records up to `lsn`, each as (position, first index, last index), and their
+    /// size in bytes.
     pub fn runs_up_to(&self, lsn: Lsn) -> (Vec<(Lsn, Index, Index)>, u64) {
         let held = || self.runs.iter().take_while(|run| run.lsn <= lsn);
         let bytes = held().map(|run| run.location.bytes()).sum();

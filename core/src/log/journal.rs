@@ -1,6 +1,6 @@
-//! The writer of the journal: puts batches into segments, one after the other.
+//! The journal writer, which appends batches to segments.
 //!
-//! A barrier is one write and one sync for everything that was appended before.
+//! A barrier is one write and one sync for everything appended before it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(super) struct Pending {
     pub batch: Batch,
     /// Whether one of the records must be synced now.
     pub must_sync: bool,
-    /// The records among them that hold entries, in ascending order.
+    /// The pending records that hold entries, in ascending order.
     pub runs: Vec<PendingRun>,
 }
 
@@ -37,7 +37,7 @@ impl Pending {
         Pending { batch: Batch::new(), must_sync: false, runs: Vec::new() }
     }
 
-    /// Empties it, and keeps its memory for the next barrier.
+    /// Clears the records, keeping the allocation for the next barrier.
     pub fn clear(&mut self) {
         self.batch.clear();
         self.must_sync = false;
@@ -71,17 +71,18 @@ impl Pending {
 #[derive(Clone)]
 pub(super) struct LiveSegment {
     pub segment: Arc<Segment>,
-    /// The offset behind its last batch.
+    /// The offset just past its last batch.
     pub end: u64,
     /// The last record that has a frame in this segment.
     pub last_lsn: Lsn,
 }
 
-/// Writes to the end of the journal. A barrier owns it while it runs, so there is only one writer at a time.
+/// Writes to the end of the journal. A barrier owns it while it runs, so there is only one
+/// writer at a time.
 pub(super) struct Writer {
     pub files: Arc<SegmentFiles>,
-    /// The segment in use. `None` after an opening: the first barrier then starts a new segment, because the
-    /// old one may end in a torn write.
+    /// The active segment. `None` after the log is opened: the first barrier starts a new segment,
+    /// because the old one may end in a torn write.
     pub active: Option<LiveSegment>,
     pub next_sequence: u64,
     pub next_batch: u64,
@@ -90,7 +91,7 @@ pub(super) struct Writer {
     /// Prepared files, in the order in which they will be used.
     pub ready: VecDeque<SegmentFile>,
     pub checkpoint: CheckpointMark,
-    /// The file that tells the next opening which segment is the newest.
+    /// The file from which recovery learns the newest segment.
     pub newest_file: NewestFile,
     pub newest: Newest,
     pub durable_lsn: Lsn,
@@ -98,12 +99,12 @@ pub(super) struct Writer {
     pub scratch: Batch,
 }
 
-/// What a barrier has done.
+/// The outcome of a barrier.
 #[derive(Default)]
 pub(super) struct Written {
-    /// Where the entries lie now, in the order of [`Pending::runs`].
+    /// The new locations of the entries, in the order of [`Pending::runs`].
     pub locations: Vec<Location>,
-    /// The segments written to, as they are now.
+    /// The updated state of the segments that were written to.
     pub segments: Vec<LiveSegment>,
     /// Nothing was written, because the disk is full.
     pub is_deferred: bool,
@@ -133,8 +134,8 @@ impl Barrier {
 }
 
 impl FinishedBarrier {
-    /// The position up to which everything is durable now. `None` if the barrier failed, or wrote nothing
-    /// because the disk is full.
+    /// The position up to which everything is durable now. `None` if the barrier failed, or wrote
+    /// nothing because the disk is full.
     pub fn durable_lsn(&self) -> Option<Lsn> {
         let written = self.result.as_ref().ok()?;
         (!written.is_deferred).then_some(self.pending.batch.last_lsn)
@@ -142,12 +143,13 @@ impl FinishedBarrier {
 }
 
 impl Writer {
-    /// Bytes that still fit into the segment in use.
+    /// Bytes left in the active segment.
     pub fn room(&self) -> u64 {
         self.active.as_ref().map_or(0, |active| active.segment.file.bytes - active.end)
     }
 
-    /// Writes and syncs what is pending: as one batch if it fits into the segment, in pieces otherwise.
+    /// Writes and syncs the pending records: as one batch if they fit into the segment, in
+    /// pieces otherwise.
     pub fn write(&mut self, pending: &mut Pending) -> Result<Written> {
         let bytes = (pending.batch.bytes.len() as u64).next_multiple_of(BLOCK_BYTES as u64);
         let mut written = Written::default();
@@ -185,8 +187,8 @@ impl Writer {
     fn provide(&mut self, bytes: u64) -> Result<()> {
         let head = (BLOCK_BYTES + BATCH_HEADER_BYTES) as u64;
         let one_is_enough = bytes + head <= self.segment_bytes;
-        // A frame that does not fit into the rest of a segment goes into the next one, so up to half of the
-        // space may stay empty.
+        // A frame that does not fit into the rest of a segment goes into the next one, so up to
+        // half of the space may stay empty.
         let needed = if one_is_enough { bytes } else { 2 * bytes + self.segment_bytes };
         while self.ready.iter().map(|file| file.bytes).sum::<u64>() < needed {
             // Maintenance has not prepared enough segments in time.
@@ -196,7 +198,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes one batch into the segment in use, which has room for it, and syncs it.
+    /// Writes one batch to the active segment, which has room for it, and syncs it.
     fn write_batch(&mut self, batch: &mut Batch, written: &mut Written) -> Result<()> {
         let Some(active) = &mut self.active else { return Err(no_segment()) };
         let header = BatchHeader {
@@ -224,8 +226,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Starts the next segment. The file `newest` names it first, durably, so that the next opening notices
-    /// if the segment is missing. The header of the segment is synced together with its first batch.
+    /// Starts the next segment. It is first recorded durably in the file `newest`, so that recovery
+    /// detects if it is missing. The segment's header is synced together with its first batch.
     fn activate(&mut self, written: &mut Written) -> Result<()> {
         let file = self.ready.pop_front().ok_or_else(no_segment)?;
         written.available_bytes = self.files.available_bytes().ok();
@@ -243,8 +245,9 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes what is pending into as many segments as it needs. Each batch is synced before the next one is
-    /// written. So an intact batch behind a bad one always means damage, never a torn write.
+    /// Writes the pending records across as many segments as needed. Each batch is synced
+    /// before the next is written, so an intact batch after a bad one always means damage,
+    /// never a torn write.
     fn write_in_pieces(&mut self, pending: &mut Pending, mut written: Written) -> Result<Written> {
         let mut piece = std::mem::replace(&mut self.scratch, Batch::new());
         piece.clear();
@@ -327,8 +330,8 @@ impl Writer {
     }
 }
 
-/// SplitMix64 of the seed, which is new at each opening, and of the sequence number, which is never used
-/// twice.
+/// SplitMix64 of the seed, which changes each time the log is opened, and the sequence number,
+/// which is never reused.
 fn salt(seed: u64, sequence: u64) -> u64 {
     if is_on(Bug::SameSaltAfterRecycling) {
         return 0;

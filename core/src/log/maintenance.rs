@@ -1,4 +1,4 @@
-//! Decides which maintenance job is due, and takes the results of jobs.
+//! Schedules maintenance jobs and processes their results.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,47 +11,49 @@ use super::{Log, Lsn, FIRST_BYTES};
 use crate::deliberate::{is_on, Bug};
 use crate::types::error::{Code, Error, Result};
 
-/// The number of segments to keep prepared: the next one, and a spare one for hard states and compactions.
+/// The number of segments to keep prepared: the next one, and a spare one for hard states
+/// and compactions.
 const READY_SEGMENTS: usize = 2;
-/// If more are prepared, they are deleted.
+/// Prepared segments beyond this number are deleted.
 pub(super) const READY_SEGMENTS_MAX: usize = 3;
-/// The checkpoint is renewed when it takes more on the disk than `CHECKPOINT_FACTOR` times its live bytes
+/// The checkpoint is renewed when its size on disk exceeds `CHECKPOINT_FACTOR` times its live bytes
 /// plus `CHECKPOINT_BYTES_MIN`.
 const CHECKPOINT_FACTOR: u64 = 3;
 const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
-/// What maintenance knows about the files of a log.
+/// The maintenance state of a log's files.
 pub(super) struct Maintenance {
     pub state: CheckpointState,
     pub generation: u64,
-    /// Bytes that the checkpoint takes on the disk.
+    /// The size of the checkpoint on disk in bytes.
     pub disk_bytes: u64,
     /// Free bytes on the disk, as last measured.
     pub available_bytes: u64,
-    /// Large buffers. The next job frees them, because that can take long.
+    /// Large buffers. The next job frees them, because freeing can be slow.
     pub garbage: Vec<Vec<u8>>,
     surplus: Vec<SegmentFile>,
     is_under_way: bool,
-    /// The next checkpoint, and the bytes of its entries. It waits until the records that it depends on are
-    /// durable.
+    /// The next checkpoint, and the size of its entries in bytes. It waits until the records that
+    /// it depends on are durable.
     plan: Option<(CheckpointPlan, u64)>,
     is_renewal_due: bool,
-    /// Space was freed for checkpointing the oldest segment. Until that is done, no other job may take the
-    /// space.
+    /// Space was freed for checkpointing the oldest segment. Until that is done, no other job may
+    /// use the space.
     is_checkpoint_next: bool,
-    /// The free bytes when something failed because the disk was full. It is not tried again until more are
-    /// free.
+    /// The free bytes at the time an operation failed on a full disk. It is not retried until
+    /// more are free.
     pub starved_at: Option<u64>,
-    /// The last job only measured the free space. The next call of `due` does not measure again, or a full
-    /// disk would be measured without a pause.
+    /// The last job only measured the free space. The next call to `due` does not measure again;
+    /// otherwise a full disk would be polled in a busy loop.
     was_measured: bool,
     /// The free space is to be measured, even if no other job is due.
     is_measure_due: bool,
-    /// Up to this size the checkpoint is not renewed: twice what it took after the last renewal.
+    /// The checkpoint is not renewed up to this size, which is twice its size after the
+    /// last renewal.
     disk_bytes_max: u64,
-    /// The bytes that the checkpoint may take in addition to a multiple of its live bytes.
+    /// The checkpoint's size allowance in bytes, on top of a multiple of its live bytes.
     disk_bytes_min: u64,
-    /// Checkpoints and renewals that failed since the last checkpoint that succeeded.
+    /// Failed checkpoints and renewals since the last successful checkpoint.
     failures: u32,
 }
 
@@ -88,7 +90,8 @@ impl Maintenance {
         self.is_renewal_due = true;
     }
 
-    /// Call it when less space is needed than before: what failed on a full disk may succeed now.
+    /// Call this when less space is needed than before: an operation that failed on a full disk
+    /// may now succeed.
     pub fn try_again(&mut self) {
         self.starved_at = None;
     }
@@ -112,12 +115,13 @@ impl Maintenance {
 }
 
 impl Log {
-    /// Returns the maintenance job that is due, if any. The caller runs it on a thread that may block, and
-    /// passes the result to `finish_maintenance`. At most one job is under way at a time.
+    /// Returns the maintenance job that is due, if any. The caller runs it on a thread that
+    /// may block, and passes the result to `finish_maintenance`. At most one job is in
+    /// progress at a time.
     ///
-    /// Call this after every barrier and every job, and once per tick. Without the ticks nothing would notice
-    /// that a full disk has space again. `idle` says that the node has nothing else to do. Then the journal
-    /// may be sealed, which takes a barrier: `wants_barrier` asks for it.
+    /// Call this after every barrier and every job, and once per tick, which detects that a full
+    /// disk has space again. `idle` means that the node has no other work. The journal may then be
+    /// sealed, which requests a barrier through `wants_barrier`.
     pub fn begin_maintenance(&mut self, idle: bool) -> Option<MaintenanceJob> {
         if self.maintenance.is_under_way || self.failed.is_some() {
             return None;
@@ -140,8 +144,8 @@ impl Log {
         })
     }
 
-    /// Makes a job due that measures the free space. A log that writes little has no other jobs for a long
-    /// time, and would not notice that something else fills its disk.
+    /// Schedules a job that measures the free space. A log that writes little has no other jobs for
+    /// a long time, and would not notice another program filling its disk.
     pub fn measure_free_space(&mut self) {
         self.maintenance.is_measure_due = true;
     }
@@ -154,7 +158,7 @@ impl Log {
         }
         self.is_deferred = false;
         if self.maintenance.is_checkpoint_next {
-            // The space that was freed is for this checkpoint. No other job may take it.
+            // The freed space is reserved for this checkpoint.
             if let Some(surplus) = self.surplus() {
                 return Some(surplus);
             }
@@ -214,8 +218,8 @@ impl Log {
         }
         let durable_lsn = self.durable_lsn;
         if self.maintenance.plan.as_ref().is_some_and(|(plan, _)| plan.durable_from > durable_lsn) {
-            // Ask for a barrier here. Entries may be refused until this checkpoint is done, so none may come
-            // that would cause one.
+            // Request a barrier here. Entries may be refused until this checkpoint is done, so no
+            // append may arrive to trigger one.
             self.pending.must_sync |= !self.pending.is_empty();
         }
         self.maintenance.plan.take_if(|(plan, _)| {
@@ -237,11 +241,11 @@ impl Log {
         (CheckpointPlan { segments, needed, durable_from: self.appended_lsn }, bytes)
     }
 
-    /// Takes the result of a job. **Errors**: `StorageFailed`, which is final, as in
-    /// `finish_barrier`. A full disk is no error: the job becomes due again.
+    /// Processes the result of a job. **Errors**: `StorageFailed`, which is permanent, as in
+    /// `finish_barrier`. A full disk is not an error: the job becomes due again.
     pub fn finish_maintenance(&mut self, finished: FinishedMaintenance) -> Result<()> {
         self.maintenance.is_under_way = false;
-        // If the free space cannot be measured, the disk counts as full.
+        // If the free space cannot be measured, treat the disk as full.
         self.maintenance.available_bytes = finished.available_bytes.unwrap_or(0);
         match finished.done {
             Done::Prepared(Ok(file)) => self.add_ready(file),
@@ -263,7 +267,7 @@ impl Log {
             }
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
             Done::Renewed(_, Err(error)) => return self.retry_checkpoint(error),
-            // Delete a prepared file to make room, then try the checkpoint again.
+            // Delete a prepared file to make room, then retry the checkpoint.
             Done::NoRoom => {
                 self.maintenance.is_checkpoint_next = self.give_back_one();
                 if !self.maintenance.is_checkpoint_next {
@@ -298,12 +302,13 @@ impl Log {
         self.size_next_segment();
     }
 
-    /// After a failed checkpoint the store is renewed, and the checkpoint is tried again. The third failure
-    /// is final; `StorageFailed` is final at once. A full disk does not count as a failure.
+    /// After a failed checkpoint, the store is renewed and the checkpoint retried. The
+    /// third failure is permanent, as is the first `StorageFailed`. A full disk does not
+    /// count as a failure.
     fn retry_checkpoint(&mut self, error: Error) -> Result<()> {
         if error.code == Code::NoSpace {
-            // sled keeps returning the first error that it met. So once the disk was full, only a new
-            // database works.
+            // sled keeps returning its first error, so only a new database works after the
+            // disk was full.
             self.maintenance.is_renewal_due = true;
             self.maintenance.starve();
             return Ok(());

@@ -1,4 +1,4 @@
-//! Maintenance jobs: everything that may block, except the barriers.
+//! Maintenance jobs: all blocking work except barriers.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ pub struct MaintenanceJob {
     pub(super) files: Arc<SegmentFiles>,
     pub(super) checkpoint: Arc<Checkpoint>,
     pub(super) folder: Arc<dyn CheckpointFolder>,
-    /// Large buffers. They are freed here, because that can take long.
+    /// Large buffers. They are freed here, because freeing can be slow.
     pub(super) garbage: Vec<Vec<u8>>,
 }
 
@@ -25,11 +25,11 @@ pub struct FinishedMaintenance {
 }
 
 pub(super) enum Work {
-    /// Make a file for a segment.
+    /// Create a segment file.
     Prepare { bytes: u64 },
-    /// Move the oldest segment into the checkpoint, where its entries may take this many bytes.
+    /// Move the oldest segment into the checkpoint, where its entries may need this many bytes.
     Checkpoint(CheckpointPlan, u64),
-    /// Copy the checkpoint into a new generation, and use that one.
+    /// Copy the checkpoint into a new generation, and switch to it.
     Renew { generation: u64 },
     /// Delete files that are not needed.
     Delete(Vec<SegmentFile>),
@@ -41,9 +41,9 @@ pub(super) enum Done {
     Prepared(Result<SegmentFile>),
     Checkpointed(CheckpointPlan, Result<Checkpointed>),
     Renewed(u64, Result<Checkpointed>),
-    /// The disk has no room for the job, so nothing was begun.
+    /// The disk has no room for the job, so it was not started.
     NoRoom,
-    /// The files are deleted, as far as that was possible.
+    /// The files were deleted, on a best-effort basis.
     Deleted,
     Measured,
 }
@@ -51,7 +51,7 @@ pub(super) enum Done {
 #[derive(Clone, Copy)]
 pub(super) struct Checkpointed {
     pub state: CheckpointState,
-    /// Bytes that the checkpoint takes on the disk.
+    /// The size of the checkpoint on disk in bytes.
     pub disk_bytes: u64,
 }
 
@@ -79,7 +79,7 @@ impl MaintenanceJob {
                 }
             }
             Work::Delete(surplus) => {
-                // A file that cannot be deleted is found again at the next opening.
+                // A file that cannot be deleted is found again when the log is next opened.
                 let _ = surplus.iter().try_for_each(|file| files.delete(file));
                 Done::Deleted
             }
@@ -93,15 +93,15 @@ fn checkpointed(checkpoint: &Checkpoint, state: CheckpointState) -> Result<Check
     Ok(Checkpointed { state, disk_bytes: checkpoint.store().disk_bytes()? })
 }
 
-/// Whether there is room to write `bytes` into the checkpoint. Ask before sled writes, because sled can hang
-/// for ever on a full disk.
+/// Whether there is room to write `bytes` into the checkpoint. Check before sled writes, because
+/// sled can hang forever on a full disk.
 fn has_space(files: &SegmentFiles, folder: &dyn CheckpointFolder, bytes: u64) -> Result<bool> {
     Ok(space_for(bytes, folder.spare_bytes()) <= files.available_bytes()?)
 }
 
-/// The free space that is needed to checkpoint `bytes` of entries. Without entries little is written, so half
-/// of the spare space is enough. If all of it were needed, a small disk could stay full for ever: its
-/// segments would hold no entries any more, and still could not be recycled.
+/// The free space needed to checkpoint `bytes` of entries. Without entries little is written, so
+/// half of the spare space is enough. Requiring all of it could keep a small disk full forever: its
+/// segments would hold no live entries, and still could not be recycled.
 fn space_for(bytes: u64, spare_bytes: u64) -> u64 {
     match bytes {
         0 => spare_bytes / 2,
@@ -109,8 +109,8 @@ fn space_for(bytes: u64, spare_bytes: u64) -> u64 {
     }
 }
 
-/// Copies what can be read of the checkpoint into a new generation, and switches to that. `None` if there is
-/// no room for it.
+/// Copies the checkpoint's keys and values into a new generation, and switches to it. `None` if
+/// there is no room for it.
 fn renew(
     checkpoint: &Checkpoint,
     files: &SegmentFiles,
@@ -132,15 +132,16 @@ fn renew(
     let checkpointed = match copied {
         Ok(checkpointed) => checkpointed,
         Err(error) => {
-            // Free the space. If this fails too, the next attempt or the next opening does it.
+            // Free the space. If this fails too, the next attempt or the next recovery does it.
             let _ = new.close().and_then(|()| folder.delete(generation));
             return Err(error);
         }
     };
-    // A reader that still uses the old generation gets an error, and its next attempt reads from the new one.
+    // A reader that still uses the old generation gets an error, and its next attempt reads
+    // from the new one.
     checkpoint.replace(new);
-    // The new generation is complete and in use. If the old one cannot be closed or deleted now, the next
-    // opening deletes it.
+    // The new generation is complete and in use. If the old one cannot be closed or deleted now,
+    // the next recovery deletes it.
     let _ = old.close().and_then(|()| folder.delete(generation - 1));
     Ok(Some(checkpointed))
 }

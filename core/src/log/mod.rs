@@ -1,9 +1,9 @@
-//! The log of a node: a journal, and behind it sled as the store that the journal is checkpointed into.
+//! The log of a node: a journal that is checkpointed into sled.
 //!
-//! One [`Log`] holds every group of a node. Appending only writes to memory. A [`Barrier`] then makes
-//! everything appended so far durable, with one write and one sync for all groups. Nothing here starts a
-//! thread: the owner of the log runs the barriers (`Log::begin_barrier`, `Barrier::run`,
-//! `Log::finish_barrier`) and the [`MaintenanceJob`]s, on any thread it likes.
+//! One [`Log`] holds every group of a node. Appending only writes to memory. A [`Barrier`] then
+//! makes everything appended so far durable, with one write and one sync for all groups. This
+//! module starts no threads: the owner of the log runs the barriers (`Log::begin_barrier`,
+//! `Barrier::run`, `Log::finish_barrier`) and the [`MaintenanceJob`]s on threads of its choice.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -56,21 +56,22 @@ use reader::Reader;
 use segment::{CheckpointMark, SegmentFile, SegmentFiles};
 use sled_checkpoint::SledCheckpoints;
 
-/// A position in the sequence of all records of a node (log sequence number). It only grows; 0 is before the
-/// first record.
+/// A position in the sequence of all records of a node (log sequence number). It increases
+/// monotonically; 0 is before the first record.
 pub type Lsn = u64;
 
-/// Records that need no sync of their own wait for the next barrier. If more bytes than this are waiting,
-/// they ask for one.
+/// Records that need no sync of their own wait for the next barrier. More pending bytes than
+/// this trigger one.
 const UNSYNCED_BYTES_MAX: u64 = 1 << 20;
 /// A larger buffer is freed after its barrier instead of being reused.
 const BUFFER_BYTES_MAX: usize = 16 << 20;
 
 const SEGMENT_BYTES_MIN: u64 = 64 << 10;
-/// The size of the first segment of a fresh journal. It is small because `Log::open` waits while it is filled
-/// with zeros. Later segments grow with the journal, so that a node that writes little takes little space.
+/// The size of the first segment of a fresh journal. It is small because `Log::open` waits while it
+/// is zero-filled. Later segments grow with the journal, so that a node that writes little uses
+/// little space.
 const FIRST_BYTES: u64 = 8 << 20;
-/// A new log needs at least this much space: a disk of 64 MiB, minus what its file system takes.
+/// The minimum space for a new log: a 64 MiB disk, minus file system overhead.
 const DISK_BYTES_MIN: u64 = 56 << 20;
 
 /// The settings of a [`Log`].
@@ -80,13 +81,13 @@ pub struct LogOptions {
     pub segment_bytes: u64,
     /// When more segments than this are in use, the oldest one is moved into sled and recycled.
     pub segments_max: usize,
-    /// Bytes that must stay free on the disk; below it, proposals and appends are not admitted.
+    /// Bytes that must stay free on the disk. With less, proposals and appends are not admitted.
     pub free_bytes_min: u64,
-    /// A random number, different at each opening. The salts that mark the batches of this opening are
-    /// derived from it. The default comes from the system.
+    /// A random number, different each time the log is opened, from which the batch salts are
+    /// derived. The default comes from the operating system.
     pub salt_seed: u64,
-    /// The folder for sled, on the real file system. `None` is for tests and simulations: then the whole
-    /// checkpoint is in memory, and is written to files on the log's own disk.
+    /// The folder for sled, on the real file system. `None` is for tests and simulations: then the
+    /// whole checkpoint is in memory, and is written to files on the log's own disk.
     pub checkpoint_directory: Option<PathBuf>,
 }
 
@@ -97,8 +98,8 @@ impl Default for LogOptions {
             segment_bytes: 64 << 20,
             segments_max: 4,
             free_bytes_min: 64 << 20,
-            // If the system has no random numbers, the seed is 0. The salts of a journal still differ,
-            // because each also depends on its segment's sequence number.
+            // If the system cannot provide a random number, the seed is 0. The salts of a journal
+            // still differ, because each also depends on its segment's sequence number.
             salt_seed: getrandom::u64().unwrap_or_default(),
             checkpoint_directory: None,
         }
@@ -106,8 +107,8 @@ impl Default for LogOptions {
 }
 
 impl LogOptions {
-    /// Adapts the sizes to a disk on which the log may take `bytes` in all: several segments fit, and at
-    /// least `moving_bytes` stay free for moving entries into sled.
+    /// Adapts the sizes to a disk on which the log may use `bytes` in total, so that several
+    /// segments fit and at least `moving_bytes` stay free for moving entries into sled.
     fn fitted(mut self, bytes: u64, moving_bytes: u64) -> LogOptions {
         self.segment_bytes = self.segment_bytes.min(bytes / 16).max(SEGMENT_BYTES_MIN);
         self.segment_bytes = self.segment_bytes.next_multiple_of(BLOCK_BYTES as u64);
@@ -126,8 +127,8 @@ impl LogOptions {
 
 /// The journal of one node, and its checkpoint.
 ///
-/// **Threads**: the owner may use it from any thread, one at a time. Its methods do no I/O, except `open` and
-/// `close`. Barriers, jobs and readers may run on other threads at the same time.
+/// **Threads**: the owner may use it from any thread, one at a time. Its methods do no I/O, except
+/// `open` and `close`. Barriers, jobs and readers may run concurrently on other threads.
 pub struct Log {
     options: LogOptions,
     /// The size of the next segment.
@@ -138,30 +139,31 @@ pub struct Log {
     appended_lsn: Lsn,
     durable_lsn: Lsn,
     pending: Pending,
-    /// A second buffer, for records that are appended during a barrier. `None` while a barrier is under way.
+    /// A second buffer, for records appended during a barrier. `None` while a barrier
+    /// is in progress.
     spare: Option<Pending>,
-    /// `None` while a barrier has it.
+    /// `None` while a barrier owns it.
     writer: Option<Writer>,
     barrier_bytes: u64,
-    /// Bytes that still fit into the segment in use.
+    /// Bytes left in the active segment.
     room: u64,
     ready: VecDeque<SegmentFile>,
     /// The size of all prepared segments, including those that a barrier has taken.
     ready_bytes: u64,
-    /// Oldest first. The last one is the segment in use or, if nothing was written since the opening, the one
-    /// that was in use before.
+    /// Oldest first. The last one is the active segment or, if nothing was written since the log
+    /// was opened, the previously active one.
     live: VecDeque<LiveSegment>,
     files: Arc<SegmentFiles>,
     folder: Arc<dyn CheckpointFolder>,
     checkpoint: Arc<Checkpoint>,
     maintenance: Maintenance,
     is_sealed: bool,
-    /// The last barrier found no space on the disk. No other barrier begins until there is more.
+    /// The last barrier found the disk full. No other barrier starts until space is freed.
     is_deferred: bool,
     failed: Option<Error>,
 }
 
-/// The state of a log, in numbers.
+/// The status counters of a log.
 #[derive(Clone, Debug, Default)]
 pub struct LogStatus {
     pub appended_lsn: Lsn,
@@ -175,18 +177,16 @@ pub struct LogStatus {
     pub free_bytes: u64,
 }
 
-/// Reads the entries of one group from the disk, from any thread, while the log is being appended
-/// to.
+/// Reads the entries of one group from disk, on any thread and concurrently with appends.
 pub trait EntryReader: Send + Sync {
-    /// Returns the entries from `low` up to, but not including, `high`: as many as fit into `max_bytes`, but
-    /// at least one. The error has code `Internal` if the log does not hold `low` (it was compacted away, or
-    /// is not written yet).
+    /// Returns the entries in `low..high`: as many as fit into `max_bytes`, but at least one.
+    /// Fails with `Internal` if the log does not hold `low`, because it was compacted or is
+    /// not written yet.
     fn read(&self, low: Index, high: Index, max_bytes: u64) -> Result<Vec<Entry>>;
 }
 
 impl Log {
-    /// Opens the log below the root of `disk` (creating it if the folder is empty) and recovers
-    /// what it holds.
+    /// Opens and recovers the log under the root of `disk`, or creates it if the folder is empty.
     ///
     /// **Errors**: `Corrupted` with file and offset; `NewerFormat`; `Io`; `NoSpace`;
     /// `PermissionDenied`.
@@ -278,7 +278,8 @@ impl Log {
         log_id
     }
 
-    /// Removes the log of a group. This is durable after the next barrier; maintenance frees the space later.
+    /// Removes the log of a group. This is durable after the next barrier; maintenance frees
+    /// the space later.
     pub fn remove_group(&mut self, log_id: LogId) {
         if let Some(group) = self.groups.remove(&log_id) {
             let mut runs = group.lock();
@@ -289,8 +290,9 @@ impl Log {
         }
     }
 
-    /// Removes the log of a group. With a `tombstone`, an empty log with that meta record takes its place, and is
-    /// returned. This is durable after the next barrier. A crash in that barrier may leave both logs: see [`Log::keep_oldest`].
+    /// Removes the log of a group. With a `tombstone`, replaces it with an empty log that has that
+    /// meta record, and returns the new log. This is durable after the next barrier. A crash during
+    /// that barrier may leave both logs: see [`Log::keep_oldest`].
     pub fn forget_group(
         &mut self,
         group: &RecoveredGroup,
@@ -305,8 +307,8 @@ impl Log {
         remains
     }
 
-    /// Undoes a [`Log::forget_group`] that a crash has interrupted: of several logs of one group, only the oldest is kept. `groups`
-    /// are those that [`Log::open`] has returned.
+    /// Rolls back a [`Log::forget_group`] that a crash interrupted: if a group has several logs,
+    /// only the oldest is kept. `groups` is the result of [`Log::open`].
     pub fn keep_oldest(&mut self, groups: &mut Vec<RecoveredGroup>) {
         let mut seen = BTreeSet::new();
         groups.retain(|group| {
@@ -318,12 +320,12 @@ impl Log {
         });
     }
 
-    /// Appends a record in memory, and returns its position. The record is durable once a barrier has covered
-    /// that position. Without `must_sync` (for a hard state that only moves the commit index) it does not ask
-    /// for a barrier, but waits for the next one.
+    /// Appends a record in memory, and returns its position. The record is durable once a barrier
+    /// has covered that position. Without `must_sync` (for a hard state that only advances the
+    /// commit index), it waits for the next barrier instead of requesting one.
     ///
-    /// Entries must not leave a gap after the last one held. A gap is a bug in the caller: the log fails with
-    /// `Internal` before any of these entries reaches the disk.
+    /// Entries must not leave a gap after the log's last entry. A gap is a bug in the caller: the
+    /// log fails with `Internal` before any of these entries reaches the disk.
     pub fn append(&mut self, log_id: LogId, record: Record, must_sync: bool) -> Lsn {
         let Some(group) = self.groups.get(&log_id).map(Arc::clone) else {
             self.fail(Code::Internal, format!("log {log_id} does not exist"));
@@ -351,7 +353,7 @@ impl Log {
         self.appended_lsn
     }
 
-    /// Forgets, in memory only, which entries a log has. Its next entry then leaves a gap.
+    /// Clears a log's in-memory index, so that its next entry leaves a gap.
     #[cfg(feature = "injected-faults")]
     pub fn inject_gap(&self, log_id: LogId) {
         if let Some(group) = self.groups.get(&log_id) {
@@ -403,15 +405,15 @@ impl Log {
         self.failed.clone()
     }
 
-    /// Whether a record waits that must be synced, and a barrier can begin now.
+    /// Whether a pending record must be synced, and a barrier can start now.
     pub fn wants_barrier(&self) -> bool {
         let is_ready = self.writer.is_some() && !self.is_deferred && self.failed.is_none();
         self.pending.must_sync && is_ready
     }
 
-    /// Takes everything that was appended since the last barrier. The caller runs the barrier, on any thread,
-    /// and passes the result to `finish_barrier`. Returns `None` if a barrier is under way, if nothing was
-    /// appended, if the disk is full, or if the log has failed.
+    /// Takes everything appended since the last barrier. The caller runs the barrier, on any
+    /// thread, and passes the result to `finish_barrier`. Returns `None` if a barrier is in
+    /// progress, nothing was appended, the disk is full, or the log has failed.
     pub fn begin_barrier(&mut self) -> Option<Barrier> {
         if self.pending.is_empty() || self.is_deferred || self.failed.is_some() {
             return None;
@@ -430,11 +432,13 @@ impl Log {
         Some(Barrier { writer, pending })
     }
 
-    /// Takes the result of a barrier, and returns the position up to which everything is durable.
+    /// Processes the result of a barrier, and returns the position up to which
+    /// everything is durable.
     ///
-    /// **Errors**: `StorageFailed`, which is final: the log refuses all further work. A full disk is not an
-    /// error. Admission keeps enough space free, but another program may take it. Then the records stay in
-    /// memory, the position does not advance, and `wants_barrier` is false until there is space again.
+    /// **Errors**: `StorageFailed`, which is permanent: the log refuses all further work. A full
+    /// disk is not an error. Admission keeps enough space free, but another program may use it up.
+    /// The records then stay in memory, the position does not advance, and `wants_barrier` is false
+    /// until there is space again.
     pub fn finish_barrier(&mut self, finished: FinishedBarrier) -> Result<Lsn> {
         let FinishedBarrier { mut writer, mut pending, result } = finished;
         self.room = writer.room();
@@ -490,10 +494,10 @@ impl Log {
         self.segment_bytes = used.clamp(most.min(FIRST_BYTES), most);
     }
 
-    /// After this many bytes of new log a group should take a snapshot and compact. This is at most a quarter
-    /// of the journal, so that the new entries, the ones retained for slow followers, and what other groups
-    /// write meanwhile fit into it. What does not fit goes into sled, which needs about as much memory as the
-    /// data it holds.
+    /// After this many bytes of new log, a group should take a snapshot and compact. This is at
+    /// most a quarter of the journal, which must hold the new entries, those retained for slow
+    /// followers, and the writes of other groups. The overflow goes into sled, which needs about as
+    /// much memory as the data it holds.
     pub fn compact_after_bytes(&self) -> u64 {
         let journal_bytes = self.options.segment_bytes * self.options.segments_max as u64;
         (self.capacity_bytes / 8).min(journal_bytes / 4).max(1)
@@ -511,7 +515,7 @@ impl Log {
         }
     }
 
-    /// Takes the log out of service, for good.
+    /// Takes the log out of service permanently.
     fn fail(&mut self, code: Code, cause: String) {
         if self.failed.is_none() {
             let message = format!(
@@ -521,8 +525,8 @@ impl Log {
         }
     }
 
-    /// Returns a reader for the entries of a group. It finds only entries that a barrier has written, and
-    /// returns an `Internal` error for others.
+    /// Returns a reader for the entries of a group. It finds only entries that a barrier has
+    /// written, and returns an `Internal` error for others.
     pub fn reader(&self, log_id: LogId) -> Arc<dyn EntryReader> {
         let nothing = || Arc::new(GroupIndex::new(log_id, 0, 0));
         let group = self.groups.get(&log_id).map_or_else(nothing, Arc::clone);
@@ -542,11 +546,12 @@ impl Log {
         }
     }
 
-    /// Writes what is still in memory, seals the journal and closes sled. The directory can be opened again
-    /// when this returns. Finish all barriers and jobs first: if a barrier is still under way, nothing can be
-    /// written.
+    /// Writes the pending records, seals the journal and closes sled. The directory can be reopened
+    /// when this returns. Finish all barriers and jobs first: nothing can be written while a
+    /// barrier is in progress.
     ///
-    /// **Errors**: `NoSpace` if the disk has no room for the last records; those of a barrier.
+    /// **Errors**: `NoSpace` if the disk has no room for the last records; any error
+    /// from a barrier.
     pub fn close(mut self) -> Result<()> {
         let appended_lsn = self.appended_lsn;
         if !self.is_sealed {

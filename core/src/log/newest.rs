@@ -1,5 +1,5 @@
-//! The file `newest`, which names the newest segment. If another segment is missing, the gap before the next
-//! one shows it. If the newest one is missing, only this file shows it.
+//! The file `newest`, which names the newest segment. The loss of any other segment leaves a gap
+//! before the next one; the loss of the newest can only be detected through this file.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ const FILE: &str = "newest";
 const NEW_FILE: &str = "newest.new";
 const MAGIC: &[u8; 8] = b"LRNEWEST";
 const FORMAT: u32 = 1;
-/// The content lies within one sector, so that a power cut leaves the old content or the new.
+/// The content fits in one sector, so that a power cut leaves either the old content or the new.
 const SECTOR_BYTES: usize = 512;
 
 /// The newest segment. If its file does not exist, it was lost.
@@ -60,16 +60,16 @@ impl Newest {
     }
 }
 
-/// The open file. It is written once per segment, before the segment's first batch. It never grows, so
-/// writing it works on a full disk too.
+/// The open file. It is written once per segment, before the segment's first batch. It never grows,
+/// so writing it works on a full disk too.
 pub(super) struct NewestFile {
     file: Arc<dyn File>,
     display: String,
 }
 
 impl NewestFile {
-    /// Reads the file. `None` if it is missing or damaged. Then a missing newest segment is not noticed, but
-    /// that takes damage to two files at once.
+    /// Reads the file. `None` if it is missing or damaged. A missing newest segment then goes
+    /// undetected, but that requires damage to two files at once.
     pub fn read(disk: &dyn Disk) -> Result<Option<Newest>> {
         let path = path(FILE);
         let display = disk.display(&path);
@@ -83,8 +83,8 @@ impl NewestFile {
         Newest::decode(&sector[..count], &display)
     }
 
-    /// Opens the file, or creates it if it is missing or has the wrong length, and durably writes `newest`
-    /// into it.
+    /// Opens the file, or creates it if it is missing or has the wrong length, and durably writes
+    /// `newest` into it.
     pub fn open(disk: &dyn Disk, newest: Newest) -> Result<NewestFile> {
         let (path, new) = (path(FILE), path(NEW_FILE));
         let display = disk.display(&path);
@@ -96,7 +96,7 @@ impl NewestFile {
                 }
             }
             if disk.exists(&new)? {
-                // The process ended while it was creating this file.
+                // The process died while creating this file.
                 disk.delete(&new)?;
             }
             let file = disk.open(&new, OpenMode::CreateNew)?;
@@ -107,8 +107,8 @@ impl NewestFile {
             disk.rename(&new, &path)?;
             Ok(file)
         };
-        // The process that created the file may have died before its name was durable. So sync the folder
-        // every time.
+        // The process that created the file may have died before its name was durable, so always
+        // sync the folder.
         let made = make().and_then(|file| disk.sync_dir(Path::new(JOURNAL_FOLDER)).map(|()| file));
         let file = made.map_err(|error| Error::from_io("create", &display, &error))?;
         let opened = NewestFile { file, display };
@@ -116,7 +116,7 @@ impl NewestFile {
         Ok(opened)
     }
 
-    /// Names another segment, durably.
+    /// Durably records a new newest segment.
     pub fn write(&self, newest: Newest) -> Result<()> {
         let result = self.file.write_at(&newest.encode(), 0).and_then(|()| self.file.sync());
         result.map_err(|error| Error::from_io("write", &self.display, &error))

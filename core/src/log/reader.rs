@@ -12,10 +12,10 @@ use super::EntryReader;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Index;
 
-/// What an entry counts towards `max_bytes`, in addition to its data and context.
+/// Per-entry overhead that counts towards `max_bytes`, in addition to data and context.
 const ENTRY_OVERHEAD_BYTES: u64 = 16;
-/// How often a failed read is repeated. A segment may be recycled while it is read. The index then already
-/// says where its entries are now, and another segment is not recycled so soon.
+/// How many times a failed read is retried. A segment may be recycled during a read. By then the
+/// index has the new location of its entries, and another segment is not recycled so soon.
 const ATTEMPTS_MAX: usize = 4;
 
 pub(super) struct Reader {
@@ -68,8 +68,8 @@ impl EntryReader for Reader {
 }
 
 impl Reader {
-    /// Collects entries from `next` to `last`, as far as they lie in the same record or chunk. It collects at
-    /// least one, unless `collected` is full.
+    /// Collects the entries from `next` to `last` that are in the same record or chunk as `next`.
+    /// Collects at least one, unless `collected` is full.
     fn read_from(&self, next: Index, last: Index, collected: &mut Collected) -> Result<()> {
         let place = self.group.lock().find(next);
         match place {
@@ -122,8 +122,8 @@ impl Reader {
         }
     }
 
-    /// Reads the payload of a frame, and checks that the frame still belongs to the run: the segment may have
-    /// been recycled.
+    /// Reads the payload of a frame, and checks that the frame still belongs to the run: the
+    /// segment may have been recycled.
     fn read_frame(&self, run: &Run, at: &FrameAt) -> Result<Bytes> {
         let mut bytes = vec![0; at.length as usize];
         let count = at.segment.file.read(&mut bytes, u64::from(at.offset))?;

@@ -1,31 +1,32 @@
-//! The records of the journal, as plain data. The replica makes them, and the log stores them.
+//! The records of the journal, as plain data. The replica produces them, and the log stores them.
 
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
 use crate::types::ids::{GroupId, Index, Term, Uuid};
 
-/// Identifies the log of a group on this node. An id is never reused, so a group that is removed and created
-/// again inherits nothing.
+/// Identifies the log of a group on this node. An id is never reused, so a group that is removed
+/// and created again inherits nothing.
 pub type LogId = u64;
 
-/// The term and the vote, which a replica must never forget (section 5.1 of the Raft paper), and the commit
-/// index as a hint.
+/// The term and the vote, which a replica must never forget (section 5.1 of the Raft paper), and
+/// the commit index as a hint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HardState {
     pub term: Term,
     /// The raft id voted for in `term`, or 0.
     pub vote: u64,
-    /// The commit index. It may be lower than the real one, because a change of it alone is never synced.
+    /// The commit index. It may be stale, because a change to it alone does not trigger a sync.
     pub commit: Index,
 }
 
-/// One durable change of one group. Records of a group take effect in the order in which they were
-/// appended. A crash may keep any prefix of those that are not durable yet, also within one barrier: so each prefix must be a
-/// state from which the replica can start safely.
+/// One durable change to one group. A group's records take effect in the order in which they were
+/// appended. A crash may preserve any prefix of the records that are not yet durable, even within
+/// one barrier, so the replica must be able to restart safely from every prefix.
 #[derive(Clone, Debug)]
 pub enum Record {
-    /// Entries with consecutive indexes. They replace everything that the group had from the first index on.
+    /// Entries with consecutive indexes. They replace all of the group's entries starting at
+    /// the first index.
     Entries(Vec<Entry>),
     HardState(HardState),
     /// The membership (encoded by the replica) as of `index`.
@@ -33,17 +34,17 @@ pub enum Record {
         index: Index,
         membership: Bytes,
     },
-    /// Who this replica is and how far the group's formation got: raft id, the formation's UUID,
-    /// the incarnations of the initial members (encoded by the replica).
+    /// The replica's identity and the progress of the group's formation: raft id, the formation's
+    /// UUID, and the incarnations of the initial members (encoded by the replica).
     Meta(Bytes),
     /// Entries up to `index`, which has `term`, are no longer needed.
     Compact {
         index: Index,
         term: Term,
     },
-    /// The log was replaced by a snapshot: it is empty and starts behind `index`. Until `Restored`
-    /// with the same id follows, the state machine must be restored from that snapshot at every
-    /// start.
+    /// The log was replaced by a snapshot: it is empty and starts after `index`. Until a
+    /// `Restored` with the same id follows, the state machine must be restored from that snapshot
+    /// at every start.
     Reset {
         index: Index,
         term: Term,
@@ -55,8 +56,9 @@ pub enum Record {
     Restored {
         snapshot: Uuid,
     },
-    /// The state machine is being restored from a snapshot that ends at `index`, and the log stays as it is.
-    /// As after a `Reset`, the restore is repeated at every start until `Restored` follows.
+    /// The state machine is being restored from a snapshot that ends at `index`, and the log
+    /// is unchanged. As after a `Reset`, the restore is repeated at every start until
+    /// `Restored` follows.
     Restoring {
         snapshot: Uuid,
         index: Index,
@@ -74,13 +76,13 @@ pub struct RecoveredGroup {
     pub membership_index: Index,
     pub membership: Bytes,
     pub meta: Bytes,
-    /// The entry before the first one held: (0, 0) for a log that was never compacted or reset.
+    /// The entry before the first retained one: (0, 0) for a log that was never compacted or reset.
     pub compacted_index: Index,
     pub compacted_term: Term,
-    /// The last entry held; equal to the compacted index if there is none.
+    /// The last entry's index; equal to the compacted index if the log is empty.
     pub last_index: Index,
-    /// `(term, first index with it)`, ascending, for the entries held.
+    /// `(term, first index of that term)` for the retained entries, in ascending order.
     pub terms: Vec<(Term, Index)>,
-    /// A `Reset` or `Restoring` that no `Restored` followed: (snapshot, index).
+    /// A `Reset` or `Restoring` not yet followed by `Restored`: (snapshot, index).
     pub unrestored: Option<(Uuid, Index)>,
 }

@@ -1,4 +1,4 @@
-//! Recovers a log when it is opened: loads the checkpoint, then replays what the journal has beyond it.
+//! Recovers a log when it is opened: loads the checkpoint, then replays the later journal records.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub(super) struct Recovered {
     pub indexes: BTreeMap<LogId, Arc<GroupIndex>>,
     /// Oldest first.
     pub live: VecDeque<LiveSegment>,
-    /// Files that hold nothing that is still needed.
+    /// Files that hold no live records.
     pub free: Vec<SegmentFile>,
     pub next_sequence: u64,
     pub next_batch: u64,
@@ -43,8 +43,8 @@ pub(super) struct Recovered {
     pub state: CheckpointState,
 }
 
-/// Recovers a log. This completes or undoes a change that a crash interrupted, and makes durable what was
-/// found.
+/// Recovers a log. This completes or rolls back a change that a crash interrupted, and makes the
+/// recovered state durable.
 pub(super) fn recover(disk: Arc<dyn Disk>, folder: &dyn CheckpointFolder) -> Result<Recovered> {
     let (files, found) = SegmentFiles::open(disk)?;
     let numbers: BTreeSet<u64> = found.iter().map(|file| file.number).collect();
@@ -85,9 +85,9 @@ pub(super) fn recover(disk: Arc<dyn Disk>, folder: &dyn CheckpointFolder) -> Res
     Ok(recovered)
 }
 
-/// Fails if the newest segment is missing. No other segment follows it, so only the file `newest` can tell.
-/// The process may have ended after that file named a segment and before the segment was used. Then the
-/// segment's file exists, and this is no error.
+/// Fails if the newest segment is missing. No segment follows it, so only the file `newest` can
+/// reveal that. The process may have died after recording a segment there and before using it. The
+/// segment's file exists in that case, which is not an error.
 fn require_newest(
     files: &SegmentFiles,
     segments: &[Arc<Segment>],
@@ -131,7 +131,8 @@ impl Recovered {
         Ok(())
     }
 
-    /// Replays the segments that hold records beyond the checkpoint, and finds out which files are free.
+    /// Replays the segments that hold records beyond the checkpoint, and finds out which
+    /// files are free.
     fn replay(&mut self, segments: Vec<Arc<Segment>>, unreadable: Vec<SegmentFile>) -> Result<()> {
         let start = self.first_needed(&segments)?;
         let mut replay = Replay {
@@ -164,9 +165,9 @@ impl Recovered {
         Ok(())
     }
 
-    /// Makes the last batch durable. If its writer was killed before the sync, or the sync failed, the batch
-    /// may be only in the page cache. It must be written again: after a failed sync the system takes the
-    /// pages for written, so another sync alone would do nothing.
+    /// Makes the last batch durable. If its writer was killed before the sync, or the sync failed,
+    /// the batch may exist only in the page cache. It must be rewritten: after a failed sync the
+    /// kernel marks the pages clean, so another sync alone would do nothing.
     fn settle_tail(&self, replay: &Replay) -> Result<()> {
         let (Some(live), Some(begin)) = (self.live.back(), replay.last_batch) else {
             return Ok(());
@@ -179,8 +180,8 @@ impl Recovered {
         file.sync()
     }
 
-    /// Finds the cause of a gap in the journal. If a file with an unreadable header holds the missing batch,
-    /// the error names that file.
+    /// Finds the cause of a gap in the journal. If a file with an unreadable header holds the
+    /// missing batch, the error names that file.
     fn blame_header(&self, unreadable: &[SegmentFile], gap: Error) -> Error {
         let holds_next = |file: &&SegmentFile| {
             let found = Scanner::new(file).find(None, self.next_batch);
@@ -192,16 +193,16 @@ impl Recovered {
         }
     }
 
-    /// Whether the file that was in use before this segment is missing. That alone is no damage: the file may
-    /// have been deleted when it was no longer needed.
+    /// Whether the file that was active before this segment is missing. That alone is not damage:
+    /// the file may have been deleted when it was no longer needed.
     fn is_missing_before(&self, segment: &Segment) -> bool {
         let previous = segment.header.previous;
         previous != 0 && !self.numbers.contains(&previous)
     }
 
-    /// The error if the records before a segment are neither in the journal nor in the checkpoint. Either
-    /// their file is missing, or it was deleted after they were checkpointed, and the checkpoint has lost
-    /// them.
+    /// The error if the records before a segment are neither in the journal nor in the checkpoint.
+    /// Either their file is missing, or it was deleted after they were checkpointed, and the
+    /// checkpoint has lost them.
     fn blame_missing(&self, later: &Segment) -> Error {
         let missing = self.files.missing(later.header.previous);
         let (checkpoint, moved) = (self.store.display(), self.state.checkpointed_lsn);
@@ -213,8 +214,8 @@ impl Recovered {
         Error::rejected(Code::Corrupted, message)
     }
 
-    /// The error if whole segments are gone as if they had been checkpointed, but the checkpoint does not
-    /// have their records.
+    /// The error if whole segments are gone as if they had been checkpointed, but the checkpoint
+    /// does not have their records.
     fn blame_checkpoint(&self, later: &Segment) -> Error {
         let (file, moved) = (&later.file.display, self.state.checkpointed_lsn);
         let what = format!(
@@ -224,7 +225,8 @@ impl Recovered {
         damaged(&*self.store, &what)
     }
 
-    /// The place in `segments` of the last one that begins at or before the first record to replay.
+    /// The position in `segments` of the last one that begins at or before the first
+    /// record to replay.
     fn first_needed(&self, segments: &[Arc<Segment>]) -> Result<usize> {
         let mut start = 0;
         for (position, segment) in segments.iter().enumerate() {
@@ -232,8 +234,8 @@ impl Recovered {
             let Some(batch) = scanner.next(Some(segment.header.salt))? else { continue };
             let first = frames(batch.frames).next().flatten();
             let begins = first.is_some_and(|(_, frame)| begins_record(&frame));
-            // A segment that begins in the middle of a record needs the segment before it, unless that record
-            // is in the checkpoint.
+            // A segment that begins in the middle of a record needs the segment before it, unless
+            // that record is in the checkpoint.
             if batch.header.first_lsn < self.state.checkpointed_lsn + 1 + u64::from(begins) {
                 start = position;
             }
@@ -321,7 +323,8 @@ impl Recovered {
         }
     }
 
-    /// A power cut left the record at `lsn` incomplete, so it does not count: no segment ends with it.
+    /// Discards the record at `lsn`, which a power cut left incomplete, so that no segment
+    /// ends with it.
     fn forget_partial(&mut self, lsn: Lsn) {
         for live in &mut self.live {
             live.last_lsn = live.last_lsn.min(lsn - 1);
@@ -357,8 +360,8 @@ impl Recovered {
         Some(())
     }
 
-    /// Fails if an intact batch follows behind the end of the journal. A torn write is always the last one,
-    /// so that would be damage.
+    /// Fails if there is an intact batch after the end of the journal. Only the last write can be
+    /// torn, so that indicates damage.
     fn check_tail(
         &self,
         segments: &[Arc<Segment>],
@@ -390,7 +393,8 @@ impl Recovered {
         Ok(())
     }
 
-    /// Fails if the checkpoint lacks entries that it should have according to its rows and the journal.
+    /// Fails if the checkpoint lacks entries that it should have according to its rows
+    /// and the journal.
     fn verify_checkpoint(&self) -> Result<()> {
         for (log_id, group) in &self.groups {
             let Some(index) = self.indexes.get(log_id) else { continue };
@@ -417,7 +421,7 @@ struct Replay {
     assembly: Assembly,
     /// The frames of the record that is being assembled.
     parts: Vec<FrameAt>,
-    /// The end of the last batch, or the place where the next one should have been.
+    /// The end of the last batch, or the offset at which the next one was expected.
     end: Option<(SegmentFile, u64)>,
     /// Where the last batch begins, in the last live segment.
     last_batch: Option<u64>,

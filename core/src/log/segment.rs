@@ -1,4 +1,5 @@
-//! A segment: a file of the journal. It has a fixed size, is allocated before its first use, and is recycled.
+//! A segment: a file of the journal. It has a fixed size, is allocated before its first use,
+//! and is recycled.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -19,19 +20,19 @@ use crate::types::error::{Code, Error, Result};
 pub(super) const JOURNAL_FOLDER: &str = "journal";
 const MAGIC: &[u8; 8] = b"LRJOURNL";
 const FORMAT: u32 = 1;
-/// The header lies within one sector, so that a power cut leaves the old one or the new one.
+/// The header fits in one sector, so that a power cut leaves either the old header or the new.
 const HEADER_BYTES: usize = 512;
 const SUFFIX: &str = ".segment";
-/// The suffix of a file that is still being created. It gets its final name only when it is complete, so a
-/// segment that is too short must be damaged.
+/// The suffix of a file that is still being created. It gets its final name only when it is
+/// complete, so a segment that is too short must be damaged.
 const NEW_SUFFIX: &str = ".segment.new";
 /// Bytes read at a time when a segment is scanned.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Bytes written and synced at a time when a segment is filled with zeros. A barrier that runs meanwhile has
-/// to wait for that sync. If it covered a whole segment, the barrier would wait for tens of milliseconds.
+/// Bytes written and synced at a time when a segment is zero-filled. A concurrent barrier has to
+/// wait for that sync, which for a whole segment would take tens of milliseconds.
 pub(super) const FILL_BYTES: usize = 256 << 10;
 
-/// A file of the journal. All its blocks are allocated, and hold zeros or what an earlier use left there.
+/// A journal file. All its blocks are allocated, and hold zeros or stale data from an earlier use.
 #[derive(Clone)]
 pub(super) struct SegmentFile {
     /// The number in the file's name; never 0.
@@ -43,7 +44,8 @@ pub(super) struct SegmentFile {
     pub bytes: u64,
 }
 
-/// One use of a segment file. Readers may still hold it after the file was recycled for the next use.
+/// One use of a segment file. Readers may still hold it after the file was recycled for
+/// the next use.
 pub(super) struct Segment {
     pub header: SegmentHeader,
     pub file: SegmentFile,
@@ -62,8 +64,8 @@ impl Segment {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) struct SegmentHeader {
-    /// Counts the uses of all segment files, so no two uses have the same number. 0 in a file that was never
-    /// used.
+    /// Incremented for each use of any segment file, so it is unique to this use. 0 in a file that
+    /// was never used.
     pub sequence: u64,
     /// Different for each use. A batch with another salt is left over from an earlier use.
     pub salt: u64,
@@ -74,7 +76,7 @@ pub(super) struct SegmentHeader {
     pub previous: u64,
 }
 
-/// What the header of a journal file says.
+/// The result of reading the header of a journal file.
 pub(super) enum Found {
     /// It was never used.
     Fresh,
@@ -83,13 +85,13 @@ pub(super) enum Found {
     Unreadable,
 }
 
-/// What the checkpoint held when a segment came into use. If it holds less at the next opening, it has lost
-/// data.
+/// The state of the checkpoint when a segment became active. If recovery finds less in the
+/// checkpoint, it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) struct CheckpointMark {
     /// The checkpoint's generation.
     pub generation: u64,
-    /// The checkpoint held everything that was still needed of the records up to this one.
+    /// The checkpoint held all live data from the records up to this position.
     pub checkpointed_lsn: Lsn,
     /// The oldest segment that was still needed.
     pub oldest_sequence: u64,
@@ -154,7 +156,7 @@ pub(super) struct SegmentFiles {
 }
 
 impl SegmentFiles {
-    /// Opens all files of the journal, creating its folder if need be.
+    /// Opens all files of the journal, creating its folder if necessary.
     pub fn open(disk: Arc<dyn Disk>) -> Result<(SegmentFiles, Vec<SegmentFile>)> {
         let folder = Path::new(JOURNAL_FOLDER);
         let fail = |what, path: &Path, error| Error::from_io(what, disk.display(path), &error);
@@ -163,7 +165,7 @@ impl SegmentFiles {
         let mut next_number = 1;
         for name in disk.list(folder).map_err(|error| fail("list", folder, error))? {
             if name.ends_with(NEW_SUFFIX) {
-                // The process ended while it was creating this file.
+                // The process died while creating this file.
                 let path = folder.join(&name);
                 disk.delete(&path).map_err(|error| fail("delete", &path, error))?;
             }
@@ -182,9 +184,10 @@ impl SegmentFiles {
         Ok((SegmentFiles { disk, next_number: AtomicU64::new(next_number) }, files))
     }
 
-    /// Creates a segment file of `bytes` bytes. All its blocks are allocated, and the first `written` bytes
-    /// are filled with zeros, so that a later sync of that range writes no metadata. After an error no file
-    /// is left. After a power cut the file is complete, or the next opening deletes it.
+    /// Creates a segment file of `bytes` bytes. All its blocks are allocated, and the first
+    /// `written` bytes are zero-filled, so that a later sync of that range writes no metadata.
+    /// An error leaves no file behind. After a power cut, either the file is complete or
+    /// recovery deletes it.
     pub fn create(&self, bytes: u64, written: u64) -> Result<SegmentFile> {
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let path = segment_path(number);
@@ -196,7 +199,7 @@ impl SegmentFiles {
             Ok(file)
         });
         if result.is_err() {
-            // Free the space. If this fails too, the next opening deletes the file or uses it.
+            // Free the space. If this fails too, the next recovery deletes the file or uses it.
             let _ = self.disk.delete(&new);
             let _ = self.disk.delete(&path);
         }
@@ -235,7 +238,8 @@ impl SegmentFiles {
         NewestFile::open(&*self.disk, newest)
     }
 
-    /// Reads from the file `newest` which segment is the newest. `None` if that file is missing or damaged.
+    /// Reads from the file `newest` which segment is the newest. `None` if that file is
+    /// missing or damaged.
     pub fn read_newest(&self) -> Result<Option<Newest>> {
         NewestFile::read(&*self.disk)
     }
@@ -282,15 +286,16 @@ impl SegmentFile {
         self.file.sync().map_err(|error| Error::from_io("sync", &self.display, &error))
     }
 
-    /// Reads from `offset` until `buffer` is full or the file ends. Returns the number of bytes read.
+    /// Reads from `offset` until `buffer` is full or the file ends. Returns the number
+    /// of bytes read.
     pub fn read(&self, buffer: &mut [u8], offset: u64) -> Result<usize> {
         self.file
             .read_at(buffer, offset)
             .map_err(|error| Error::from_io("read", &self.display, &error))
     }
 
-    /// Reads the header. **Errors**: `Corrupted` if the file does not have the length it was created with;
-    /// `NewerFormat`; `Io`.
+    /// Reads the header. **Errors**: `Corrupted` if the file does not have the length it was
+    /// created with; `NewerFormat`; `Io`.
     pub fn identify(&self) -> Result<Found> {
         let length = self.file.len();
         let length = length.map_err(|error| Error::from_io("measure", &self.display, &error))?;
@@ -333,7 +338,7 @@ pub(super) struct ScannedBatch<'a> {
     pub frames: &'a [u8],
 }
 
-/// Reads the batches of a segment one after the other.
+/// Reads the batches of a segment sequentially.
 pub(super) struct Scanner<'a> {
     file: &'a SegmentFile,
     offset: u64,
@@ -355,8 +360,8 @@ impl<'a> Scanner<'a> {
         self.offset = offset;
     }
 
-    /// Returns the next batch and moves past it. Returns `None`, and does not move, if there is no intact
-    /// batch with this salt here. If `salt` is `None`, any salt will do.
+    /// Returns the next batch and advances past it. Returns `None`, without advancing, if there is
+    /// no intact batch with this salt at the current offset. A `salt` of `None` matches any salt.
     pub fn next(&mut self, salt: Option<u64>) -> Result<Option<ScannedBatch<'_>>> {
         let Some(header) = self.intact(salt)? else { return Ok(None) };
         let offset = self.offset;
@@ -366,8 +371,8 @@ impl<'a> Scanner<'a> {
         Ok(Some(ScannedBatch { header, offset, frames }))
     }
 
-    /// Searches from here to the end of the file for an intact batch numbered `sequence` or higher. Returns
-    /// its offset and its number.
+    /// Searches from here to the end of the file for an intact batch numbered `sequence` or higher.
+    /// Returns its offset and its number.
     pub fn find(&mut self, salt: Option<u64>, sequence: u64) -> Result<Option<(u64, u64)>> {
         while self.offset < self.file.bytes {
             match self.intact(salt)? {

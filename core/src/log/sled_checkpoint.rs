@@ -1,6 +1,6 @@
-//! The checkpoint in sled 0.34, protected against the weaknesses of sled. Data counts as durable only after a
-//! sync of our own, panics are caught, and the store can be built again while the journal still has its
-//! records.
+//! The checkpoint in sled 0.34, with workarounds for sled's weaknesses. Data is considered durable
+//! only after our own sync, panics are caught, and the store can be rebuilt while the journal still
+//! has its records.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,17 +16,18 @@ use crate::disk::{Disk, FileSystem, OpenMode};
 use crate::os::lock::{RwLock, RwLockReadGuard};
 use crate::types::error::{Code, Error, Result};
 
-/// sled puts tree nodes that are larger than a quarter of this into separate files, and never syncs those.
+/// sled puts tree nodes that are larger than a quarter of this into separate files, and
+/// never syncs those.
 const SEGMENT_BYTES: usize = 8 << 20;
 /// Small, because entries in the checkpoint are seldom read again.
 const CACHE_BYTES: u64 = 4 << 20;
-/// sled's threads normally release its lock within moments. After this time something is wrong.
+/// sled's threads normally release its lock almost immediately. Exceeding this timeout is an error.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// sled's file with all segments.
+/// The sled file that holds all its segments.
 const DATABASE: &str = "db";
 
-/// A folder with one folder for each generation.
+/// A folder with one subfolder per generation.
 pub(super) struct SledCheckpoints {
     folder: PathBuf,
     disk: FileSystem,
@@ -34,7 +35,7 @@ pub(super) struct SledCheckpoints {
 
 /// The suffix of the copy that exists while sled opens a database; see `SledCheckpoints::keep`.
 const BEFORE: &str = ".before";
-/// The suffix of that copy while it is being made or deleted.
+/// The suffix of that copy while it is being created or deleted.
 const PARTIAL: &str = ".partial";
 const COPY_BYTES: usize = 1 << 20;
 
@@ -45,8 +46,8 @@ struct SledCheckpoint {
 
 struct OpenSled {
     database: sled::Db,
-    /// Opened before the first write, because the system reports a failed write-back only to descriptors that
-    /// were open then.
+    /// Opened before the first write, because the kernel reports a failed write-back only to
+    /// descriptors that were open at the time.
     file: File,
 }
 
@@ -55,13 +56,13 @@ impl SledCheckpoints {
         SledCheckpoints { disk: FileSystem::new(folder.clone()), folder }
     }
 
-    /// Makes a copy of a database before sled opens it, and goes back to the copy if the last opening was
-    /// interrupted. When sled opens a database, it overwrites free segments with zeros. Only its new snapshot
-    /// file says that they are free, and sled does not make the name of that file durable first. After a
-    /// power cut in between, the old segments and the new file could both be gone.
+    /// Copies a database before sled opens it, and restores the copy if the previous open was
+    /// interrupted. When sled opens a database, it overwrites free segments with zeros. Only its
+    /// new snapshot file records that they are free, and sled does not make that file's name
+    /// durable first. A power cut in between could lose both the old segments and the new file.
     ///
-    /// Returns whether there is a copy. A database of one segment needs none, and on a full disk there is no
-    /// room for one.
+    /// Returns whether there is a copy. A database of one segment needs none, and on a full disk
+    /// there is no room for one.
     pub(super) fn keep(&self, name: &str) -> io::Result<bool> {
         let (before, partial) = (format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"));
         let (name, before, partial) = (Path::new(name), Path::new(&before), Path::new(&partial));
@@ -69,7 +70,7 @@ impl SledCheckpoints {
             self.disk.delete_dir(partial)?;
         }
         if self.disk.exists(before)? {
-            // The last opening was interrupted.
+            // The previous open was interrupted.
             if self.disk.exists(name)? {
                 self.disk.delete_dir(name)?;
             }
@@ -95,9 +96,9 @@ impl SledCheckpoints {
         Ok(true)
     }
 
-    /// Copies the files that sled recovers from: the segments and the snapshot file. Some segments may be
-    /// zeroed already, and only the snapshot file says that they are not needed. Without it sled could take
-    /// what follows them for a torn write, and zero that too.
+    /// Copies the files that sled recovers from: the segments and the snapshot file. Some segments
+    /// may already be zeroed, and only the snapshot file records that they are free. Without it,
+    /// sled could mistake the data after them for a torn write, and zero that too.
     fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.disk.create_dir(to)?;
         for name in self.disk.list(from)? {
@@ -123,8 +124,8 @@ impl SledCheckpoints {
         }
     }
 
-    /// Deletes the copy after the opening. It is renamed first, so that the next opening cannot go back to it
-    /// if the deletion is interrupted.
+    /// Deletes the copy once the database is open. It is renamed first, so that the next open
+    /// cannot restore a partly deleted copy.
     fn forget(&self, name: &str) -> io::Result<()> {
         let (before, partial) = (format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"));
         self.disk.rename(Path::new(&before), Path::new(&partial))?;
@@ -209,15 +210,16 @@ fn is_snapshot(name: &str) -> bool {
     name.starts_with("snap.") && !is_incomplete(name)
 }
 
-/// A snapshot file that sled was still writing when the process ended. sled would take it for the newest one.
+/// A snapshot file that sled was still writing when the process died. sled would mistake it for
+/// the newest one.
 fn is_incomplete(name: &str) -> bool {
     name.starts_with("snap.") && name.ends_with(".generating")
 }
 
-/// Whether sled can do without this file. If a database seems damaged, these files are deleted, and it is
-/// opened again. They are sled's settings, which are always the same here, and the snapshot file. Without the
-/// snapshot file sled reads all segments. If it finds too few of them, the store holds less than the journal
-/// relies on, and `generation::open` refuses it.
+/// Whether sled can regenerate this file. If a database seems damaged, these files are deleted and
+/// it is reopened. They are sled's settings, which never vary here, and the snapshot file, without
+/// which sled reads all segments. If it finds too few of them, the store holds less than the
+/// journal relies on, and `generation::open` rejects it.
 fn is_replaceable(name: &str) -> bool {
     name == "conf" || is_snapshot(name)
 }
@@ -232,10 +234,10 @@ fn delete_files(folder: &Path, which: fn(&str) -> bool) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes the permissions of other users from the files of sled, which creates them all when it opens a database.
+/// Restricts sled's files to their owner. sled creates all of them when it opens a database.
 fn make_private(folder: &Path) -> io::Result<()> {
     let set_mode = |path: &Path, mode| {
-        // Some file systems have no permissions, and refuse this.
+        // This fails on file systems without permissions.
         let _ = fs::set_permissions(path, fs::Permissions::from_mode(mode));
     };
     set_mode(folder, 0o700);
@@ -263,7 +265,7 @@ fn database(folder: &Path) -> String {
     folder.join(DATABASE).display().to_string()
 }
 
-/// Runs a call of sled, and turns a panic into an error.
+/// Calls into sled, and converts a panic into an error.
 fn guarded<T>(folder: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
@@ -278,7 +280,8 @@ fn guarded<T>(folder: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T
             let text = panic.downcast_ref::<String>().cloned();
             let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| text.to_string()));
             let text = text.unwrap_or_default();
-            // sled also panics on errors of the system, such as one of its last sync when it is dropped.
+            // sled also panics on OS errors, for example if its final sync fails when
+            // it is dropped.
             let (code, what) = match text.contains("Os { code: ") {
                 true => (Code::StorageFailed, "cannot be read or written"),
                 false => (Code::Corrupted, "is damaged"),
@@ -304,8 +307,8 @@ impl SledCheckpoint {
         Error::rejected(Code::Closed, format!("{} is closed", self.folder.display()))
     }
 
-    /// Waits until sled's lock is free. sled's own threads may hold the file a little longer than the handle
-    /// lives.
+    /// Waits until sled's lock is released. sled's own threads may keep the file open briefly after
+    /// the handle is dropped.
     #[expect(clippy::disallowed_methods, reason = "simulations have a checkpoint without sled")]
     fn wait_unlocked(&self) -> Result<()> {
         let path = self.folder.join(DATABASE);
@@ -320,7 +323,7 @@ impl SledCheckpoint {
                 _ => Err(io::Error::last_os_error()),
             };
             drop(file);
-            // The receiver may have timed out. Then the result is not needed.
+            // The receiver may have timed out, in which case the result is not needed.
             let _ = sender.send(result);
         };
         std::thread::Builder::new().name("libraft-unlock".to_string()).spawn(wait).map_err(fail)?;
@@ -359,8 +362,7 @@ impl CheckpointStore for SledCheckpoint {
                 None => batch.remove(key),
             }
         }
-        // Flush each time. Otherwise sled keeps everything in memory that is not written yet, without a
-        // limit.
+        // Flush each time. Otherwise sled buffers unwritten data in memory without limit.
         self.with(|database| database.apply_batch(batch).and_then(|()| database.flush()))?;
         Ok(())
     }

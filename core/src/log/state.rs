@@ -1,4 +1,4 @@
-//! The state of a group that follows from its records: everything except the entries themselves.
+//! The state of a group as derived from its records: everything except the entries themselves.
 
 use bytes::Bytes;
 
@@ -23,8 +23,8 @@ impl RecoveredGroup {
         }
     }
 
-    /// Whether the state can be built from the log alone. A log that begins at index 1 has every entry of its group: see
-    /// `docs/format.md`.
+    /// Whether the state can be rebuilt from the log alone. A log that begins at index 1 has every
+    /// entry of its group: see `docs/format.md`.
     pub(crate) fn has_whole_log(&self) -> bool {
         self.compacted_index <= 1 && self.unrestored.is_none()
     }
@@ -71,9 +71,9 @@ impl RecoveredGroup {
         Some(())
     }
 
-    /// Applies a record that was just appended, so that a stopped group can start again from what its log
-    /// holds now. A record that cannot follow the ones before it is ignored here, because the log itself
-    /// reports it.
+    /// Applies a record that was just appended, so that a stopped group can restart from the
+    /// current contents of its log. A record that cannot follow the ones before it is ignored here,
+    /// because the log itself reports it.
     pub(crate) fn note(&mut self, record: &Record) {
         let change = match record {
             Record::Entries(entries) => {

@@ -1,24 +1,26 @@
 //! The summary of a segment: what its records change, without the content of its entries.
 //!
-//! Most entries are compacted before their segment is recycled. Then the checkpoint needs nothing but the
-//! summary of that segment. Without it, maintenance would read every byte of the journal a second time.
+//! Most entries are compacted before their segment is recycled. Then the checkpoint needs nothing
+//! but the summary of that segment. Without it, maintenance would read every byte of the journal
+//! a second time.
 
 use std::borrow::Cow;
 
 use super::codec::{put_frame, FrameOf, Kind, Part, ENTRIES_HEADER_BYTES};
 use crate::types::chain::Chain;
 
-/// A summary takes at most the size of its segment divided by this.
+/// A summary's size is limited to its segment's size divided by this.
 const PART_OF_SEGMENT: u64 = 128;
-/// The summary of a batch takes at most this.
+/// Limit on the size of a batch's summary.
 const BATCH_BYTES_MAX: usize = 64 << 10;
 
-/// Built in memory while its segment is written. There is none for a segment that was found at an opening,
-/// for one that is full of small records, and for one whose last record continues in the next segment. Then
-/// the file itself must be read.
+/// Built in memory while its segment is written. A segment has none if it was found during
+/// recovery, if it is full of small records, or if its last record continues in the next segment.
+/// The file itself must then be read.
 #[derive(Default)]
 pub(super) struct Summary {
-    /// The records as frames; a record of entries is cut off after its header. `None` if there is no summary.
+    /// The records as frames; a record of entries is truncated after its header. `None` if there
+    /// is no summary.
     frames: Option<Chain>,
     bytes_max: usize,
 }
@@ -35,7 +37,7 @@ impl Summary {
         Summary { frames: Some(Chain::default()), bytes_max: BATCH_BYTES_MAX }
     }
 
-    /// Makes it the summary of an empty batch again.
+    /// Resets it to the summary of an empty batch.
     pub fn clear(&mut self) {
         self.frames.get_or_insert_default().clear();
     }

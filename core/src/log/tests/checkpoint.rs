@@ -137,7 +137,7 @@ fn an_opening_of_sled_that_was_interrupted_starts_again_from_what_was_there_befo
     let before = log.reader(log_id).read(1, 10_401, u64::MAX).unwrap();
     log.close().unwrap();
     let sled = |name: &str| folder.0.join("sled").join(name);
-    // What a power cut leaves between sled's changes: see `SledCheckpoints::keep`.
+    // The state after a power cut while sled opens a database: see `SledCheckpoints::keep`.
     std::fs::create_dir(sled("00000001.before")).unwrap();
     std::fs::copy(sled("00000001/db"), sled("00000001.before/db")).unwrap();
     std::fs::create_dir(sled("00000001.partial")).unwrap();
@@ -148,15 +148,15 @@ fn an_opening_of_sled_that_was_interrupted_starts_again_from_what_was_there_befo
     log.close().unwrap();
     let names = FileSystem::new(folder.0.join("sled")).list(Path::new("")).unwrap();
     assert_eq!(names, ["00000001"], "leftovers");
-    // Even if the database itself is gone already.
+    // This works even if the database itself has already been deleted.
     std::fs::rename(sled("00000001"), sled("00000001.before")).unwrap();
     let (log, groups) = folder.open(small()).unwrap();
     assert!(log.read_all(&groups[0]).unwrap() == before);
     log.close().unwrap();
 }
 
-/// When sled opens a database it overwrites free segments with zeros, and only the snapshot file that it
-/// writes then says that they were free. A copy without that file looked empty to sled.
+/// When sled opens a database it overwrites free segments with zeros, and only the snapshot file
+/// that it then writes records that they were free. A copy without that file looked empty to sled.
 #[test]
 fn an_opening_of_sled_that_was_interrupted_after_another_loses_nothing() {
     const KEYS: u8 = 37;
@@ -186,8 +186,7 @@ fn an_opening_of_sled_that_was_interrupted_after_another_loses_nothing() {
             std::fs::remove_file(path.join("00000001/db")).unwrap();
         }
         holds(step, "from the copy");
-        // As if the disk had had no room for a copy, and the opening had ended while sled wrote a snapshot
-        // file.
+        // Simulate a disk with no room for a copy, and a crash while sled wrote a snapshot file.
         let torn = path.join("00000001/snap.7FFFFFFFFFFFFFFF.generating");
         std::fs::write(torn, b"torn").unwrap();
         holds(step, "beside a torn snapshot file");
@@ -324,7 +323,7 @@ fn a_location_that_is_out_of_date_yields_an_error_and_never_other_entries() {
     let reader = Reader { group, checkpoint: Arc::clone(&log.checkpoint) };
     let read = || reader.read_run(&run, 473, 480, &mut Collected::up_to(u64::MAX));
     read().unwrap();
-    // Recycle the segment. The new records have the same group and length, and lie in the same place.
+    // Recycle the segment. The new records have the same group, length and offset.
     fill(&mut log, log_id, 481, 200);
     assert_eq!(read().unwrap_err().code, Code::Corrupted);
     assert_eq!(log.reader(log_id).read(473, 481, u64::MAX).unwrap().len(), 8);

@@ -104,7 +104,7 @@ fn after_a_torn_write_the_log_goes_on_in_a_new_segment_and_recovers_again() {
     let (log, groups) = open(&disk.crash(5), 4).unwrap();
     assert_eq!(log.status().appended_lsn, lsn + 1);
     assert_eq!(&groups[1].meta[..], b"after");
-    // What was cut off stays cut off, even if it becomes readable again.
+    // A discarded batch stays discarded, even if it becomes readable again.
     disk.damage(&path, end - 4096, 0).unwrap();
     let outcome = open(&disk.crash(5), 5);
     assert!(outcome.is_err() || &outcome.unwrap().1[1].meta[..] == b"after");
@@ -158,7 +158,8 @@ fn the_only_segment_is_named_when_it_is_missing() {
     assert!(error.message.contains(&*segment.display), "{error}");
 }
 
-/// The file `newest` names a segment before the segment is used, and the process may end in between.
+/// The file `newest` names a segment before the segment is used, and the process may
+/// die in between.
 #[test]
 fn a_segment_that_was_named_and_never_used_is_not_missed() {
     let disk = written(false);
@@ -171,7 +172,7 @@ fn a_segment_that_was_named_and_never_used_is_not_missed() {
     files.open_newest(named).unwrap();
     let (mut log, again) = open(&disk.crash(1), 3).unwrap();
     assert_eq!(format!("{groups:?}"), format!("{again:?}"));
-    // The opening must name another segment, because from now on this file may be deleted.
+    // Recovery must record another segment, because this file may be deleted from now on.
     assert_ne!(log.writer.as_ref().unwrap().newest, named);
     log.append(groups[0].log_id, Record::Meta(bytes::Bytes::from_static(b"after")), true);
     log.barrier().unwrap();
@@ -189,7 +190,7 @@ fn a_file_of_the_newest_segment_that_is_missing_or_damaged_is_made_anew() {
     let damages: [Damage; 4] = [
         |disk, path| disk.delete(path).unwrap(),
         |disk, path| disk.damage(path, 20, 3).unwrap(),
-        // Another sequence and file number, which the checksum does not match.
+        // A different sequence and file number, so that the checksum does not match.
         |disk, path| {
             let file = disk.open(path, OpenMode::ReadWrite).unwrap();
             file.write_at(&[0x7f; 16], 16).unwrap();

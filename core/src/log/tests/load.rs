@@ -1,4 +1,4 @@
-//! Tests with much data, and with readers on other threads.
+//! Tests with large amounts of data, and with concurrent readers.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -27,7 +27,7 @@ fn readers_on_other_threads_never_see_what_a_recycled_segment_holds_now() {
             let mut count = 0u64;
             while !is_done.load(Ordering::Acquire) {
                 let last = written.load(Ordering::Acquire);
-                // Each read starts at another entry.
+                // Each read starts at a different entry.
                 let low = compacted.load(Ordering::Acquire) + 1 + count % 97;
                 if low > last {
                     std::thread::yield_now();
@@ -51,14 +51,15 @@ fn readers_on_other_threads_never_see_what_a_recycled_segment_holds_now() {
             count
         };
         let readers = [scope.spawn(read), scope.spawn(read)];
-        // This stops the readers even if this thread panics. Otherwise they would run for ever.
+        // This stops the readers even if this thread panics. Otherwise they would run forever.
         let stop = Stop(&is_done);
         for round in 0..500 {
             log.append(log_id, entries(round * 8 + 1, 8, 1, 500), true);
             log.barrier().unwrap();
             written.store(round * 8 + 8, Ordering::Release);
             if round % 50 == 49 && round > 50 {
-                // Stored before the compaction, so that a reader can tell a compacted entry from a lost one.
+                // Stored before the compaction, so that a reader can distinguish a compacted entry
+                // from a lost one.
                 compacted.store(round * 8 - 400, Ordering::Release);
                 log.append(log_id, Record::Compact { index: round * 8 - 400, term: 1 }, true);
             }

@@ -71,7 +71,7 @@ impl Log {
         }
     }
 
-    /// Does the maintenance that is due.
+    /// Runs all maintenance jobs that are due.
     pub(super) fn maintain(&mut self) -> Result<usize> {
         let mut count = 0;
         while let Some(job) = self.begin_maintenance(false) {
@@ -254,7 +254,7 @@ fn an_idle_log_is_sealed_once() {
     let (log, groups) = open(&disk, 2).unwrap();
     assert_eq!((log.status().appended_lsn, groups[0].hard_state), (lsn, commit));
     log.close().unwrap();
-    // The opening writes the last batch and its segment's header again, and syncs them. It also syncs the
+    // Opening rewrites and syncs the last batch and its segment's header. It also syncs the
     // journal's folder, and writes and syncs the file `newest`.
     assert_eq!(disk.operations(), operations + 6, "opening and closing changes nothing else");
 }
@@ -272,7 +272,7 @@ fn what_an_opening_found_survives_a_power_cut_though_its_writer_never_synced_it(
         assert!(log.barrier().is_err());
         drop(log);
         disk.fail_syncs(false);
-        // The page cache still has the data, and the system takes it for written.
+        // The page cache still has the data, and the kernel considers it written.
         let (log, groups) = open(&disk, 2).unwrap();
         assert_eq!(groups[0].last_index, 2);
         drop(log);

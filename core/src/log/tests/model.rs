@@ -80,7 +80,7 @@ impl ModelGroup {
 }
 
 impl Model {
-    /// Compares everything with what a log recovered and can read.
+    /// Compares the model with what a log recovered and can read.
     pub fn check(&self, log: &Log, recovered: &[RecoveredGroup], context: &str) {
         let ids: Vec<LogId> = recovered.iter().map(|group| group.log_id).collect();
         let expected: Vec<LogId> = self.groups.keys().copied().collect();

@@ -1,4 +1,4 @@
-//! The next segment is prepared while barriers run, and must not hold them up.
+//! The next segment is prepared while barriers run, and must not delay them.
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,7 +7,7 @@ use super::super::segment::{SegmentFiles, FILL_BYTES};
 use super::*;
 use crate::disk::{Disk, File, OpenMode};
 
-/// A disk that records how many bytes one sync had to write at most.
+/// A disk that records the most bytes that a single sync had to write.
 struct CountingDisk {
     disk: MemoryDisk,
     most: Arc<AtomicUsize>,

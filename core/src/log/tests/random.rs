@@ -1,5 +1,5 @@
-//! Random operations and power cuts, compared with the model. The message of a failure names the seed; `run`
-//! with that seed repeats it.
+//! Random operations and power cuts, checked against the model. A failure message names the seed;
+//! `run` with that seed reproduces it.
 
 use std::collections::BTreeMap;
 
@@ -250,7 +250,7 @@ impl World {
         self.remember();
     }
 
-    /// Cuts the power, possibly again during the recovery, and compares.
+    /// Cuts the power, possibly again during recovery, and compares the log with the model.
     fn power_cut(&mut self) {
         let acknowledged = self.log().status().durable_lsn;
         let appended = self.log().status().appended_lsn;
@@ -310,7 +310,7 @@ fn whatever_happens_the_acknowledged_records_are_there_and_nothing_truncated_com
         total.moves += counts.moves;
         total.checkpoint_reads += counts.checkpoint_reads;
     }
-    // The test means nothing if these did not happen.
+    // The test is vacuous unless these cases occurred.
     assert!(total.power_cuts > 200 && total.lost > 80, "{}, {}", total.power_cuts, total.lost);
     assert!(
         total.moves > 300 && total.checkpoint_reads > 30,

@@ -1,4 +1,4 @@
-//! Tests with full disks and with failing ones.
+//! Tests with full and failing disks.
 
 use super::super::maintenance::READY_SEGMENTS_MAX;
 use super::super::*;
@@ -166,7 +166,7 @@ fn a_barrier_that_finds_no_space_loses_nothing_and_is_made_up_for_when_space_ret
     log.maintain().unwrap();
     assert!(!log.wants_barrier());
     disk.set_capacity(None);
-    // The free space is not measured twice in a row. The second call stands for the next tick.
+    // The free space is not measured twice in a row. The second call simulates the next tick.
     log.maintain().unwrap();
     log.maintain().unwrap();
     assert!(log.wants_barrier());

@@ -1,13 +1,14 @@
-//! Tests of summaries: what reaches the checkpoint when the entries of a segment are compacted, and when they
-//! are still needed.
+//! Tests of summaries: what reaches the checkpoint when the entries of a segment are compacted, and
+//! when they are still needed.
 
 use super::super::batch::Batch;
 use super::super::codec::{Kind, Part};
 use super::super::summary::Summary;
 use super::*;
 
-/// A log whose oldest segment is due to be moved into the checkpoint. The segment begins with the records of
-/// a quiet group. Entries of a busy group follow, of which those before `needed_from` are compacted.
+/// A log whose oldest segment is due to be moved into the checkpoint. The segment begins with the
+/// records of a quiet group. Entries of a busy group follow, of which those before `needed_from`
+/// are compacted.
 fn about_to_move(disk: &MemoryDisk, needed_from: Index) -> Log {
     let (mut log, _) = open(disk, 1).unwrap();
     let (quiet, busy) = (log.create_group(1), log.create_group(2));
@@ -28,7 +29,7 @@ fn about_to_move(disk: &MemoryDisk, needed_from: Index) -> Log {
     unreachable!("the log never has as many segments");
 }
 
-/// Flips a bit in the oldest segment, within the content of an entry and behind the small records.
+/// Flips a bit in the oldest segment, in the data of an entry after the small records.
 fn damage(disk: &MemoryDisk) {
     disk.damage(Path::new("journal/00000001.segment"), 20_000, 3).unwrap();
 }
@@ -51,7 +52,7 @@ fn needed_entries_are_read_and_damage_to_them_is_noticed() {
     let disk = MemoryDisk::new();
     let mut log = about_to_move(&disk, 1);
     damage(&disk);
-    // A failed checkpoint is tried again a few times. Then the error is final.
+    // A failed checkpoint is retried a few times before the error becomes permanent.
     let error = log.maintain().unwrap_err();
     assert_eq!(error.code, Code::StorageFailed);
     assert!(error.message.contains("00000001.segment is damaged at offset"), "{error}");
