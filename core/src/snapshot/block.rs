@@ -1,16 +1,18 @@
-//! Blocks: the pieces of a snapshot's stream. The hash of its content names a block.
+//! Blocks: the pieces of a snapshot's stream, each named by the hash of its content.
 //!
-//! The stream is cut where its content says so (FastCDC, 2020). So a change in one place changes the blocks there, and all
-//! others keep their names, even if bytes were inserted. Blocks that are stored already need not be written or sent again.
+//! The stream is split by content-defined chunking (FastCDC, 2020). A local change, even an
+//! insertion, affects only the nearby blocks; all others keep their hashes. Blocks that are already
+//! stored need not be written or sent again.
 
 use std::fmt;
 
 use fastcdc::v2020::FastCDC;
 
-/// The longest block in bytes.
+/// The maximum length of a block in bytes.
 pub const BLOCK_BYTES_MAX: u32 = 16 << 20;
 
-/// The length of a chunk in bytes. Senders use no shorter one, so that the hashes of an Offer's chunks fit into one message.
+/// The minimum length of a chunk in bytes, chosen so that the hashes of an Offer's chunks fit
+/// into one message.
 pub(super) const CHUNK_BYTES_MIN: u32 = 16 << 10;
 
 /// The BLAKE3 hash of a block's content.
@@ -22,7 +24,7 @@ impl BlockHash {
         BlockHash(blake3::hash(content).into())
     }
 
-    /// Reads what `Display` wrote.
+    /// Parses the output of `Display`.
     pub(crate) fn parse(text: &str) -> Option<BlockHash> {
         let hash = BlockHash(blake3::Hash::from_hex(text).ok()?.into());
         (hash.to_string() == text).then_some(hash)
@@ -41,7 +43,7 @@ impl fmt::Debug for BlockHash {
     }
 }
 
-/// Names a block, and says how long it is.
+/// The hash and length of a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Block {
     pub hash: BlockHash,
@@ -59,7 +61,7 @@ impl Block {
     }
 }
 
-/// How long the blocks of a stream become. The last one may be shorter.
+/// Size limits for the blocks of a stream. The last block may be shorter than the minimum.
 #[derive(Clone, Copy, Debug)]
 pub struct BlockSizes {
     /// 64 bytes to 1 MiB, and even.
@@ -68,7 +70,7 @@ pub struct BlockSizes {
     pub bytes_average: u32,
     /// 1 KiB to [`BLOCK_BYTES_MAX`], and even.
     pub bytes_max: u32,
-    /// The parts in which a changed block is compared with the state of the receiver.
+    /// The size of the chunks in which a changed block is compared with the receiver's state.
     pub chunk_bytes: u32,
 }
 
@@ -83,13 +85,14 @@ impl Default for BlockSizes {
     }
 }
 
-/// Cuts a stream into blocks. It needs the memory of one block.
+/// Splits a stream into blocks. It buffers one block.
 pub(crate) struct Cutter {
     sizes: BlockSizes,
     buffer: Vec<u8>,
     /// Where the next block begins in `buffer`.
     start: usize,
-    /// Look for the end of the next block once this many bytes are there. Most blocks end within twice the average.
+    /// Search for the next block boundary once this many bytes are buffered. Most blocks end within
+    /// twice the average size.
     wanted_bytes: usize,
 }
 
@@ -99,7 +102,8 @@ impl Cutter {
         Cutter { sizes, buffer: Vec::new(), start: 0, wanted_bytes }
     }
 
-    /// Adds some of `bytes`, and returns how many. If [`Cutter::is_full`] then, take blocks out with `next`.
+    /// Buffers a prefix of `bytes`, and returns its length. If [`Cutter::is_full`] afterwards,
+    /// drain the blocks with `next`.
     pub(crate) fn push(&mut self, bytes: &[u8]) -> usize {
         if self.start > 0 {
             self.buffer.drain(..self.start);
@@ -119,8 +123,8 @@ impl Cutter {
         self.buffer.len() - self.start >= self.wanted_bytes
     }
 
-    /// Returns the next block. `None` if what follows decides where it ends, or if nothing is left. At the end of the stream
-    /// nothing follows.
+    /// Returns the next block. `None` if more input is needed to find its boundary, or if nothing
+    /// is left. `is_end` means that there is no more input.
     pub(crate) fn next(&mut self, is_end: bool) -> Option<&[u8]> {
         if !is_end && !self.is_full() {
             return None;
@@ -130,7 +134,7 @@ impl Cutter {
         let (min, average, max) = (bytes_min as usize, bytes_average as usize, bytes_max as usize);
         let length = FastCDC::new(rest, min, average, max).next()?.length;
         if !is_end && length == rest.len() && length < max {
-            // Nothing here says that the block ends.
+            // The buffered data contains no block boundary.
             self.wanted_bytes = max;
             return None;
         }
@@ -152,7 +156,7 @@ mod tests {
     const SIZES: BlockSizes =
         BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
 
-    /// Bytes without a pattern, but the same in every run.
+    /// Deterministic pseudo-random bytes.
     fn content(length: usize, mut seed: u64) -> Vec<u8> {
         let mut next = || {
             seed = seed

@@ -9,7 +9,7 @@ use super::manifest::Manifest;
 use super::store::SnapshotPin;
 use crate::types::error::{Error, Result};
 
-/// Reads one snapshot and pins it. It needs the memory of one block, however long the stream is.
+/// Reads one snapshot and pins it. It buffers one block, regardless of the stream's length.
 pub struct BlockReader {
     pin: SnapshotPin,
     next_block: usize,
@@ -30,10 +30,10 @@ impl BlockReader {
         self.pin.manifest()
     }
 
-    /// Returns the next block of the stream, verified; `None` at the end. What `read` has not returned of the
-    /// previous block is skipped.
+    /// Returns the next block of the stream, verified; `None` at the end. Any part of the previous
+    /// block that `read` has not returned is skipped.
     ///
-    /// **Errors**: `Corrupted`, which names the damaged object; those of the storage.
+    /// **Errors**: `Corrupted`, which names the damaged object; any error from the storage.
     pub fn next_block(&mut self) -> Result<Option<&[u8]>> {
         self.position = 0;
         let Some(block) = self.pin.manifest().blocks.get(self.next_block) else {
@@ -49,16 +49,16 @@ impl BlockReader {
         Ok(Some(&self.block))
     }
 
-    /// Reads all blocks, and then begins anew.
+    /// Reads and verifies all blocks, then rewinds.
     ///
-    /// **Errors**: those of `next_block`.
+    /// **Errors**: as `next_block`.
     pub(crate) fn verify(&mut self) -> Result<()> {
         while self.next_block()?.is_some() {}
         self.next_block = 0;
         Ok(())
     }
 
-    /// Why a block could not be read, if that has happened. Whoever reads through `Read` may hide the error.
+    /// The error from reading a block, if any. Code that reads through `Read` may swallow it.
     pub fn failure(&self) -> Option<&Error> {
         self.failure.as_ref()
     }
@@ -67,7 +67,7 @@ impl BlockReader {
         self.pin.store().block_sizes()
     }
 
-    /// Continues with the block at this position.
+    /// Seeks to the block at this position.
     pub(super) fn seek(&mut self, position: usize) {
         self.next_block = position;
     }

@@ -1,4 +1,4 @@
-//! Which blocks the storage has, and how many snapshots use each. It does no I/O.
+//! Tracks which blocks the storage has, with a reference count for each. It does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::deliberate::{is_on, Bug};
 #[derive(Default)]
 pub(super) struct BlockTable {
     blocks: BTreeMap<BlockHash, Entry>,
-    /// Blocks that no snapshot uses and the storage may have.
+    /// Unreferenced blocks that the storage may still have.
     unused: BTreeSet<BlockHash>,
     /// Blocks that were stored since the last sync.
     unsynced: Vec<BlockHash>,
@@ -25,14 +25,14 @@ struct Entry {
     bytes: u32,
 }
 
-/// What is known of a block in the storage.
+/// The known state of a block in the storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BlockState {
     /// It was never stored.
     Missing,
     /// Storing, syncing or reading it failed: store it again.
     Failed,
-    /// It was there at the start: read it before anything counts on it.
+    /// It was found at startup: verify it before relying on it.
     Found,
     Stored,
 }
@@ -42,7 +42,7 @@ impl BlockTable {
         self.blocks.is_empty()
     }
 
-    /// Adds a block that the storage has, although nobody has stored it since the start.
+    /// Adds a block that exists in the storage but was not stored since startup.
     pub(super) fn found(&mut self, hash: BlockHash) {
         let is_trusted = is_on(Bug::TrustBlocksFoundAtTheStart);
         let state = if is_trusted { BlockState::Stored } else { BlockState::Found };
@@ -52,20 +52,20 @@ impl BlockTable {
         }
     }
 
-    /// Whether the storage had the block at the start, or has got it since.
+    /// Whether the storage had the block at startup, or has received it since.
     pub(super) fn contains(&self, hash: &BlockHash) -> bool {
         self.blocks.contains_key(hash)
     }
 
-    /// Counts a use of a block, which keeps it until it is released as often.
+    /// Adds a reference to a block. The block is kept until every reference is released.
     pub(super) fn add_use(&mut self, hash: BlockHash) {
         let new = Entry { uses: 0, state: BlockState::Missing, bytes: 0 };
         self.blocks.entry(hash).or_insert(new).uses += 1;
         self.unused.remove(&hash);
     }
 
-    /// What is known of a block that is in use. `None` if it is known to have another length: then one of the two names is
-    /// wrong.
+    /// The state of a block that is in use. `None` if it is known to have a different length, in
+    /// which case one of the two descriptions is wrong.
     pub(super) fn state(&mut self, block: &Block) -> Option<BlockState> {
         let entry = self.blocks.get_mut(&block.hash)?;
         if entry.bytes == 0 {
@@ -91,7 +91,8 @@ impl BlockTable {
         }
     }
 
-    /// The storage has the block as a whole. It was stored or read since `failed_syncs` had this value.
+    /// Records that the storage has the whole block. `failed_syncs` is the counter's value from
+    /// before the block was stored or read.
     pub(super) fn stored(&mut self, hash: BlockHash, failed_syncs: u64) {
         if failed_syncs == self.failed_syncs {
             self.set_state(hash, BlockState::Stored);
@@ -103,15 +104,15 @@ impl BlockTable {
         self.failed_syncs
     }
 
-    /// A sync failed that should have made `blocks` durable. The system may report the next one as a success, although they are
-    /// lost, and so are those that were stored meanwhile.
+    /// Records that the sync for `blocks` failed. The kernel may report success for the next sync
+    /// even though they are lost, along with any that were stored in the meantime.
     pub(super) fn sync_failed(&mut self, blocks: Vec<BlockHash>) {
         self.failed_syncs += 1;
         let meanwhile = self.take_unsynced();
         blocks.into_iter().chain(meanwhile).for_each(|hash| self.failed(hash));
     }
 
-    /// A block was read, and is whole.
+    /// Records that a block was read and is intact.
     pub(super) fn verified(&mut self, hash: BlockHash) {
         if let Some(entry) = self.blocks.get_mut(&hash) {
             if entry.state == BlockState::Found {
@@ -147,12 +148,12 @@ impl BlockTable {
         self.unused.iter().copied().collect()
     }
 
-    /// Takes out the blocks that the next sync makes durable.
+    /// Takes the list of blocks that the next sync makes durable.
     pub(super) fn take_unsynced(&mut self) -> Vec<BlockHash> {
         std::mem::take(&mut self.unsynced)
     }
 
-    /// Takes out a block that no snapshot uses, to be removed from the storage.
+    /// Takes an unreferenced block, for the caller to remove from the storage.
     pub(super) fn take_unused(&mut self) -> Option<BlockHash> {
         let hash = self.unused.pop_first()?;
         self.blocks.remove(&hash);

@@ -1,4 +1,4 @@
-//! Puts a new snapshot into the store, block by block.
+//! Adds a new snapshot to the store, block by block.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use super::writer::BlockSink;
 use crate::deliberate::{is_on, Bug};
 use crate::types::error::{Code, Error, Result};
 
-/// A snapshot that is being written or received. It needs the memory of the names of all blocks.
+/// A snapshot that is being written or received. It keeps the hashes of all blocks in memory.
 ///
-/// If it is dropped before it is finished, the blocks of a received snapshot are kept: the next transfer sends only the
-/// others. Those of this node's own state are removed.
+/// If it is dropped unfinished, the blocks of a received snapshot are kept, so that the next
+/// transfer sends only the rest. The blocks of a local snapshot are removed.
 pub struct SnapshotBuilder {
     store: SnapshotStore,
     point: SnapshotPoint,
@@ -21,7 +21,7 @@ pub struct SnapshotBuilder {
     keeps_blocks: bool,
     blocks: Vec<Block>,
     stream_bytes: u64,
-    /// How many syncs had failed when it began.
+    /// The number of failed syncs when the snapshot began.
     failed_syncs: u64,
     is_finished: bool,
 }
@@ -58,7 +58,8 @@ impl SnapshotBuilder {
         self.stream_bytes
     }
 
-    /// Adds the next block of the stream. Returns whether the storage has it. If not, `put` must follow.
+    /// Adds the next block of the stream. Returns whether the storage has it. If not,
+    /// `put` must follow.
     pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
         if self.blocks.len() == BLOCKS_MAX {
             let message = format!("a snapshot has at most {BLOCKS_MAX} blocks, and this one more");
@@ -79,10 +80,11 @@ impl SnapshotBuilder {
         put
     }
 
-    /// Completes the snapshot. It is durable on return. A snapshot of this node's own state replaces the older ones. A
+    /// Completes the snapshot. It is durable on return. A local snapshot replaces the older ones. A
     /// received one is not used before [`SnapshotStore::installed`].
     ///
-    /// **Errors**: those of the storage; `Stopped` if the snapshot was removed in the meantime.
+    /// **Errors**: any error from the storage; `Stopped` if the snapshot was removed in
+    /// the meantime.
     pub(crate) fn finish(mut self) -> Result<Arc<Manifest>> {
         self.sync()?;
         let manifest = Arc::new(Manifest {

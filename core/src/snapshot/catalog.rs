@@ -1,4 +1,5 @@
-//! The store's record of which snapshots exist, which are in use and which may be deleted. It does no I/O.
+//! The store's record of which snapshots exist, which are in use and which may be deleted.
+//! It does no I/O.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,8 @@ use crate::types::ids::{GroupId, Index, Uuid};
 pub(super) struct Catalog {
     groups: BTreeMap<GroupId, BTreeMap<Uuid, Slot>>,
     partial: BTreeMap<GroupId, PartialSnapshot>,
-    /// Groups for which the storage has a mark: a snapshot is arriving, or has arrived in part.
+    /// Groups for which the storage has a mark: a snapshot is being received, or was
+    /// partly received.
     marks: BTreeSet<GroupId>,
     obsolete_marks: BTreeSet<GroupId>,
     pub(super) blocks: BlockTable,
@@ -25,7 +27,7 @@ pub(super) struct Catalog {
 
 struct Slot {
     state: State,
-    /// The blocks that it uses. A writer has its own list.
+    /// The blocks that it references. A writer has its own list.
     blocks: Arc<[BlockHash]>,
     /// How many readers, writers and pins use it.
     pins: usize,
@@ -36,8 +38,8 @@ struct Slot {
 enum State {
     /// A writer is writing it.
     Writing,
-    /// Complete, but the log does not say that it replaced this replica's state: it came from a peer and is
-    /// not installed yet, or never was. No state machine starts from it.
+    /// Complete, but the log does not record that it replaced this replica's state: it came from a
+    /// peer and has not been installed. No state machine starts from it.
     Unconfirmed(Arc<Manifest>),
     /// Complete, and consistent with the log.
     Ready(Arc<Manifest>),
@@ -49,8 +51,8 @@ enum State {
     Deleting,
 }
 
-/// What interrupted transfers to a group have left. The next one may be interrupted earlier than the last, so the one that came
-/// furthest is kept beside it.
+/// The blocks left by interrupted transfers to a group. A later transfer may be interrupted sooner,
+/// so both the latest and the furthest attempt are kept.
 struct PartialSnapshot {
     /// The index of the newest snapshot among them.
     index: Index,
@@ -74,7 +76,7 @@ impl State {
 }
 
 impl Catalog {
-    /// The bytes of the streams of all complete snapshots.
+    /// The total stream length of all complete snapshots in bytes.
     pub(super) fn total_bytes(&self) -> u64 {
         let slots = self.groups.values().flat_map(|group| group.values());
         slots.filter_map(|slot| slot.state.manifest()).map(|manifest| manifest.stream_bytes).sum()
@@ -83,8 +85,8 @@ impl Catalog {
     /// Registers a new snapshot. Its writer pins it until it is done.
     pub(super) fn begin(&mut self, group_id: GroupId, snapshot: Uuid) -> Result<()> {
         match self.groups.entry(group_id).or_default().entry(snapshot) {
-            // A peer sends again what was found damaged here. Its manifest will be replaced. What is whole of its blocks need not
-            // be sent.
+            // A peer is resending a snapshot that was found damaged here. Its manifest will be
+            // replaced, and its intact blocks need not be sent.
             Entry::Occupied(mut slot) if slot.get().is_damaged_and_unused() => {
                 slot.get_mut().state = State::Writing;
                 slot.get_mut().pins = 1;
@@ -104,15 +106,15 @@ impl Catalog {
         }
     }
 
-    /// The manifest of a snapshot is about to be stored.
+    /// Records that the manifest of a snapshot is about to be stored.
     pub(super) fn begin_manifest(&mut self, group_id: GroupId, snapshot: Uuid) {
         if let Some(slot) = self.slot(group_id, snapshot) {
             slot.has_manifest = true;
         }
     }
 
-    /// Records that a snapshot is complete in the storage. It takes over the writer's uses of its blocks. Returns `false` if
-    /// it was removed in the meantime.
+    /// Records that a snapshot is complete in the storage, and takes over the writer's references
+    /// to its blocks. Returns `false` if it was removed in the meantime.
     pub(super) fn complete(&mut self, manifest: Arc<Manifest>, confirmed: bool) -> bool {
         let (group_id, snapshot) = (manifest.point.group_id, manifest.point.snapshot);
         let Some(slot) = self.slot(group_id, snapshot) else { return false };
@@ -130,7 +132,8 @@ impl Catalog {
         true
     }
 
-    /// Adds a snapshot found in the storage at the start. The flag says whether it is consistent with the log.
+    /// Adds a snapshot found in the storage at startup. The flag is whether it is consistent
+    /// with the log.
     pub(super) fn found(
         &mut self,
         group_id: GroupId,
@@ -150,8 +153,9 @@ impl Catalog {
         self.groups.entry(group_id).or_default().insert(snapshot, slot);
     }
 
-    /// Called at the start, once all snapshots were found. `marks` are the groups to which a snapshot was being sent. Blocks
-    /// that no snapshot uses may be of one of these, or of a damaged snapshot. If there is neither, they are of no use.
+    /// Called at startup, after all snapshots were found. `marks` are the groups that were
+    /// receiving a snapshot. Unreferenced blocks may belong to one of those transfers or to a
+    /// damaged snapshot. If there is neither, they are garbage.
     pub(super) fn found_marks(&mut self, marks: Vec<(GroupId, Index)>) {
         let blocks = self.blocks.unused();
         let slots = self.groups.values_mut().flat_map(|group| group.values_mut());
@@ -176,7 +180,7 @@ impl Catalog {
         }
     }
 
-    /// Records that the log says, durably, that this snapshot replaced the replica's state.
+    /// Called once the log has durably recorded that this snapshot replaced the replica's state.
     pub(super) fn confirm(&mut self, group_id: GroupId, snapshot: Uuid) {
         let Some(slot) = self.slot(group_id, snapshot) else { return };
         if let State::Unconfirmed(manifest) = &slot.state {
@@ -186,7 +190,8 @@ impl Catalog {
         }
     }
 
-    /// The newest snapshot that is consistent with the log. If there is none, but a damaged one, this is its error.
+    /// The newest snapshot that is consistent with the log. If there is only a damaged one,
+    /// returns its error.
     pub(super) fn newest(&self, group_id: GroupId) -> Result<Option<Arc<Manifest>>> {
         let (mut newest, mut damage): (Option<&Arc<Manifest>>, _) = (None, None);
         for slot in self.groups.get(&group_id).into_iter().flat_map(BTreeMap::values) {
@@ -232,7 +237,8 @@ impl Catalog {
         }
     }
 
-    /// A block of a snapshot is missing or damaged, so no machine can be restored from it.
+    /// Records that a block of a snapshot is missing or damaged, so no state machine can be
+    /// restored from it.
     pub(super) fn mark_damaged(&mut self, group_id: GroupId, snapshot: Uuid, error: Error) {
         if let Some(slot) = self.slot(group_id, snapshot) {
             if slot.state.manifest().is_some() {
@@ -247,8 +253,9 @@ impl Catalog {
         }
     }
 
-    /// The replica does not use a received snapshot. It may be sent again, for example if the leader changed while it arrived.
-    /// So its blocks are kept like those of an interrupted transfer, unless this node is beyond it.
+    /// Discards a received snapshot that the replica did not use. It may be sent again, for example
+    /// if the leader changed during the transfer, so its blocks are kept as for an interrupted
+    /// transfer, unless this node has a snapshot that is at least as new.
     pub(super) fn mark_unconfirmed_obsolete(&mut self, group_id: GroupId, snapshot: Uuid) {
         let Some(slot) = self.slot(group_id, snapshot) else { return };
         let State::Unconfirmed(manifest) = &slot.state else { return };
@@ -260,12 +267,12 @@ impl Catalog {
         }
     }
 
-    /// A snapshot was not completed. Its writer has used `blocks`.
+    /// Abandons an incomplete snapshot whose writer has used `blocks`.
     pub(super) fn give_up(&mut self, group_id: GroupId, snapshot: Uuid, blocks: &Arc<[BlockHash]>) {
         let Some(slot) = self.slot(group_id, snapshot) else { return };
         slot.state = State::Obsolete;
         if slot.has_manifest {
-            // They must outlive the manifest.
+            // The blocks must outlive the manifest.
             slot.blocks = blocks.clone();
             blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
         }
@@ -278,7 +285,8 @@ impl Catalog {
         self.forget_partial(group_id);
     }
 
-    /// Marks what a newly ready snapshot replaces: older ones, damaged ones, and what has arrived of an older one.
+    /// Marks as obsolete what a newly ready snapshot supersedes: older snapshots, damaged ones, and
+    /// partial transfers of older ones.
     fn supersede(&mut self, group_id: GroupId, snapshot: Uuid, index: Index) {
         if self.partial.get(&group_id).is_none_or(|partial| partial.index <= index) {
             self.forget_partial(group_id);
@@ -291,7 +299,8 @@ impl Catalog {
         self.mark_older_obsolete(group_id, Some(snapshot));
     }
 
-    /// Marks what an on-disk machine does not need, which has the state up to `index` itself.
+    /// Marks as obsolete the snapshots that an on-disk state machine no longer needs, because it
+    /// has the state up to `index` itself.
     pub(super) fn mark_outdated(&mut self, group_id: GroupId, index: Index) {
         if self.partial.get(&group_id).is_none_or(|partial| partial.index <= index) {
             self.forget_partial(group_id);
@@ -300,7 +309,8 @@ impl Catalog {
             let is_outdated = match &slot.state {
                 State::Damaged(_) => true,
                 State::Ready(manifest) => manifest.point.index <= index,
-                // One at the same index may be about to restore a machine that lost its state.
+                // A snapshot at the same index may be about to restore a state machine that
+                // lost its state.
                 State::Unconfirmed(manifest) => manifest.point.index < index,
                 _ => false,
             };
@@ -310,11 +320,11 @@ impl Catalog {
         }
     }
 
-    /// Marks the snapshots as obsolete that are older than the newest ready one. If none is ready, nothing
-    /// changes.
+    /// Marks the snapshots older than the newest ready one as obsolete. Does nothing if
+    /// none is ready.
     ///
-    /// `latest` is a snapshot that has just become ready. Among several at the same index it counts as the
-    /// newest, because the replica continues from it.
+    /// `latest` is a snapshot that has just become ready. It wins ties at the same index, because
+    /// the replica continues from it.
     pub(super) fn mark_older_obsolete(&mut self, group_id: GroupId, latest: Option<Uuid>) {
         let Some(slots) = self.groups.get_mut(&group_id) else { return };
         let ready = slots.values().filter_map(|slot| match &slot.state {
@@ -328,8 +338,8 @@ impl Catalog {
         for (snapshot, slot) in slots {
             let superfluous = match &slot.state {
                 State::Ready(_) => *snapshot != newest,
-                // A received snapshot at the same index may be about to restore a machine that lost its
-                // state.
+                // A received snapshot at the same index may be about to restore a state machine
+                // that lost its state.
                 State::Unconfirmed(manifest) if latest.is_some() => manifest.point.index < index,
                 State::Unconfirmed(manifest) => manifest.point.index <= index,
                 _ => false,
@@ -340,14 +350,15 @@ impl Catalog {
         }
     }
 
-    /// Whether nothing is to be removed from the storage now.
+    /// Whether there is currently nothing to remove from the storage.
     pub(super) fn is_clean(&self) -> bool {
         let mut slots = self.groups.values().flat_map(BTreeMap::values);
         let is_removable = |slot: &Slot| matches!(slot.state, State::Obsolete) && slot.pins == 0;
         !slots.any(is_removable) && self.obsolete_marks.is_empty() && !self.blocks.has_unused()
     }
 
-    /// Returns the snapshots whose manifests are to be removed now. Report the result of each with `deleted`.
+    /// Returns the snapshots whose manifests are to be removed now. Report the result of each
+    /// with `deleted`.
     pub(super) fn take_obsolete(&mut self) -> Vec<(GroupId, Uuid)> {
         let mut obsolete = Vec::new();
         for (group_id, slots) in &mut self.groups {
@@ -359,7 +370,7 @@ impl Catalog {
                 if slot.has_manifest {
                     obsolete.push((*group_id, *snapshot));
                 }
-                // A writer that did not come as far has released its blocks itself.
+                // A writer that never reached the manifest has released its blocks itself.
                 slot.has_manifest
             });
         }
@@ -367,8 +378,8 @@ impl Catalog {
         obsolete
     }
 
-    /// Records that a snapshot was deleted from the storage. If deleting failed, it becomes obsolete again, so
-    /// the next `take_obsolete` returns it.
+    /// Records that a snapshot was deleted from the storage. If deleting failed, it becomes
+    /// obsolete again, so the next `take_obsolete` returns it.
     pub(super) fn deleted(&mut self, group_id: GroupId, snapshot: Uuid, succeeded: bool) {
         if !succeeded {
             return self.mark_obsolete(group_id, snapshot);
@@ -382,7 +393,7 @@ impl Catalog {
         }
     }
 
-    /// A snapshot is about to arrive, and the storage has a mark of it.
+    /// Records that the storage has a mark for an incoming snapshot.
     pub(super) fn marked(&mut self, group_id: GroupId, index: Index) {
         self.marks.insert(group_id);
         self.obsolete_marks.remove(&group_id);
@@ -390,8 +401,8 @@ impl Catalog {
         self.partial_of(group_id, index);
     }
 
-    /// Keeps the blocks of a snapshot that has arrived in part, so that they need not be sent again. It takes over the
-    /// writer's uses of them.
+    /// Keeps the blocks of a partly received snapshot, so that they need not be sent again. Takes
+    /// over the writer's references to them.
     pub(super) fn keep_partial(
         &mut self,
         group_id: GroupId,
@@ -399,7 +410,7 @@ impl Catalog {
         blocks: Arc<[BlockHash]>,
     ) {
         if !self.marks.contains(&group_id) {
-            // The replica has gone beyond that snapshot while it arrived.
+            // The replica advanced past that snapshot during the transfer.
             return self.blocks.release(&blocks);
         }
         let partial = self.partial_of(group_id, index);
@@ -424,7 +435,7 @@ impl Catalog {
         partial
     }
 
-    /// Gives up what was kept of interrupted transfers. Returns whether there was anything.
+    /// Discards the blocks kept from interrupted transfers. Returns whether there were any.
     pub(super) fn forget_all_partial(&mut self) -> bool {
         let has_blocks = |partial: &PartialSnapshot| !partial.furthest.is_empty();
         let had_blocks = self.partial.values().any(has_blocks);
@@ -443,12 +454,13 @@ impl Catalog {
         }
     }
 
-    /// Takes out a group whose mark is to be removed from the storage.
+    /// Takes a group whose mark is to be removed from the storage.
     pub(super) fn take_obsolete_mark(&mut self) -> Option<GroupId> {
         self.obsolete_marks.pop_first()
     }
 
-    /// A mark could not be removed. The next attempt must try again, unless another snapshot is arriving by now.
+    /// Schedules a retry for a mark that could not be removed, unless another snapshot is now
+    /// being received.
     pub(super) fn mark_is_left(&mut self, group_id: GroupId) {
         if !self.marks.contains(&group_id) {
             self.obsolete_marks.insert(group_id);

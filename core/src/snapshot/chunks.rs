@@ -1,14 +1,15 @@
-//! Chunks: the parts of a block that has changed a little. Only those are sent that the receiver does not have at the same
-//! place of its own state.
+//! Chunks: the parts of a slightly changed block. A chunk is sent only if the receiver's own state
+//! differs at the same offset.
 //!
-//! Pages of a database change anywhere in its file, so every block gets another name, although most of its bytes stay.
+//! The pages of a database change throughout its file, so every block gets a new hash even though
+//! most of its bytes are unchanged.
 
 use super::block_reader::BlockReader;
 
-/// The beginning of a chunk's BLAKE3 hash. The whole block is checked against its name afterwards.
+/// A prefix of a chunk's BLAKE3 hash. The whole block is verified against its own hash afterwards.
 pub(super) type ChunkHash = [u8; 16];
 
-/// The hashes of the chunks of a block. The last one may be shorter than `chunk_bytes`.
+/// The hashes of a block's chunks. The last chunk may be shorter than `chunk_bytes`.
 pub(super) fn hashes(content: &[u8], chunk_bytes: u32) -> impl Iterator<Item = ChunkHash> + '_ {
     content.chunks(chunk_bytes.max(1) as usize).map(hash)
 }
@@ -17,7 +18,7 @@ fn hash(chunk: &[u8]) -> ChunkHash {
     blake3::hash(chunk).as_bytes().first_chunk().copied().unwrap_or_default()
 }
 
-/// Says of one chunk after the other whether it is wanted.
+/// A bitmap of the wanted chunks, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ChunkBits {
     /// Lowest bit first.
@@ -38,21 +39,21 @@ impl ChunkBits {
         self.next += 1;
     }
 
-    /// Whether the next chunk is wanted. After the end, none is.
+    /// Whether the next chunk is wanted; `false` past the end.
     pub(super) fn take(&mut self) -> bool {
         let byte = self.bytes.get(self.next / 8).copied().unwrap_or(0);
         self.next += 1;
         byte >> ((self.next - 1) % 8) & 1 == 1
     }
 
-    /// Returns the wanted chunks of a block, one after the other.
+    /// Returns the wanted chunks of a block, concatenated.
     pub(super) fn select(&mut self, content: &[u8], chunk_bytes: u32) -> Vec<u8> {
         let chunks = content.chunks(chunk_bytes.max(1) as usize);
         chunks.filter(|_| self.take()).flatten().copied().collect()
     }
 }
 
-/// The state that this node has in its newest snapshot. It needs the memory of one block.
+/// The state in this node's newest snapshot. It buffers one block.
 pub(super) struct OldState {
     reader: BlockReader,
     /// Where each block ends in the stream.
@@ -71,19 +72,19 @@ impl OldState {
         OldState { ends: ends.collect(), reader, current: None }
     }
 
-    /// Whether the state has anything at this place of its stream.
+    /// Whether the state's stream extends beyond this offset.
     pub(super) fn reaches(&self, offset: u64) -> bool {
         self.ends.last().is_some_and(|end| *end > offset)
     }
 
-    /// Fills `buffer` from this place on. Returns whether that was possible.
+    /// Fills `buffer` starting at `offset`. Returns whether it succeeded.
     pub(super) fn read(&mut self, mut offset: u64, mut buffer: &mut [u8]) -> bool {
         while !buffer.is_empty() {
             let position = self.ends.partition_point(|end| *end <= offset);
             if self.current != Some(position) {
                 self.current = None;
                 self.reader.seek(position);
-                // An old block that is damaged only costs time.
+                // A damaged old block only slows the transfer down.
                 if !matches!(self.reader.next_block(), Ok(Some(_))) {
                     return false;
                 }
@@ -100,7 +101,7 @@ impl OldState {
         true
     }
 
-    /// Which chunks of a block at `offset` it does not have there.
+    /// For each chunk of the block at `offset`, whether this state lacks it at that position.
     pub(super) fn missing(
         &mut self,
         offset: u64,
@@ -116,7 +117,7 @@ impl OldState {
         missing
     }
 
-    /// Puts a block together of what was sent and of what this state has. `None` if that is not possible.
+    /// Assembles a block from the chunks that were sent and those in this state. `None` on failure.
     pub(super) fn assemble(
         &mut self,
         offset: u64,
@@ -143,7 +144,7 @@ impl OldState {
     }
 }
 
-/// Where the chunks of a block begin in the stream, and their lengths.
+/// The stream offset and length of each chunk of a block.
 fn chunks(offset: u64, block_bytes: u32, chunk_bytes: u32) -> impl Iterator<Item = (u64, usize)> {
     let starts = (0..block_bytes).step_by(chunk_bytes.max(1) as usize);
     starts.map(move |start| {

@@ -1,4 +1,4 @@
-//! Deletes what is of no use any more: manifests first, and then the blocks that only they named.
+//! Garbage collection: deletes obsolete manifests first, then the blocks that only they referenced.
 
 use super::catalog::Catalog;
 use super::running_calls::Call;
@@ -7,8 +7,9 @@ use crate::types::error::Result;
 use crate::types::ids::{GroupId, Uuid};
 
 impl SnapshotStore {
-    /// Deletes snapshots that are neither needed nor pinned, and blocks that no snapshot uses. This also happens whenever a
-    /// snapshot is finished, removed or unpinned. If deleting fails, the next call tries again.
+    /// Deletes snapshots that are neither needed nor pinned, and unreferenced blocks. This also
+    /// happens whenever a snapshot is finished, removed or unpinned. If a deletion fails, the next
+    /// call retries it.
     pub fn collect(&self) -> Result<()> {
         if !self.is_open() {
             // It is not known yet which blocks are in use.
@@ -48,8 +49,8 @@ impl SnapshotStore {
         result
     }
 
-    /// Removes the objects that `take` returns, one after the other. Returns those that could not be removed, and the first
-    /// error.
+    /// Removes each object that `take` returns. Returns those that could not be removed, and
+    /// the first error.
     fn remove_all<T>(
         &self,
         take: impl Fn(&mut Catalog) -> Option<T>,
@@ -71,14 +72,15 @@ impl SnapshotStore {
         }
     }
 
-    /// Gives up what interrupted transfers have left, because something else needs the space.
+    /// Discards the blocks of interrupted transfers to free space.
     pub fn free_partial(&self) {
         if self.catalog().forget_all_partial() {
             self.collect_quietly();
         }
     }
 
-    /// Ends a writer's or reader's use of a snapshot. What is of no use any more is deleted, by the collector if there is one.
+    /// Releases a writer's or reader's pin on a snapshot. Garbage is then deleted, by the collector
+    /// if there is one.
     pub(super) fn unpin(&self, group_id: GroupId, snapshot: Uuid) {
         let mut catalog = self.catalog();
         catalog.unpin(group_id, snapshot);
@@ -91,12 +93,12 @@ impl SnapshotStore {
         }
     }
 
-    /// Whether there is nothing to delete. Never uses the storage.
+    /// Whether there is nothing to delete. Never accesses the storage.
     pub(crate) fn is_clean(&self) -> bool {
         self.catalog().is_clean()
     }
 
-    /// As `collect`, but only logs an error. The next call tries again.
+    /// Like `collect`, but only logs an error. The next call retries.
     pub fn collect_quietly(&self) {
         if let Err(error) = self.collect() {
             tracing::warn!(%error, "an old snapshot could not be deleted; it is tried again later");

@@ -1,4 +1,4 @@
-//! The ready-made storage: each object is a file.
+//! The built-in storage, in which each object is a file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,23 +13,25 @@ use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
-/// The ending of a file that is being written.
+/// The suffix of a file that is being written.
 const NEW: &str = ".new";
-/// The ending of a block that is not durable yet. If the process dies, the next one must sync it before anything counts on it.
+/// The suffix of a block that is not durable yet. If the process dies, the next one must sync the
+/// block before relying on it.
 const UNSYNCED: &str = ".unsynced";
-/// How many blocks are synced together at most. Each is an open file until then.
+/// The maximum number of blocks synced together. Each holds an open file until then.
 const UNSYNCED_FILES_MAX: usize = 32;
-/// How many bytes are synced together at most.
+/// The maximum number of bytes synced together.
 const UNSYNCED_BYTES_MAX: usize = 64 << 20;
 
 /// A storage on a disk. Each object is a file, and each `/` in its name a folder.
 pub struct DirectoryStorage {
     disk: Arc<dyn Disk>,
     free_bytes_min: u64,
-    /// Nobody else uses the folder. Then blocks are synced together, which is faster. A power cut may leave half of a block
-    /// that was not synced. That is noticed, since the name of a block is the hash of its content.
+    /// Whether this is the folder's only user. Blocks are then synced in batches, which is faster.
+    /// A power cut may tear an unsynced block, but that is detected, because a block's name is the
+    /// hash of its content.
     is_exclusive: bool,
-    /// The number of the next file: an object may be put by two threads at once.
+    /// Makes temporary file names unique: two threads may put the same object concurrently.
     next_file: AtomicU64,
     unsynced: Mutex<Unsynced>,
 }
@@ -37,22 +39,25 @@ pub struct DirectoryStorage {
 /// What the next sync makes durable.
 #[derive(Default)]
 struct Unsynced {
-    /// Blocks by their paths, each with its length in bytes.
+    /// Blocks by path, each with its length in bytes.
     blocks: BTreeMap<PathBuf, (Arc<dyn File>, usize)>,
     /// Folders in which names have changed.
     folders: BTreeSet<PathBuf>,
-    /// A sync that `put` made has failed. Blocks that were put before may be lost, so the next `sync` must fail too.
+    /// The error of a sync triggered by `put`. Earlier blocks may be lost, so the next `sync`
+    /// must fail too.
     failure: Option<Error>,
 }
 
-/// What a storage of the program leaves free on its disk.
+/// The free space that a storage created by the program leaves on its disk.
 const FREE_BYTES_MIN: u64 = 32 << 20;
 
 impl DirectoryStorage {
-    /// A storage in a folder, for example on another disk or on a network drive. The folder is created if it is missing. It leaves
-    /// 32 MiB of the disk free, since the log may be there too.
+    /// Opens a storage in a folder, for example on another disk or a network drive. The folder
+    /// is created if it is missing. The storage leaves 32 MiB of the disk free, because the log
+    /// may share it.
     ///
-    /// **Errors**: `InvalidArgument` for an empty path; `PermissionDenied`, `NoSpace` or `Io` if the folder cannot be created.
+    /// **Errors**: `InvalidArgument` for an empty path; `PermissionDenied`, `NoSpace` or `Io` if
+    /// the folder cannot be created.
     pub fn at(path: impl AsRef<Path>) -> Result<DirectoryStorage> {
         let path = path.as_ref();
         // The program may change the current directory.
@@ -66,16 +71,18 @@ impl DirectoryStorage {
         Ok(storage)
     }
 
-    /// Opens the storage at the root of `disk`. Several nodes and processes may use it at the same time. `put` leaves
-    /// `free_bytes_min` bytes of the disk free.
+    /// Opens the storage at the root of `disk`. Several nodes and processes may use it
+    /// concurrently. `put` leaves `free_bytes_min` bytes of the disk free.
     ///
-    /// A crash may leave files there whose names end in `.new`. They may be deleted while nobody uses the storage.
+    /// A crash may leave files whose names end in `.new`. They can be deleted while the storage
+    /// is not in use.
     pub fn open(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Result<DirectoryStorage> {
         let (next_file, unsynced) = Default::default();
         Ok(DirectoryStorage { disk, free_bytes_min, is_exclusive: false, next_file, unsynced })
     }
 
-    /// As `open`, for the snapshot directory of a node, which nobody else uses. Deletes what a crash has left half written.
+    /// Like `open`, but for a node's snapshot directory, which has no other users. Deletes files
+    /// that a crash left half written.
     pub fn open_exclusively(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Result<DirectoryStorage> {
         let storage = DirectoryStorage::open(disk, free_bytes_min)?;
         let storage = DirectoryStorage { is_exclusive: true, ..storage };
@@ -92,7 +99,8 @@ impl DirectoryStorage {
         Ok(storage)
     }
 
-    /// Gives a block that was not synced its name, unless a power cut has torn it. There may be a good file of this name.
+    /// Syncs an unsynced block and gives it its final name, unless a power cut has torn it. An
+    /// intact file of that name may already exist.
     fn keep_unsynced(&self, path: &Path) -> Result<()> {
         let (unsynced, mut content) = (unsynced_path(path), Vec::new());
         let file = self.disk.open(&unsynced, OpenMode::ReadWrite);
@@ -120,27 +128,28 @@ impl DirectoryStorage {
         Err(Error::rejected(Code::NoSpace, message))
     }
 
-    /// Creates the file that is to become the object.
+    /// Creates the temporary file for an object.
     fn create(&self, name: &str) -> Result<(PathBuf, Arc<dyn File>)> {
         loop {
             let number = self.next_file.fetch_add(1, Ordering::Relaxed);
             let new = PathBuf::from(format!("{name}.{number}{NEW}"));
             match self.disk.open(&new, OpenMode::CreateNew) {
-                // Another process puts the same object, or died while it did.
+                // Another process is putting the same object, or died while doing so.
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 created => return Ok((new.clone(), self.on_disk("create", &new, created)?)),
             }
         }
     }
 
-    /// Writes the new file, and gives it the name of the object.
+    /// Writes the new file, and renames it to the object's name.
     fn write(&self, new: &Path, file: Arc<dyn File>, path: &Path, content: &[u8]) -> Result<()> {
         self.on_disk("write", new, file.write_steadily(content))?;
         if !self.is_synced_later(path) {
             self.on_disk("sync", new, file.sync())?;
             return self.on_disk("rename", new, self.disk.rename(new, path));
         }
-        // The lock is held: a sync must not give the name of the block to a file that it has not synced.
+        // Hold the lock, so that a concurrent sync cannot give the block's final name to a file
+        // that it has not synced.
         let mut unsynced = self.unsynced.lock();
         self.on_disk("rename", new, self.disk.rename(new, &unsynced_path(path)))?;
         unsynced.blocks.insert(path.to_path_buf(), (file, content.len()));
@@ -155,8 +164,8 @@ impl DirectoryStorage {
         synced
     }
 
-    /// Makes blocks durable, and gives them their names. The renames come after all syncs, since a sync waits for each rename
-    /// before it.
+    /// Makes blocks durable, and gives them their final names. The renames come after all syncs,
+    /// because a sync waits for every earlier rename.
     fn sync_blocks(&self, unsynced: &mut Unsynced) -> Result<()> {
         let mut result = Ok(());
         let mut synced = Vec::new();
@@ -167,7 +176,8 @@ impl DirectoryStorage {
             if result.is_ok() {
                 synced.push(path);
             } else {
-                // Nobody knows what is durable. A second sync could succeed although data are lost, so delete the block.
+                // It is unknown what is durable, and a second sync could succeed even though data
+                // was lost, so delete the block.
                 let _ = self.disk.delete(&unsynced_path(&path));
             }
         }
@@ -179,7 +189,7 @@ impl DirectoryStorage {
         result
     }
 
-    /// Makes the content of a block durable, and gives it its name.
+    /// Makes the content of a block durable, and gives it its final name.
     fn sync_block(&self, path: &Path, file: &dyn File) -> Result<()> {
         let unsynced = unsynced_path(path);
         self.on_disk("sync", &unsynced, file.sync())?;
@@ -217,7 +227,7 @@ impl DirectoryStorage {
         Ok(())
     }
 
-    /// Returns whether there was such a file.
+    /// Returns whether the file existed.
     fn delete(&self, path: &Path) -> Result<bool> {
         match self.disk.delete(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
@@ -232,7 +242,7 @@ impl DirectoryStorage {
         }
     }
 
-    /// Whether there is a folder of this name. The names of blocks are many, and never folders.
+    /// Whether `path` is a folder. Blocks are numerous and never folders, so they are not checked.
     fn is_folder(&self, path: &Path) -> bool {
         !is_block(path) && self.disk.list(path).is_ok()
     }
@@ -261,7 +271,8 @@ impl Storage for DirectoryStorage {
         let (new, file) = self.create(name)?;
         let written = self.write(&new, file, path, content);
         if written.is_err() {
-            // The first error is the one to report. What cannot be deleted now is deleted at the next opening.
+            // Report the first error. `open_exclusively` cleans up a file that cannot
+            // be deleted now.
             let _ = self.disk.delete(&new);
         }
         self.unsynced.lock().folders.insert(folder.to_path_buf());
@@ -278,7 +289,7 @@ impl Storage for DirectoryStorage {
     fn remove(&self, name: &str) -> Result<()> {
         let path = Path::new(name);
         let mut unsynced = self.unsynced.lock();
-        // Its space is free only when the file is closed.
+        // Its space is freed only when the file is closed.
         unsynced.blocks.remove(path);
         let was_unsynced = self.is_synced_later(path) && self.delete(&unsynced_path(path))?;
         if self.delete(path)? || was_unsynced {
@@ -293,7 +304,8 @@ impl Storage for DirectoryStorage {
         while let Some(folder) = folders.pop() {
             let listed = self.list_folder(Path::new(&folder))?;
             if !listed.is_empty() {
-                // The process that put them may have died before it synced their names, and the caller may count on them.
+                // The process that put them may have died before syncing their names, and the
+                // caller may rely on them.
                 self.unsynced.lock().folders.insert(PathBuf::from(&folder));
             }
             for name in listed {
@@ -311,7 +323,8 @@ impl Storage for DirectoryStorage {
     }
 
     fn sync(&self) -> Result<()> {
-        // The lock is held until the end: what another thread has put must be durable when its own sync returns.
+        // Hold the lock throughout: another thread's objects must be durable when its own
+        // sync returns.
         let mut unsynced = self.unsynced.lock();
         let earlier = unsynced.failure.take();
         let synced = self.sync_blocks(&mut unsynced);

@@ -13,8 +13,8 @@
 //!                                 <-  Done (it is verified and durable)
 //! ```
 //!
-//! Either end may send Refused with the reason instead of its next message. A receiver that already has the
-//! snapshot answers Begin with Done.
+//! Either end may send Refused with the reason instead of its next message. A receiver that already
+//! has the snapshot answers Begin with Done.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -27,7 +27,7 @@ use crate::diagnostics::printable::printable;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{RaftId, Term, Uuid, NUMBER_LIMIT};
 
-/// The longest message in bytes, but for Data.
+/// The maximum length in bytes of any message except Data.
 pub(super) const CONTROL_BYTES_MAX: usize = MEMBERSHIP_BYTES_MAX + 256;
 
 // The hashes of all chunks of an Offer fit into one message.
@@ -35,11 +35,11 @@ const _: () = assert!(
     OFFER_BLOCKS_MAX * (BLOCK_BYTES_MAX / CHUNK_BYTES_MIN) as usize * size_of::<ChunkHash>()
         <= MEMBERSHIP_BYTES_MAX
 );
-/// The most blocks in one Offer.
+/// The maximum number of blocks in one Offer.
 pub(super) const OFFER_BLOCKS_MAX: usize = 64;
 const REASON_BYTES_MAX: usize = 1024;
 
-/// The first message: which snapshot is sent, by which replica, and to which.
+/// The first message, which identifies the snapshot, the sending replica and the receiving replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Begin {
     pub formation: Uuid,
@@ -56,8 +56,8 @@ pub struct Begin {
 pub(super) enum Want {
     /// All blocks of this offer and of every later one. Later offers are not answered.
     All,
-    /// One bit for each block of this offer, lowest first. Of those in `changed`, the receiver wants only the chunks that it does
-    /// not have: say their hashes first.
+    /// One bit for each block of this offer, lowest first. For the blocks in `changed`, the
+    /// receiver wants only the chunks that it lacks, so the sender must send their hashes first.
     Some { blocks: u64, changed: u64 },
 }
 
@@ -83,7 +83,7 @@ pub(super) enum Message<'a> {
     Begin(Begin),
     Offer(Vec<Block>),
     Want(Want),
-    /// Of all changed blocks of the offer, one after the other.
+    /// The chunk hashes of all changed blocks of the offer, in order.
     Chunks {
         chunk_bytes: u32,
         hashes: Vec<ChunkHash>,
@@ -111,7 +111,7 @@ const REFUSED: u8 = 7;
 const CHUNKS: u8 = 8;
 const WANT_CHUNKS: u8 = 9;
 
-/// The longest Data message in bytes: it has 9 before the block.
+/// The maximum length of a Data message in bytes, including its 9-byte header.
 pub(super) const DATA_BYTES_MAX: usize = 9 + BLOCK_BYTES_MAX as usize;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -305,21 +305,22 @@ fn decode(body: &[u8]) -> Option<Message<'_>> {
     })
 }
 
-/// What a simulator sees of a transfer between two nodes.
+/// A simulator's view of a transfer between two nodes.
 #[derive(Debug)]
 pub enum Watched {
     Begin(Begin),
     Offer(Vec<Block>),
-    /// The content of a block, or the parts of it that the receiver does not have. Blocks are numbered as they were offered.
+    /// The content of a block, or the chunks of it that the receiver lacks. Blocks are numbered in
+    /// the order in which they were offered.
     Data {
         number: u64,
     },
     Other,
 }
 
-/// Reads the body of a frame that is for another reader.
+/// Decodes the body of a frame for an observer of the transfer.
 ///
-/// **Errors**: `Unreachable` if it is no message of a transfer.
+/// **Errors**: `Unreachable` if it is not a transfer message.
 #[doc(hidden)]
 pub fn watch(body: &[u8]) -> Result<Watched> {
     Ok(match Message::decode(body)? {
@@ -330,7 +331,7 @@ pub fn watch(body: &[u8]) -> Result<Watched> {
     })
 }
 
-/// The digest in End: the BLAKE3 hash of the names of all blocks, one after the other.
+/// The digest in End: the BLAKE3 hash of the hashes and lengths of all blocks, in order.
 #[derive(Clone, Default)]
 pub(super) struct BlocksDigest(blake3::Hasher);
 

@@ -1,4 +1,5 @@
-//! Sends and receives the frames of a snapshot transfer over a blocking connection, for as long as it makes progress.
+//! Sends and receives the frames of a snapshot transfer over a blocking connection. Times out only
+//! if the connection stalls.
 
 use std::io;
 use std::net::Shutdown;
@@ -16,9 +17,10 @@ const LINGER_BYTES: usize = 64 << 10;
 
 pub(super) struct FramedStream {
     stream: Box<dyn Stream>,
-    /// The transfer is given up if no byte moves for this long.
+    /// The transfer is aborted if no byte is sent or received for this long.
     stall_max: Duration,
-    /// The body of the last frame received. The buffer only grows, so it may be longer than that body.
+    /// The body of the last frame received. The buffer only grows, so it may be longer
+    /// than that body.
     body: Vec<u8>,
 }
 
@@ -32,9 +34,9 @@ impl FramedStream {
         Ok(FramedStream { stream, stall_max, body: Vec::new() })
     }
 
-    /// Sends one frame, whose body is `head` and then `payload`.
+    /// Sends one frame, whose body is `head` followed by `payload`.
     ///
-    /// **Errors**: `Timeout` if nothing moves any more; `Unreachable` if the connection is lost.
+    /// **Errors**: `Timeout` if the connection stalls; `Unreachable` if it is lost.
     pub(super) fn send(&mut self, head: &[u8], payload: &[u8]) -> Result<()> {
         let header = header(FrameKind::Snapshot, 0, [head, payload].into_iter());
         let start = [header.as_slice(), head].concat();
@@ -44,8 +46,8 @@ impl FramedStream {
 
     /// Receives the next frame and returns its body of at most `body_bytes_max` bytes.
     ///
-    /// **Errors**: `Timeout` if nothing moves any more; `Unreachable` if the connection is lost or the peer violates
-    /// the protocol.
+    /// **Errors**: `Timeout` if the connection stalls; `Unreachable` if it is lost or the peer
+    /// violates the protocol.
     pub(super) fn receive(&mut self, body_bytes_max: usize) -> Result<&[u8]> {
         let mut header = [0; HEADER_BYTES];
         self.read_exact(&mut header)?;
@@ -70,14 +72,14 @@ impl FramedStream {
         Ok(&self.body[..length])
     }
 
-    /// Whether the peer has sent something or closed the connection, although it is this end's turn.
+    /// Whether the peer has sent data out of turn or closed the connection.
     pub(super) fn has_input(&self) -> bool {
         self.stream.has_input()
     }
 
-    /// Closes the connection after the last message. If this end closed it while the peer was still sending,
-    /// TCP would reset the connection and the message could be lost. So shut down sending, and read until the
-    /// peer closes too.
+    /// Closes the connection after the last message. If this end closed it while the peer was still
+    /// sending, TCP would reset the connection and the message could be lost. So shut down sending,
+    /// and read until the peer closes too.
     pub(super) fn wait_for_end(mut self) {
         let end = self.stream.now() + LINGER;
         if self.stream.shut_down(Shutdown::Write).is_err() {
@@ -130,7 +132,7 @@ impl FramedStream {
         Ok(())
     }
 
-    /// When to give up if nothing moves from now on.
+    /// The time at which to abort if there is no further progress.
     fn deadline(&self) -> Instant {
         self.stream.now() + self.stall_max
     }
@@ -156,7 +158,7 @@ impl FramedStream {
     }
 }
 
-/// Returns `Ok` if the call should be repeated: it was interrupted, or it timed out.
+/// Returns `Ok` if the call should be retried: it was interrupted, or it timed out.
 fn tolerate(error: &io::Error) -> Result<()> {
     use io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
     match error.kind() {

@@ -1,4 +1,4 @@
-//! The manifest of a snapshot: what it is, and the blocks of its stream. See `docs/format.md`.
+//! The manifest of a snapshot: its metadata and the blocks of its stream. See `docs/format.md`.
 
 use std::sync::Arc;
 
@@ -12,17 +12,17 @@ use crate::types::storage::OBJECT_BYTES_MAX;
 
 /// The format version that this build writes, and the newest that it reads.
 pub const FORMAT_VERSION: u32 = 1;
-/// The most blocks of one snapshot: enough for more than 1.5 TiB of state.
+/// The maximum number of blocks in a snapshot: enough for more than 1.5 TiB of state.
 pub const BLOCKS_MAX: usize = 400_000;
 pub const MEMBERSHIP_BYTES_MAX: usize = 1 << 20;
 
 const MAGIC: &[u8; 8] = b"raft-snp";
 const HEAD_BYTES: usize = 12;
 const CRC_BYTES: usize = 4;
-/// A block in a list: its hash, and its length in 4 bytes.
+/// The encoded size of a block in a list: its hash and a 4-byte length.
 const BLOCK_NAME_BYTES: usize = 36;
 
-// A manifest is an object of the storage too.
+// A manifest must fit into one storage object.
 const _: () =
     assert!(BLOCKS_MAX * BLOCK_NAME_BYTES + MEMBERSHIP_BYTES_MAX + 1000 <= OBJECT_BYTES_MAX);
 
@@ -30,7 +30,7 @@ const _: () =
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPoint {
     pub group_id: GroupId,
-    /// Identifies the snapshot for ever; never nil.
+    /// Uniquely identifies the snapshot; never nil.
     pub snapshot: Uuid,
     /// The index of the last entry that the state includes.
     pub index: Index,
@@ -69,7 +69,7 @@ struct Fields {
 }
 
 impl SnapshotPoint {
-    /// Checks that the values are possible. They may come from a peer or a damaged file.
+    /// Validates the values, which may come from a peer or a damaged file.
     ///
     /// **Errors**: `InvalidArgument`.
     pub fn check(&self) -> Result<()> {
@@ -134,8 +134,8 @@ impl Manifest {
         if &bytes[..8] != MAGIC {
             return Err(damaged(0, "it does not begin as a manifest does"));
         }
-        // The checksum is the last four bytes in every version, so that a newer manifest can be distinguished from a damaged
-        // one.
+        // The checksum is the last four bytes in every version, so that a newer manifest can be
+        // distinguished from a damaged one.
         let (body, crc) = bytes.split_at(bytes.len() - CRC_BYTES);
         if crc != crc32c::crc32c(body).to_le_bytes() {
             return Err(damaged(body.len(), "the checksum does not match"));
@@ -178,7 +178,7 @@ pub(super) fn encode_blocks(blocks: &[Block]) -> Bytes {
     bytes.into()
 }
 
-/// Returns `None` for more than `count_max` blocks, or impossible ones.
+/// Returns `None` for more than `count_max` blocks, or for invalid ones.
 pub(super) fn decode_blocks(bytes: &[u8], count_max: usize) -> Option<Vec<Block>> {
     let names = bytes.chunks_exact(BLOCK_NAME_BYTES);
     if names.len() > count_max || !names.remainder().is_empty() {
@@ -218,7 +218,7 @@ mod tests {
         manifest
     }
 
-    /// The manifest with other bytes from the version on, under a right checksum.
+    /// A manifest with this version and body, and a valid checksum.
     fn sealed(version: u32, body: &[u8]) -> Vec<u8> {
         let mut bytes = [MAGIC.as_slice(), &version.to_le_bytes(), body].concat();
         let crc = crc32c::crc32c(&bytes);

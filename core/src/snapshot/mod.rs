@@ -1,8 +1,9 @@
 //! Snapshots: the state of a group at an index, stored on this node's disk and sent to peers.
 //!
-//! What a state machine writes is one stream. It is cut into [`Block`]s, each named by the hash of its content, and a
-//! [`Manifest`] lists them. A [`SnapshotStore`] keeps both in a [`Storage`](crate::Storage). Blocks that are there already are neither written
-//! nor sent again; so an interrupted transfer goes on where it stopped. `docs/snapshots.md` says more.
+//! A state machine writes its state as one stream. The stream is split into [`Block`]s, each named
+//! by the hash of its content, and a [`Manifest`] lists them. A [`SnapshotStore`] keeps both in a
+//! [`Storage`](crate::Storage). Existing blocks are neither written nor sent again, so an
+//! interrupted transfer resumes where it stopped. See `docs/snapshots.md`.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -38,7 +39,7 @@ pub use receiver::receive_snapshot;
 pub use sender::{send_snapshot, Source};
 pub use store::{SnapshotPin, SnapshotStore};
 
-/// Converts an error for `Read` and `Write`. Its text is kept.
+/// Converts an error for `Read` and `Write`, preserving its message.
 pub(crate) fn io_error(error: &Error) -> io::Error {
     let kind = match error.code {
         Code::NoSpace => io::ErrorKind::StorageFull,

@@ -1,4 +1,4 @@
-//! Opens the store: finds out which snapshots the storage has, and which of them are of use.
+//! Opens the store: scans the storage for snapshots, and determines which of them are usable.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,27 +16,29 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
 
-/// After so many attempts, a manifest that cannot be read counts as damaged.
+/// After this many failed attempts, an unreadable manifest is treated as damaged.
 const FAILED_READS_MAX: u32 = 10;
 
-/// What a store has to know until it has read its storage.
+/// The state that a store needs until it has scanned its storage.
 #[derive(Clone)]
 pub(super) struct Unread {
-    /// What the log held when the node was opened.
+    /// The content of the log when the node was opened.
     recovered: Arc<[RecoveredGroup]>,
-    /// How often in a row a manifest could not be read, although the storage did say which ones it has.
+    /// Consecutive attempts in which the manifests could be listed, but one could not be read.
     failed_reads: u32,
-    /// Why the last attempt has failed.
+    /// Why the last attempt failed.
     failure: Option<Error>,
 }
 
 impl SnapshotStore {
-    /// Opens the store. Deletes what is incomplete or outdated, and the snapshots of groups that the log does not know.
+    /// Opens the store. Deletes incomplete and outdated snapshots, and those of groups that are
+    /// not in the log.
     ///
-    /// `recovered` is what the log contains: only a snapshot that is consistent with it is used. A damaged snapshot is an
-    /// error only for its own group, from [`SnapshotStore::newest`]. New snapshots have blocks of `block_sizes`.
+    /// `recovered` is the content of the log: only a snapshot that is consistent with it is used. A
+    /// damaged snapshot fails only its own group, through [`SnapshotStore::newest`]. New snapshots
+    /// are split according to `block_sizes`.
     ///
-    /// **Errors**: `NewerFormat`; those of the storage.
+    /// **Errors**: `NewerFormat`; any error from the storage.
     pub fn open(
         storage: Arc<dyn Storage>,
         recovered: &[RecoveredGroup],
@@ -50,8 +52,8 @@ impl SnapshotStore {
         Ok(store)
     }
 
-    /// As `open`, but does not use the storage yet, which may not answer. There are no snapshots, and none can be begun, until
-    /// [`SnapshotStore::read_storage`] has succeeded.
+    /// Like `open`, but does not access the storage yet, which may be unresponsive. There are no
+    /// snapshots, and none can be started, until [`SnapshotStore::read_storage`] has succeeded.
     pub fn open_later(
         storage: Arc<dyn Storage>,
         recovered: &[RecoveredGroup],
@@ -61,14 +63,15 @@ impl SnapshotStore {
         SnapshotStore::new(storage, unread, block_sizes)
     }
 
-    /// Whether the storage has said which snapshots it has.
+    /// Whether the storage has been scanned successfully.
     pub fn is_open(&self) -> bool {
         self.unread().is_none()
     }
 
-    /// Finds out which snapshots the storage has. If this fails, call it again later. One thread at a time may do so.
+    /// Scans the storage for snapshots. If this fails, retry later. Only one thread may call
+    /// it at a time.
     ///
-    /// **Errors**: `NewerFormat`; those of the storage.
+    /// **Errors**: `NewerFormat`; any error from the storage.
     pub fn read_storage(&self) -> Result<()> {
         let read = self.read_all();
         if let (Err(error), Some(unread)) = (&read, self.unread().as_mut()) {
@@ -79,7 +82,7 @@ impl SnapshotStore {
 
     fn read_all(&self) -> Result<()> {
         let Some(Unread { recovered, .. }) = self.unread().clone() else { return Ok(()) };
-        // An earlier attempt may have found a part.
+        // Discard partial results from an earlier attempt.
         *self.catalog() = Catalog::default();
         for name in self.storage().list(BLOCKS)? {
             if let Some(hash) = name.strip_prefix(BLOCKS).and_then(BlockHash::parse) {
@@ -92,7 +95,7 @@ impl SnapshotStore {
         Ok(())
     }
 
-    /// **Errors**: `Busy` until the storage has said which snapshots it has.
+    /// **Errors**: `Busy` until the storage has been scanned.
     pub(crate) fn check_open(&self) -> Result<()> {
         let Some(Unread { failure, .. }) = &*self.unread() else { return Ok(()) };
         let message = "the snapshot storage has not said yet which snapshots it has";
@@ -103,8 +106,8 @@ impl SnapshotStore {
         Err(Error::rejected(Code::Busy, message))
     }
 
-    /// Whether the group can start without a snapshot, since the log had all its entries when the node was opened.
-    /// Ask only while the store is not open.
+    /// Whether the group can start without a snapshot, because the log had all its entries when the
+    /// node was opened. Call this only while the store is not open.
     pub fn has_whole_log(&self, group_id: GroupId) -> bool {
         let unread = self.unread();
         let recovered = unread.iter().flat_map(|unread| unread.recovered.iter());
@@ -122,8 +125,9 @@ impl SnapshotStore {
             }
             let held = recovered.iter().find(|held| held.group_id == group_id);
             if held.is_some_and(has_forgotten) {
-                // It may be of the forgotten history, or the first one of the new. The mark keeps its blocks for the next transfer.
-                // Without space for the mark, the blocks are sent again.
+                // The snapshot may belong to the forgotten history, or be the first of the new one.
+                // The mark keeps its blocks for the next transfer. If there is no space for the
+                // mark, the blocks are sent again.
                 let _ = self.storage().put(&mark_name(group_id), &Index::MIN.to_le_bytes());
                 self.storage().remove(&name)?;
                 continue;
@@ -143,11 +147,11 @@ impl SnapshotStore {
             groups.insert(group_id);
         }
         groups.iter().for_each(|group_id| self.catalog().mark_older_obsolete(*group_id, None));
-        // Blocks are removed next.
+        // Make the removal of manifests durable before their blocks are removed.
         self.sync()
     }
 
-    /// Whether an error means that the manifest is lost. The storage may only be out of order for the moment.
+    /// Whether an error means that the manifest is lost, as opposed to a transient storage failure.
     fn is_damage(&self, error: &Error) -> bool {
         let failed_reads = self.unread().as_ref().map_or(0, |unread| unread.failed_reads);
         match error.code {
@@ -176,7 +180,8 @@ impl SnapshotStore {
             if is_orphaned(group_id, recovered) {
                 self.storage().remove(&name)?;
             } else {
-                // Without a readable index, the next snapshot of the group ends it.
+                // If the index is unreadable, use 0, so that the group's next snapshot
+                // removes the mark.
                 let is_read = self.storage().get(&name, &mut content).is_ok_and(|found| found);
                 let index = content.first_chunk().filter(|_| is_read).copied();
                 marks.push((group_id, index.map_or(0, Index::from_le_bytes)));
@@ -214,17 +219,18 @@ impl SnapshotStore {
     }
 }
 
-/// Whether the log does not know the group, or has forgotten it: a later formation may have an entry with the same index and term as
-/// a snapshot of the old one. If it knows no group at all, it was probably lost: the snapshots may be all that is
-/// left.
+/// Whether the group is absent from the log, or has only a tombstone: a later formation may have an
+/// entry with the same index and term as a snapshot of the old one. A log without any groups was
+/// probably lost, and the snapshots may be all that is left, so they are not orphaned.
 fn is_orphaned(group_id: GroupId, recovered: &[RecoveredGroup]) -> bool {
     !recovered.is_empty()
         && recovered.iter().all(|held| held.group_id != group_id || is_tombstone(held))
 }
 
-/// Whether a state machine restored from the snapshot can continue with this log. It can if the log contains
-/// the snapshot's last entry, was compacted exactly there, or was reset to this snapshot. A snapshot that was received and
-/// never installed may come to fit later, so it must not have the effect of an entry that the group has skipped since.
+/// Whether a state machine restored from the snapshot can continue with this log. It can if the log
+/// contains the snapshot's last entry, was compacted exactly there, or was reset to this snapshot.
+/// A snapshot that was received but never installed may match the log later, so it must not include
+/// the effect of an entry that the group has since skipped.
 fn fits(held: &RecoveredGroup, manifest: &Manifest) -> bool {
     let SnapshotPoint { index, term, snapshot, .. } = manifest.point;
     if let Some((unrestored, _)) = held.unrestored {
@@ -236,7 +242,8 @@ fn fits(held: &RecoveredGroup, manifest: &Manifest) -> bool {
     if index == held.compacted_index {
         return term == held.compacted_term;
     }
-    // A backup names no members. If the log does not begin with it, it may be of another history with the same numbers.
+    // A backup has no membership. Unless the log begins with it, it may belong to another history
+    // with the same index and term.
     let is_backup = manifest.point.membership.is_empty();
     let inside = index > held.compacted_index && index <= held.last_index && !is_backup;
     let run = held.terms.iter().rev().find(|(_, first)| *first <= index);

@@ -1,4 +1,4 @@
-//! Receives a snapshot from a peer. Runs on a thread of its own.
+//! Receives a snapshot from a peer. Runs on a dedicated thread.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -16,21 +16,23 @@ use super::store::SnapshotStore;
 use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
 
-/// Receives a snapshot over a connection whose handshake is done, and stores it in `store`. When this returns
-/// without an error, the snapshot is complete, verified and durable. It is used only after
-/// [`SnapshotStore::installed`] was called; if the replica does not use it, call [`SnapshotStore::remove`].
+/// Receives a snapshot over a connection whose handshake is done, and stores it in `store`. On
+/// success, the snapshot is complete, verified and durable. It is used only after
+/// [`SnapshotStore::installed`] is called; if the replica does not use it, call
+/// [`SnapshotStore::remove`].
 ///
-/// Blocks that the store has already are not sent. After an error the store keeps what has arrived, so that the next
-/// transfer goes on from there, unless the disk is full.
+/// Blocks that the store already has are not sent. After an error, the store keeps the received
+/// blocks so that the next transfer can resume, unless the disk is full.
 ///
-/// `accept` checks the announced snapshot; if it returns an error, the peer receives it. Streams of more than
-/// `bytes_max` bytes are refused. `progress` is called after each block with the number of bytes of the
-/// stream that are here. To abort a transfer, shut the connection down.
+/// `accept` checks the announced snapshot; if it returns an error, the peer receives it. Streams of
+/// more than `bytes_max` bytes are refused. `progress` is called after each block with the number
+/// of stream bytes that this node has. To abort a transfer, shut the connection down.
 ///
-/// **Threads**: blocks for as long as the transfer makes progress. It is given up when nothing arrives for `stall_max`.
-/// **Memory**: three blocks, and the names of all blocks (36 bytes each).
-/// **Errors**: `Timeout`; `Unreachable`; the error of `accept`; the peer's reason if it aborted; `TooLarge`;
-/// `NoSpace`, `Io` and other errors of the store.
+/// **Threads**: blocks for as long as the transfer makes progress, and aborts when nothing arrives
+/// for `stall_max`.
+/// **Memory**: three blocks, and the hashes and lengths of all blocks (36 bytes each).
+/// **Errors**: `Timeout`; `Unreachable`; the error of `accept`; the peer's reason if it aborted;
+/// `TooLarge`; `NoSpace`, `Io` and other errors from the store.
 pub fn receive_snapshot(
     stream: impl Into<Box<dyn Stream>>,
     store: &SnapshotStore,
@@ -45,7 +47,7 @@ pub fn receive_snapshot(
         Ok(_) => Message::Done,
         Err(error) => Message::Refused(error.clone()),
     };
-    // Ignore errors here: the result does not depend on whether the peer learns of it.
+    // Ignore errors here: the result does not depend on whether the peer receives it.
     if framed.send(&last_word.encode(), &[]).is_ok() {
         framed.wait_for_end();
     }
@@ -90,10 +92,11 @@ struct Receiver<P> {
     builder: SnapshotBuilder,
     bytes_max: u64,
     progress: P,
-    /// We want every block, since we have none. The peer then need not wait for our answer to each offer.
+    /// The store has no blocks, so all are wanted. The peer then need not wait for an answer
+    /// to each offer.
     wants_all: bool,
     answered: bool,
-    /// What this node has now. Most of a changed block may be there too.
+    /// This node's current state, which may contain most of a changed block.
     old_state: Option<OldState>,
     /// Blocks that the peer will send next.
     due: VecDeque<DueBlock>,
@@ -106,7 +109,7 @@ struct DueBlock {
     block: Block,
     /// Its number in the stream.
     number: u64,
-    /// Where it begins in the stream.
+    /// Its offset in the stream.
     offset: u64,
     parts: Parts,
 }
@@ -114,7 +117,7 @@ struct DueBlock {
 enum Parts {
     /// The whole block is sent.
     All,
-    /// Only chunks that this node does not have. The peer has yet to say their hashes.
+    /// Only the chunks that this node lacks are sent. The peer has yet to send their hashes.
     Unknown,
     /// These chunks are sent.
     Some { chunk_bytes: u32, missing: Vec<bool> },
@@ -161,7 +164,7 @@ impl<P: FnMut(u64)> Receiver<P> {
                 Err(error) if error.code == Code::Corrupted => return Err(broken(&error.message)),
                 added => added?,
             };
-            // A stream may have the same block several times.
+            // A stream may contain the same block several times.
             if self.wants_all || !is_here && requested.insert(block.hash) {
                 wanted |= 1 << position;
                 let old_state = self.old_state.as_ref().filter(|_| !self.wants_all);
@@ -178,7 +181,7 @@ impl<P: FnMut(u64)> Receiver<P> {
         Ok(if self.wants_all { Want::All } else { Want::Some { blocks: wanted, changed } })
     }
 
-    /// Finds out which chunks of the changed blocks this node does not have.
+    /// Determines which chunks of the changed blocks this node lacks.
     fn take_chunks(&mut self, chunk_bytes: u32, mut hashes: &[ChunkHash]) -> Result<ChunkBits> {
         let mut wanted = ChunkBits::default();
         let Some(old_state) = self.old_state.as_mut().filter(|_| chunk_bytes > 0) else {

@@ -1,7 +1,7 @@
-//! Calls of the storage that other threads must wait for.
+//! Storage calls in progress that other threads must wait for.
 //!
-//! No lock is held during a call, because a storage of the program may take half a minute. Everybody needs the catalog
-//! meanwhile, also the event loop.
+//! No lock is held during a call, because a storage supplied by the program may take half a minute,
+//! and other threads, including the event loop, need the catalog meanwhile.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,30 +11,31 @@ use super::catalog::Catalog;
 use super::store::SnapshotStore;
 use crate::os::lock::{MutexGuard, Signal};
 
-/// After this time, a waiting thread looks again.
+/// After this time, a waiting thread checks again.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Call {
-    /// The next sync must wait until it is known which blocks this one has lost: the system may report the next one as a
-    /// success.
+    /// The next sync must wait until it is known which blocks this one lost, because the kernel may
+    /// report success for the next one regardless.
     Sync,
-    /// The object of this name is removed. Nobody may put it again, or count on it, before that is done.
+    /// The object with this name is being removed. It must not be put again, or relied on, until
+    /// that is done.
     Remove(String),
 }
 
-/// The calls that run now, each with a signal that is given at its end.
+/// The calls in progress, each with a signal that fires when it completes.
 #[derive(Default)]
 pub(super) struct RunningCalls(BTreeMap<Call, Arc<Signal>>);
 
-/// A call counts as running until this is dropped.
+/// A guard that keeps a call registered until it is dropped.
 pub(super) struct RunningCall<'a> {
     store: &'a SnapshotStore,
     call: Call,
 }
 
 impl SnapshotStore {
-    /// Locks the catalog at a moment when `call` does not run.
+    /// Waits until `call` is not in progress, and locks the catalog.
     pub(super) fn catalog_without(&self, call: &Call) -> MutexGuard<'_, Catalog> {
         loop {
             let catalog = self.catalog();
@@ -44,7 +45,7 @@ impl SnapshotStore {
         }
     }
 
-    /// Notes that `call` begins. It must not run already.
+    /// Registers the start of `call`, which must not already be in progress.
     pub(super) fn begin_call(&self, catalog: &mut Catalog, call: Call) -> RunningCall<'_> {
         let before = catalog.running_calls.0.insert(call.clone(), Arc::default());
         debug_assert!(before.is_none(), "{call:?} runs already");

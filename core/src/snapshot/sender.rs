@@ -1,4 +1,4 @@
-//! Sends a snapshot to a peer. Runs on a thread of its own.
+//! Sends a snapshot to a peer. Runs on a dedicated thread.
 
 use std::time::Duration;
 
@@ -14,26 +14,27 @@ use crate::machine::SnapshotSaver;
 use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
 
-/// Where the snapshot to send comes from.
+/// The source of the snapshot to send.
 pub enum Source {
     /// The store. The reader pins it until the transfer ends.
     Stored(BlockReader),
-    /// The state machine itself, which writes its state directly to the peer, without a copy on this node's
-    /// disk.
+    /// The state machine itself, which writes its state directly to the peer, without a copy on
+    /// this node's disk.
     Live(Box<dyn SnapshotSaver>, BlockSizes),
 }
 
-/// Sends a snapshot over a connection whose handshake is done. When this returns without an error, the peer
-/// has the whole snapshot, verified and durable. Only the blocks are sent that the peer does not have.
+/// Sends a snapshot over a connection whose handshake is done. On success, the peer has the whole
+/// snapshot, verified and durable. Only the blocks that the peer lacks are sent.
 ///
-/// `progress` is called after each block with the number of bytes of the stream that the peer has, or will have when what
-/// was sent arrives. To abort a transfer, shut the connection down.
+/// `progress` is called after each block with the number of stream bytes that the peer has or that
+/// are in flight. To abort a transfer, shut the connection down.
 ///
-/// **Threads**: blocks for as long as the transfer makes progress. It is given up when the peer takes nothing for
-/// `stall_max`. The writes of a live source fail from then on, but the machine itself cannot be interrupted.
-/// **Memory**: one block, and the changed parts of one.
-/// **Errors**: `Timeout`; `Unreachable`; the peer's reason if it refused; `Corrupted` or `Io` if the stored
-/// snapshot cannot be read; `SaveFailed` if the machine failed.
+/// **Threads**: blocks for as long as the transfer makes progress, and aborts when the peer accepts
+/// no data for `stall_max`. The writes of a live source fail from then on, but the state machine
+/// itself cannot be interrupted.
+/// **Memory**: one block, and the changed chunks of one.
+/// **Errors**: `Timeout`; `Unreachable`; the peer's reason if it refused; `Corrupted` or `Io` if
+/// the stored snapshot cannot be read; `SaveFailed` if the state machine failed.
 pub fn send_snapshot(
     stream: impl Into<Box<dyn Stream>>,
     begin: &Begin,
@@ -71,7 +72,8 @@ pub fn send_snapshot(
         }
     };
     if let Err(error) = sent {
-        // Tell the peer the reason, so that it does not wait for the rest. It may be gone already.
+        // Send the peer the reason, so that it does not wait for the rest. It may have
+        // disconnected already.
         let _ = sender.framed.send(&Message::Refused(error.clone()).encode(), &[]);
         return Err(error);
     }
@@ -159,7 +161,8 @@ impl<P: FnMut(u64) + Send> Sender<P> {
         }
     }
 
-    /// Tells the peer the hashes of the chunks of changed blocks, if there are any. Returns which chunks it wants.
+    /// Sends the chunk hashes of the changed blocks, if there are any. Returns which chunks
+    /// the peer wants.
     fn ask_for_chunks(&mut self, hashes: Vec<ChunkHash>) -> Result<ChunkBits> {
         if hashes.is_empty() {
             return Ok(ChunkBits::default());
@@ -172,7 +175,8 @@ impl<P: FnMut(u64) + Send> Sender<P> {
     }
 
     fn data(&mut self, number: u64, content: &[u8]) -> Result<()> {
-        // A peer that cannot continue says so at once. Stop then instead of sending the rest.
+        // A peer that cannot continue reports that immediately. Stop then instead of
+        // sending the rest.
         if self.framed.has_input() {
             self.answer()?;
             return Err(broken("the peer spoke while blocks were sent to it"));
@@ -212,8 +216,9 @@ impl<P: FnMut(u64) + Send> Sender<P> {
         }
     }
 
-    /// Replaces a connection error by the peer's reason, if there is one. A peer that refuses sends its
-    /// reason before it closes the connection, so the reason may still be unread when our write fails.
+    /// Replaces a connection error with the peer's reason, if there is one. A peer that refuses
+    /// sends its reason before it closes the connection, so the reason may still be unread when
+    /// our write fails.
     fn refusal_behind(&mut self, error: Error) -> Error {
         if error.code != Code::Unreachable {
             return error;
@@ -225,11 +230,11 @@ impl<P: FnMut(u64) + Send> Sender<P> {
     }
 }
 
-/// Sends each block of a live state machine as soon as it is known where it ends.
+/// Sends each block of a live state machine as soon as its boundary is known.
 impl<P: FnMut(u64) + Send> BlockSink for Sender<P> {
     fn take(&mut self, content: &[u8]) -> Result<()> {
-        // If the peer already has the snapshot, send nothing more. The machine cannot be interrupted, so what it writes is
-        // discarded.
+        // If the peer already has the snapshot, send nothing more. The state machine cannot be
+        // interrupted, so its output is discarded.
         if self.done {
             return Ok(());
         }

@@ -1,11 +1,12 @@
-//! The snapshots of a node in its storage: blocks, manifests, and marks of snapshots that are arriving.
+//! The snapshots of a node in its storage: blocks, manifests, and marks for incoming snapshots.
 //!
-//! A snapshot is complete once its manifest is stored. Blocks are stored and synced before a manifest names them, and removed
-//! after it. Of each group only the newest snapshot and pinned ones are kept.
+//! A snapshot is complete once its manifest is stored. Blocks are stored and synced before a
+//! manifest references them, and removed after it. For each group, only the newest snapshot and
+//! pinned ones are kept.
 //!
-//! A snapshot received from a peer is not used until the log says, durably, that it has replaced this
-//! replica's state. After a crash before that, the log still continues the older snapshot, so that one must
-//! not be deleted earlier.
+//! A snapshot received from a peer is not used until the log has durably recorded that it replaced
+//! this replica's state. After a crash before that point, the log still continues from the older
+//! snapshot, so that one must not be deleted earlier.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -28,13 +29,14 @@ use crate::types::storage::Storage;
 pub(super) const BLOCKS: &str = "blocks/";
 pub(super) const MANIFESTS: &str = "manifests/";
 pub(super) const PARTIAL: &str = "partial/";
-/// The parts of the names of all objects before the `/`.
+/// The prefixes of all object names, without the `/`.
 pub(super) const FOLDERS: [&str; 3] = ["blocks", "manifests", "partial"];
 
 /// The snapshots of all groups of a node. Clones share one store.
 ///
-/// **Threads**: every method may be called from any thread. `newest`, `list`, `pin`, `holds`, `forget` and `installed` never
-/// use the storage. The others do unless they say otherwise, so call them only on threads that may block.
+/// **Threads**: every method may be called from any thread. `newest`, `list`, `pin`, `holds`,
+/// `forget` and `installed` never access the storage. The others do unless documented otherwise, so
+/// call them only on threads that may block.
 #[derive(Clone)]
 pub struct SnapshotStore {
     pub(super) shared: Arc<Shared>,
@@ -44,7 +46,7 @@ pub(super) struct Shared {
     storage: Arc<dyn Storage>,
     block_sizes: BlockSizes,
     catalog: Mutex<Catalog>,
-    /// `None` once the storage has said which snapshots it has.
+    /// `None` once the storage has been scanned.
     unread: Mutex<Option<Unread>>,
     pub(super) collector: OnceLock<Collector>,
     waiter: OnceLock<Waiter>,
@@ -65,14 +67,16 @@ impl SnapshotStore {
         SnapshotStore { shared: Arc::new(shared) }
     }
 
-    /// Has old snapshots deleted by `collector` when a reader or writer ends, instead of on its thread. It gets this store, and
-    /// must call [`SnapshotStore::collect_quietly`] on a thread that may block. The first collector stays.
+    /// Delegates the deletion of old snapshots to `collector`, so that it does not run on the
+    /// thread of a finishing reader or writer. The collector receives this store, and must
+    /// call [`SnapshotStore::collect_quietly`] on a thread that may block. Only the first call
+    /// has an effect.
     pub fn collect_with(&self, collector: impl Fn(SnapshotStore) + Send + Sync + 'static) {
         let _ = self.shared.collector.set(Box::new(collector));
     }
 
-    /// Has threads wait for each other by `waiter`, which gets a signal and the longest time to wait. It may return earlier. The
-    /// first waiter stays.
+    /// Sets the function with which threads wait for each other. `waiter` receives a signal and a
+    /// timeout, and may return early. Only the first call has an effect.
     pub(crate) fn wait_with(&self, waiter: impl Fn(&Signal, Duration) + Send + Sync + 'static) {
         let _ = self.shared.waiter.set(Box::new(waiter));
     }
@@ -84,37 +88,39 @@ impl SnapshotStore {
         }
     }
 
-    /// Begins a snapshot of this node's own state. If the writer is dropped before it is finished, nothing is
-    /// kept.
+    /// Begins a snapshot of this node's own state. If the writer is dropped unfinished,
+    /// nothing is kept.
     ///
-    /// **Errors**: `InvalidArgument` if the point is not valid; `Busy` if the snapshot exists, or is being written; those of the
-    /// storage.
+    /// **Errors**: `InvalidArgument` if the point is not valid; `Busy` if the snapshot exists or is
+    /// being written; any error from the storage.
     pub fn begin(&self, point: SnapshotPoint) -> Result<StoreWriter> {
         let builder = SnapshotBuilder::begin(self.clone(), point, false)?;
         Ok(StoreWriter::new(builder, self.shared.block_sizes))
     }
 
-    /// Begins a snapshot that comes from elsewhere. If it is dropped before it is finished, its blocks are kept for the next
-    /// attempt. It is used only after [`SnapshotStore::installed`] was called.
+    /// Begins a snapshot from an external source. If it is dropped unfinished, its blocks are kept
+    /// for the next attempt. It is used only after [`SnapshotStore::installed`] is called.
     pub(crate) fn begin_received(&self, point: SnapshotPoint) -> Result<SnapshotBuilder> {
         SnapshotBuilder::begin(self.clone(), point, true)
     }
 
-    /// An on-disk machine has the state up to `index` itself, durably. So the received ones are not needed any more: the next
-    /// `collect` deletes them. Never uses the storage.
+    /// Records that an on-disk state machine has the state up to `index` durably. The received
+    /// snapshots are then no longer needed, and the next `collect` deletes them. Never
+    /// accesses the storage.
     pub fn outdated(&self, group_id: GroupId, index: Index) {
         self.catalog().mark_outdated(group_id, index);
     }
 
-    /// How long the blocks of new snapshots become.
+    /// The block sizes for new snapshots.
     pub fn block_sizes(&self) -> BlockSizes {
         self.shared.block_sizes
     }
 
     /// The newest snapshot from which this replica's state machine can start.
     ///
-    /// **Errors**: `Corrupted` if a snapshot of the group is damaged and no newer one was completed since; `Busy` if the storage
-    /// has not said yet which snapshots it has, and the log does not have all entries of the group.
+    /// **Errors**: `Corrupted` if a snapshot of the group is damaged and no newer one was completed
+    /// since; `Busy` if the storage has not been scanned yet, and the log does not have all entries
+    /// of the group.
     pub fn newest(&self, group_id: GroupId) -> Result<Option<Arc<Manifest>>> {
         if let Err(error) = self.check_open() {
             return if self.has_whole_log(group_id) { Ok(None) } else { Err(error) };
@@ -127,13 +133,14 @@ impl SnapshotStore {
         self.catalog().list(group_id)
     }
 
-    /// The bytes of the states of all complete snapshots. If they have blocks in common, they take less.
+    /// The total state size of all complete snapshots in bytes. They use less space if they
+    /// share blocks.
     pub fn total_bytes(&self) -> u64 {
         self.catalog().total_bytes()
     }
 
-    /// Puts a received snapshot into use. Call it once the log's reset record that names the snapshot is
-    /// durable. The next `collect` deletes the older ones.
+    /// Activates a received snapshot. Call it once the log's reset record that names the snapshot
+    /// is durable. The next `collect` deletes the older ones.
     pub fn installed(&self, group_id: GroupId, snapshot: Uuid) {
         self.catalog().confirm(group_id, snapshot);
     }
@@ -153,16 +160,17 @@ impl SnapshotStore {
         }
     }
 
-    /// Opens a snapshot for reading. It stays pinned until the reader is dropped. Never uses the storage.
+    /// Opens a snapshot for reading. It stays pinned until the reader is dropped. Never
+    /// accesses the storage.
     ///
-    /// **Errors**: those of `pin`.
+    /// **Errors**: as `pin`.
     pub fn open_reader(&self, group_id: GroupId, snapshot: Uuid) -> Result<BlockReader> {
         Ok(BlockReader::new(self.pin(group_id, snapshot)?))
     }
 
     /// Opens the newest snapshot of a group for reading.
     ///
-    /// **Errors**: those of `newest`; `InvalidArgument` if there is none.
+    /// **Errors**: as `newest`; `InvalidArgument` if there is none.
     pub fn open_newest(&self, group_id: GroupId) -> Result<BlockReader> {
         let mut catalog = self.catalog();
         let newest = catalog.newest(group_id)?;
@@ -177,8 +185,8 @@ impl SnapshotStore {
         }
     }
 
-    /// Deletes a received snapshot that the replica did not use, as soon as nothing pins it. A snapshot in
-    /// use is kept, because a peer may have sent again what was installed long ago.
+    /// Deletes a received snapshot that the replica did not use, as soon as nothing pins it. A
+    /// snapshot in use is kept, because a peer may have resent one that was installed long ago.
     pub fn remove(&self, group_id: GroupId, snapshot: Uuid) -> Result<()> {
         self.forget(group_id, snapshot);
         self.collect()
@@ -189,13 +197,13 @@ impl SnapshotStore {
         self.catalog().mark_unconfirmed_obsolete(group_id, snapshot);
     }
 
-    /// Notes that a block of a snapshot could not be read. A peer may send the snapshot again, and then sends only what is
-    /// missing. Never uses the storage.
+    /// Records that a block of a snapshot could not be read. If a peer resends the snapshot, only
+    /// the missing blocks are transferred. Never accesses the storage.
     pub fn damaged(&self, group_id: GroupId, snapshot: Uuid, error: Error) {
         self.catalog().mark_damaged(group_id, snapshot, error);
     }
 
-    /// Whether a block of a snapshot was found missing or damaged. Never uses the storage.
+    /// Whether a block of a snapshot was found missing or damaged. Never accesses the storage.
     pub fn has_damaged_block(&self, group_id: GroupId, snapshot: Uuid) -> bool {
         let manifests = self.list(group_id);
         let Some(held) = manifests.iter().find(|held| held.point.snapshot == snapshot) else {
@@ -210,28 +218,29 @@ impl SnapshotStore {
         self.list(group_id).iter().any(|held| held.point.snapshot == snapshot)
     }
 
-    /// Deletes every snapshot of a group. Call it once the log has durably forgotten the group. In the other order, a crash
-    /// would leave a compacted log without its snapshot.
+    /// Deletes every snapshot of a group. Call it once the group's removal from the log is durable.
+    /// In the opposite order, a crash would leave a compacted log without its snapshot.
     pub fn remove_group(&self, group_id: GroupId) -> Result<()> {
         self.catalog().mark_group_obsolete(group_id);
         self.collect()
     }
 
-    /// The snapshot of this point, if this node has it completely. A peer sends a snapshot again if it did
+    /// The snapshot at this point, if this node has all of it. A peer resends a snapshot if it did
     /// not learn that the transfer succeeded.
     pub(super) fn complete(&self, point: &SnapshotPoint) -> Option<Arc<Manifest>> {
         let manifests = self.list(point.group_id);
         manifests.into_iter().find(|held| held.point == *point)
     }
 
-    /// Whether the storage has no block at all.
+    /// Whether the storage has no blocks.
     pub(super) fn has_no_blocks(&self) -> bool {
         self.catalog().blocks.is_empty()
     }
 
-    /// Counts a use of a block, and returns whether the storage has the block. If not, put it.
+    /// Adds a reference to a block, and returns whether the storage has it. If not, the
+    /// caller must put it.
     ///
-    /// **Errors**: `Corrupted` if the storage has the block with another length.
+    /// **Errors**: `Corrupted` if the storage has the block with a different length.
     pub(super) fn use_block(&self, block: &Block) -> Result<bool> {
         let mut catalog = self.catalog_without(&Call::Remove(block_name(&block.hash)));
         catalog.blocks.add_use(block.hash);
@@ -248,13 +257,14 @@ impl SnapshotStore {
         }
     }
 
-    /// Stores a block that is in use. If there is no space, gives up what interrupted transfers have left.
+    /// Stores a block that is in use. If there is no space, discards the blocks of
+    /// interrupted transfers.
     pub(super) fn put_block(&self, hash: &BlockHash, content: &[u8]) -> Result<()> {
         let mut catalog = self.catalog();
         if catalog.blocks.is_stored(hash) {
             return Ok(());
         }
-        // If this fails, the storage may still have the block, and must remove it one day.
+        // Even if the put fails, the storage may have the block, so it must be removed eventually.
         catalog.blocks.failed(*hash);
         let failed_syncs = catalog.blocks.failed_syncs();
         drop(catalog);
@@ -269,7 +279,7 @@ impl SnapshotStore {
         self.put(&manifest_name(group_id, snapshot), &manifest.encode())
     }
 
-    /// Marks that a snapshot is arriving, so that its blocks are kept after a restart.
+    /// Stores a mark for an incoming snapshot, so that its blocks are kept after a restart.
     pub(super) fn put_mark(&self, group_id: GroupId, index: Index) -> Result<()> {
         let name = mark_name(group_id);
         self.catalog_without(&Call::Remove(name.clone())).marked(group_id, index);
@@ -283,12 +293,12 @@ impl SnapshotStore {
             return put;
         }
         self.collect_quietly();
-        // A file system may free the space of deleted files only then.
+        // A file system may not free the space of deleted files until a sync.
         self.sync()?;
         self.storage().put(name, content)
     }
 
-    /// Replaces `content` by that of a block, which has been checked against its name.
+    /// Reads a block into `content` and verifies its hash.
     pub(super) fn read_block(&self, block: &Block, content: &mut Vec<u8>) -> Result<()> {
         let name = block_name(&block.hash);
         let what = match self.storage().get(&name, content)? {
@@ -305,7 +315,7 @@ impl SnapshotStore {
         Err(Error::rejected(Code::Corrupted, message))
     }
 
-    /// Makes durable what was put and removed.
+    /// Makes earlier puts and removals durable.
     pub(super) fn sync(&self) -> Result<()> {
         let mut catalog = self.catalog_without(&Call::Sync);
         let blocks = catalog.blocks.take_unsynced();
@@ -333,7 +343,8 @@ impl SnapshotStore {
 
 /// Keeps a snapshot in the storage.
 ///
-/// **Threads**: dropping the last pin of an outdated snapshot has it deleted: see [`SnapshotStore::collect_with`].
+/// **Threads**: dropping the last pin of an outdated snapshot triggers its deletion: see
+/// [`SnapshotStore::collect_with`].
 pub struct SnapshotPin {
     store: SnapshotStore,
     manifest: Arc<Manifest>,

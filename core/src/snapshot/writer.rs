@@ -1,4 +1,4 @@
-//! Writes the state of a state machine: it is cut into blocks, which go to the store, to a peer, or into an archive.
+//! Splits a state machine's output into blocks, which go to the store, a peer, or an archive.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -10,23 +10,25 @@ use super::manifest::Manifest;
 use crate::machine::SnapshotWriter;
 use crate::types::error::{Error, Result};
 
-/// Takes the blocks of a stream, one after the other.
+/// Consumes the blocks of a stream in order.
 pub trait BlockSink {
-    /// Takes the next block. No more blocks come after an error.
+    /// Consumes the next block. Not called again after an error.
     fn take(&mut self, content: &[u8]) -> Result<()>;
 }
 
-/// Cuts what is written to it into blocks for its sink. It needs the memory of one block, however long the stream is.
+/// Splits its input into blocks for its sink. It buffers one block, regardless of the
+/// stream's length.
 ///
-/// If the sink fails, every later write fails too, and `end` reports the error, even if the state machine ignored it.
+/// If the sink fails, every later write fails too, and `end` reports the error, even if the state
+/// machine ignored it.
 pub struct BlockWriter<S> {
     sink: S,
     cutter: Cutter,
     failure: Option<Error>,
 }
 
-/// Writes one snapshot. Blocks that the store has already are not written again. If the writer is dropped before it is
-/// finished, the snapshot is deleted.
+/// Writes one snapshot. Blocks that the store already has are not written again. If the writer is
+/// dropped unfinished, the snapshot is deleted.
 pub type StoreWriter = BlockWriter<SnapshotBuilder>;
 
 impl<S: BlockSink> BlockWriter<S> {
@@ -34,9 +36,10 @@ impl<S: BlockSink> BlockWriter<S> {
         BlockWriter { sink, cutter: Cutter::new(sizes), failure: None }
     }
 
-    /// Gives the last blocks to the sink. `saved` is what became of the code that wrote the stream.
+    /// Passes the last blocks to the sink. `saved` is the result of the code that wrote the stream.
     ///
-    /// **Errors**: that of the sink, since it is why the other code failed; else that of `saved`.
+    /// **Errors**: the sink's error, because it caused any failure of the writing code; otherwise
+    /// the error in `saved`.
     pub(crate) fn end(&mut self, saved: Result<()>) -> Result<()> {
         self.failure.take().map_or(Ok(()), Err)?;
         saved?;
@@ -56,11 +59,11 @@ impl<S: BlockSink> BlockWriter<S> {
 }
 
 impl StoreWriter {
-    /// Completes the snapshot. It is durable on return, and replaces older ones. `saved` is what became of the code that wrote
-    /// the state.
+    /// Completes the snapshot. It is durable on return, and replaces older ones. `saved` is the
+    /// result of the code that wrote the state.
     ///
-    /// **Errors**: the first error of a write; that of `saved`; those of the storage; `Stopped` if the snapshot was removed in
-    /// the meantime.
+    /// **Errors**: the first write error; the error in `saved`; any error from the storage;
+    /// `Stopped` if the snapshot was removed in the meantime.
     pub fn finish(mut self, saved: Result<()>) -> Result<Arc<Manifest>> {
         self.end(saved)?;
         self.sink.finish()
@@ -93,7 +96,7 @@ impl<S: BlockSink> Write for BlockWriter<S> {
         Ok(taken)
     }
 
-    /// Does nothing: the sink gets a block as soon as it is known where it ends.
+    /// Does nothing: the sink gets a block as soon as its boundary is known.
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Tests of transfers between two ends over real sockets.
+//! Tests of transfers over real sockets.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -47,7 +47,7 @@ fn begin() -> Begin {
     Begin { formation, from: 1, to: 2, leader_term: 6, point, stream_bytes }
 }
 
-/// Bytes without a pattern, but the same in every run.
+/// Deterministic pseudo-random bytes.
 fn content(length: usize) -> Vec<u8> {
     let mut random = random();
     (0..length).map(|_| random() as u8).collect()
@@ -87,7 +87,7 @@ fn stored(store: &SnapshotStore) -> Source {
     Source::Stored(store.open_reader(3, point().snapshot).unwrap())
 }
 
-/// A machine that writes a stream in pieces, and then fails if `fails` is set.
+/// A state machine that writes a stream in pieces, and then fails if `fails` is set.
 struct Machine {
     content: Vec<u8>,
     fails: bool,
@@ -96,7 +96,7 @@ struct Machine {
 impl PreparedSnapshot for Machine {
     fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         for piece in self.content.chunks(333) {
-            // A careless machine ignores errors and continues.
+            // A careless state machine ignores errors and continues.
             let _ = writer.write_all(piece);
         }
         if self.fails {
@@ -301,7 +301,7 @@ fn of_a_state_that_has_changed_in_many_places_only_the_changed_parts_are_sent() 
     };
     let old = content(1_000_000);
     let mut new = old.clone();
-    // A byte in each of 125 places, so that nearly every block has another name.
+    // Change one byte in each of 125 places, so that nearly every block gets a new hash.
     (0..new.len()).step_by(8_000).for_each(|place| new[place] ^= 1);
     new.extend(b"and a little more");
     let (_, from, kept) = store_with(point(), &new);
@@ -319,8 +319,8 @@ fn of_a_state_that_has_changed_in_many_places_only_the_changed_parts_are_sent() 
     }
 }
 
-/// Sends the snapshot to `to`, and cuts the connection once about `bytes` bytes were sent. Returns how many were, and whether
-/// the transfer succeeded.
+/// Sends the snapshot to `to`, and cuts the connection after about `bytes` bytes. Returns the
+/// number of bytes sent, and whether the transfer succeeded.
 fn transfer_cut(from: &SnapshotStore, to: &SnapshotStore, bytes: usize) -> (usize, bool) {
     let (mut dialed, relayed) = (connection(), connection());
     let (to, relay) = (to.clone(), relayed.0.try_clone().unwrap());
@@ -375,7 +375,8 @@ fn a_transfer_goes_on_where_it_was_interrupted_even_after_a_restart() {
         }
         assert!(interruptions > 3, "{interruptions}");
         assert!(read(&to) == content);
-        // An interruption costs the block that was on its way. The names of all blocks are sent again, which are small here.
+        // An interruption loses the block in flight. All block hashes are resent too, which matters
+        // because the blocks are small here.
         let names = from.list(3)[0].blocks.len() * 40;
         let most = 60_000 + (interruptions + 1) * (names + 1024 + 500);
         assert!(sent < most, "{sent} bytes were sent in {interruptions} interruptions");
@@ -406,7 +407,7 @@ fn only_what_the_receiver_does_not_have_is_sent() {
         send_snapshot(counter, &begin(), source, STALL_MAX, |_| {}).unwrap();
         receiver.join().unwrap().unwrap();
         assert!(read(&to) == changed);
-        // The names of all blocks are sent, which are small here.
+        // All block hashes are sent, which matters because the blocks are small here.
         let names = from.list(3)[0].blocks.len() as u64 * if live_source { 70 } else { 40 };
         let sent = sent.load(Ordering::Relaxed);
         assert!(sent < names + 4000, "{sent} bytes were sent, with {names} of names");
@@ -476,7 +477,7 @@ fn a_connection_cut_anywhere_is_an_error_and_the_next_transfer_succeeds() {
     assert!(read(&to) == content);
 }
 
-/// Answers like a receiver. Returns every byte that the sender sent.
+/// Acts as a receiver. Returns every byte that the sender sent.
 fn record_sender(stream: TcpStream) -> Vec<u8> {
     let mut answers = FramedStream::new(stream.try_clone().unwrap(), STALL_MAX).unwrap();
     let mut said = Vec::new();
@@ -499,10 +500,10 @@ fn record_sender(stream: TcpStream) -> Vec<u8> {
     }
 }
 
-/// A message, and the chunk if it is Data.
+/// A message, and its content if it is Data.
 type Said<'a> = (Message<'a>, &'a [u8]);
 
-/// Sends the messages to a receiver, and returns its reason to refuse.
+/// Sends the messages to a receiver, and returns its reason for refusing.
 fn refusal_of(messages: &[Said<'_>]) -> Error {
     let (_, to) = empty_store();
     let (reason, received) = against_receiver(&to, |stream| {
@@ -541,7 +542,7 @@ fn a_sender_that_does_not_keep_to_what_it_offered_is_refused() {
     let offer = |blocks: &[&[u8]]| (offer(blocks), &[][..]);
     let end = || (Message::End { stream_bytes: 1000, digest: [0; 32] }, &[][..]);
 
-    // The same hash with another length.
+    // The same hash with a different length.
     let renamed = || (Message::Offer(vec![Block { bytes: 10, ..Block::of(&full) }]), &[][..]);
 
     let cases: &[(&str, &[Said<'_>])] = &[
@@ -630,7 +631,7 @@ fn messages_cut_or_made_of_noise_are_errors_and_nothing_worse() {
         let bytes = message.encode();
         assert_eq!(format!("{:?}", Message::decode(&bytes).unwrap()), format!("{message:?}"));
         for length in 0..bytes.len() {
-            // Whatever is left of a message may be a possible one, but never the same.
+            // A truncated message may still be valid, but never equals the original.
             if let Ok(other) = Message::decode(&bytes[..length]) {
                 assert_ne!(format!("{other:?}"), format!("{message:?}"), "cut to {length}");
             }
@@ -651,7 +652,7 @@ fn messages_cut_or_made_of_noise_are_errors_and_nothing_worse() {
 
 #[test]
 fn a_transfer_ends_when_its_connection_is_shut_down() {
-    /// Writes without end, until a write fails because the connection was shut down.
+    /// Writes until a write fails because the connection was shut down.
     struct Endless(TcpStream);
     impl PreparedSnapshot for Endless {
         fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
@@ -701,7 +702,7 @@ fn a_peer_that_stops_reading_is_given_up() {
         framed.send(&Message::Want(Want::All).encode(), &[])?;
         Ok::<_, Error>(framed)
     });
-    // More than the system buffers.
+    // More than the kernel's socket buffers hold.
     let source = live(&content(50_000_000), false);
     let error = send_snapshot(ours, &begin(), source, Duration::from_secs(2), |_| {}).unwrap_err();
     assert_eq!(error.code, Code::Timeout);
@@ -710,7 +711,7 @@ fn a_peer_that_stops_reading_is_given_up() {
 
 #[test]
 fn a_transfer_that_moves_takes_as_long_as_it_needs() {
-    /// Lets a byte through every few calls, and says that much time has passed.
+    /// Writes only a few bytes per call, and reports that a long time has passed.
     struct Slow {
         stream: TcpStream,
         now: std::time::Instant,
@@ -792,7 +793,7 @@ fn a_sender_leaves_out_the_blocks_that_a_receiver_does_not_want() {
     }
 }
 
-/// Keeps how many blocks there are, and forgets what is in them.
+/// Counts the blocks, and discards their content.
 #[derive(Default)]
 struct Forgetful {
     blocks: AtomicU64,
@@ -817,7 +818,7 @@ impl Storage for Forgetful {
     }
 }
 
-/// Writes a state of any length, of which no part comes twice.
+/// Writes a state of any length in which no part repeats.
 struct Endless {
     bytes: u64,
 }

@@ -1,4 +1,4 @@
-//! Tests with a storage that takes long to delete an object.
+//! Tests with a storage that is slow to delete an object.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -19,10 +19,11 @@ use crate::types::storage::Storage;
 const GROUP: u64 = 3;
 const SMALL: BlockSizes =
     BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
-/// Only a test that fails waits so long.
+/// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Says when it begins to delete an object whose name begins so, and then waits until it may go on. Does so once.
+/// On the first deletion of an object with this prefix, signals the test and blocks until
+/// it is released.
 struct Slow {
     storage: DirectoryStorage,
     prefix: &'static str,
@@ -59,7 +60,8 @@ impl Storage for Slow {
     }
 }
 
-/// A store that deletes slowly: it says when it begins, and waits to be told that it may go on.
+/// A store with a slow deletion, the channel that signals its start, and the channel
+/// that releases it.
 fn slow(prefix: &'static str) -> (SnapshotStore, Receiver<()>, SyncSender<()>) {
     let (begins, begun) = mpsc::sync_channel(1);
     let (go_on, may_go_on) = mpsc::sync_channel(1);
@@ -108,7 +110,7 @@ fn whoever_does_not_need_the_storage_does_not_wait_while_it_deletes() {
     for prefix in ["blocks/", "manifests/", "partial/"] {
         let (store, begun, go_on) = slow(prefix);
         put(&store, 10, b"first");
-        // What has arrived of a snapshot is of no use once there is a newer one.
+        // A partly received snapshot becomes garbage once there is a newer one.
         drop(store.begin_received(point(15)).unwrap());
         let deleting = store.clone();
         let deleting = thread::spawn(move || put(&deleting, 20, b"second"));

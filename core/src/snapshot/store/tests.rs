@@ -1,4 +1,4 @@
-//! Tests of the store's public methods on a disk in memory.
+//! Tests of the store's public methods on an in-memory disk.
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
@@ -17,7 +17,8 @@ const GROUP: GroupId = 3;
 const SMALL: BlockSizes =
     BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
 
-/// A log of the group that continues any snapshot of term 1 with an index of 1 to `last_index`.
+/// A log that can continue from any snapshot of the group in term 1 with an index from 1 to
+/// `last_index`.
 fn log_up_to(last_index: Index) -> RecoveredGroup {
     RecoveredGroup {
         log_id: 1,
@@ -73,7 +74,7 @@ fn read(store: &SnapshotStore, number: u8) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Bytes without a pattern, but the same in every run. A shorter content is the beginning of a longer one.
+/// Deterministic pseudo-random bytes. A shorter result is a prefix of a longer one.
 fn content(length: usize) -> Vec<u8> {
     let mut state = 7u64;
     let mut next = || {
@@ -161,7 +162,7 @@ fn a_store_on_the_real_file_system_keeps_deletes_and_finds_snapshots_again() {
     put(&store, 2, 20, b"another state").unwrap();
     let mut partial = store.begin(point(3, 30)).unwrap();
     partial.write_all(&content(4444)).unwrap();
-    // Never drop it, as if the process was killed.
+    // Leak it, as if the process had been killed.
     std::mem::forget(partial);
     std::fs::write(root.join("blocks/half.7.new"), b"half written").unwrap();
 
@@ -279,7 +280,7 @@ fn removing_what_the_replica_had_no_use_for_never_takes_a_snapshot_that_counts()
     receive(&store, 1, 500).unwrap();
     receive(&store, 2, 510).unwrap();
     store.installed(GROUP, uuid(1));
-    // The leader did not learn that the first had arrived, and sent it again.
+    // The leader did not learn that the first snapshot had arrived, and resent it.
     store.remove(GROUP, uuid(1)).unwrap();
     store.remove(GROUP, uuid(2)).unwrap();
     assert_eq!(newest_index(&store), Some(500));
@@ -355,7 +356,7 @@ fn a_received_state_goes_as_soon_as_an_on_disk_machine_has_it_itself() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
     receive(&store, 1, 500).unwrap();
-    // It was received for a machine that has lost its state at this very index.
+    // It was received for a state machine that lost its state at exactly this index.
     store.outdated(GROUP, 500);
     store.installed(GROUP, uuid(1));
     store.collect().unwrap();
@@ -450,7 +451,7 @@ fn what_has_arrived_of_a_snapshot_is_there_after_a_restart_until_it_is_not_neede
         assert!(!builder.add(Block::of(block)).unwrap());
         builder.put(&BlockHash::of(block), block).unwrap();
     }
-    // Never drop it, as if the process was killed.
+    // Leak it, as if the process had been killed.
     std::mem::forget(builder);
 
     let reopened = open(&disk);
@@ -519,7 +520,7 @@ fn a_received_snapshot_that_was_of_no_use_need_not_be_sent_again() {
     let store = open(&disk);
     put(&store, 1, 10, b"ten").unwrap();
     let received = receive(&store, 2, 500).unwrap();
-    // The leader changed while it arrived.
+    // The leader changed during the transfer.
     store.remove(GROUP, uuid(2)).unwrap();
     let reopened = open(&disk);
     let mut builder = SnapshotBuilder::begin(reopened.clone(), point(3, 500), true).unwrap();
@@ -538,7 +539,7 @@ fn an_older_snapshot_taken_meanwhile_does_not_cost_what_has_arrived() {
     builder.add(Block::of(&block)).unwrap();
     builder.put(&BlockHash::of(&block), &block).unwrap();
     put(&store, 2, 40, b"older").unwrap();
-    // As if the process was killed.
+    // As if the process had been killed.
     std::mem::forget(builder);
     let reopened = open(&disk);
     let mut builder = SnapshotBuilder::begin(reopened, point(3, 50), true).unwrap();
@@ -572,7 +573,7 @@ fn after_a_restart_a_snapshot_repairs_what_was_damaged_on_the_disk() {
 
 #[test]
 fn an_object_that_cannot_be_deleted_does_not_keep_the_others() {
-    /// A storage that never deletes one object.
+    /// A storage that always fails to delete one particular object.
     struct Stubborn(DirectoryStorage, String);
     impl Storage for Stubborn {
         fn put(&self, name: &str, content: &[u8]) -> Result<()> {
@@ -607,7 +608,7 @@ fn an_object_that_cannot_be_deleted_does_not_keep_the_others() {
     assert_eq!(blocks(&disk).len(), 2, "the new block, and the one that is stuck");
     assert!(store.collect().is_err());
     assert!(read(&store, 2).unwrap() == b"new");
-    // It is still as good as any other.
+    // The undeletable block can still be reused.
     put(&store, 3, 30, &content(5000)).unwrap();
     assert!(read(&store, 3).unwrap() == content(5000));
 }
