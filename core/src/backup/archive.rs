@@ -14,20 +14,21 @@ use crate::types::storage::Storage;
 const BLOCKS: &str = "backup-blocks/";
 const MANIFESTS: &str = "backups/";
 
-/// An archive: reads, and removes backups.
+/// Reads and removes the backups in an archive.
 #[derive(Clone, Copy)]
 pub(crate) struct Archive<'a> {
     storage: &'a dyn Storage,
 }
 
-/// What the name of a manifest says. So a backup is chosen without reading those of others, which may be long.
+/// The fields encoded in a manifest's name. They let a backup be selected without reading the other
+/// manifests, which may be large.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) group_id: GroupId,
-    /// Counts the backups of groups with this id.
+    /// Sequence number among the backups of groups with this id.
     pub(crate) number: u64,
     pub(crate) index: Index,
-    /// The beginning of the hash of the cluster's name.
+    /// The first 8 bytes of the hash of the cluster name.
     cluster: u64,
     pub(crate) formation: Uuid,
     snapshot: Uuid,
@@ -66,8 +67,8 @@ impl Place {
     }
 }
 
-/// Of the backups that suit, the last one that was made of the group that was backed up last. It may have a lower index than an
-/// earlier one: somebody may have set all disks of the cluster back to older copies.
+/// Picks the latest matching backup of the formation that was backed up last. Its index may be
+/// lower than that of an earlier backup, if all disks of the cluster were rolled back in between.
 fn choose(places: &[Place], suits: impl Fn(&Place) -> bool) -> Option<&Place> {
     let formation = places.iter().rfind(|place| suits(place))?.formation;
     let suiting = places.iter().filter(|place| place.formation == formation && suits(place));
@@ -91,7 +92,7 @@ impl<'a> Archive<'a> {
         Archive { storage }
     }
 
-    /// Where the backups of all groups with this id are, in the order in which they were made.
+    /// Lists the backups of all groups with this id, oldest first.
     pub(crate) fn places(&self, group_id: GroupId) -> Result<Vec<Place>> {
         let mut places = self.all_places()?;
         places.retain(|place| place.group_id == group_id);
@@ -105,7 +106,7 @@ impl<'a> Archive<'a> {
         Ok(places)
     }
 
-    /// Fails if there is a backup that this libraft does not know how to read.
+    /// Fails if a manifest has a name that this version of libraft cannot parse.
     pub(super) fn check_names(&self) -> Result<()> {
         let names = self.storage.list(MANIFESTS)?;
         let Some(unknown) = names.iter().find(|name| Place::parse(name).is_none()) else {
@@ -119,7 +120,8 @@ impl<'a> Archive<'a> {
         Err(Error::rejected(Code::NewerFormat, message))
     }
 
-    /// The last backup of the group that was backed up last, with an index below `before_index` if that is not 0.
+    /// The latest backup of the formation that was backed up last, with an index below `before`
+    /// unless that is 0.
     pub(super) fn newest_before(&self, group_id: GroupId, before: Index) -> Result<Option<Place>> {
         let places = self.places_of_one_cluster(group_id)?;
         let newest = places.last().map(|place| place.formation);
@@ -129,7 +131,8 @@ impl<'a> Archive<'a> {
         Ok(choose(&places, suits).cloned())
     }
 
-    /// The backup that a new group begins with. `index` is 0 for the newest one. Backups of the same cluster come first.
+    /// Selects the backup to restore a new group from; `index` 0 means the newest. Backups of the
+    /// same cluster are preferred.
     pub(crate) fn restorable(
         &self,
         cluster: &str,
@@ -195,7 +198,8 @@ impl<'a> Archive<'a> {
         Err(Error::rejected(Code::Corrupted, message))
     }
 
-    /// Reads every block of a backup, and checks it against its name. Calls `progress` with the bytes read so far.
+    /// Reads every block of a backup and verifies its hash. Calls `progress` with the
+    /// bytes read so far.
     pub(super) fn verify(
         &self,
         manifest: &BackupManifest,
@@ -210,7 +214,7 @@ impl<'a> Archive<'a> {
         Ok(())
     }
 
-    /// Replaces `content` by that of a block, which has been checked against its name.
+    /// Reads a block into `content` and verifies its hash.
     pub(crate) fn read_block(&self, block: &Block, content: &mut Vec<u8>) -> Result<()> {
         let name = block_name(&block.hash);
         let what = match self.storage.get(&name, content)? {
@@ -225,7 +229,7 @@ impl<'a> Archive<'a> {
         Err(Error::rejected(Code::Corrupted, message))
     }
 
-    /// The names of all blocks in the archive.
+    /// The hashes of all blocks in the archive.
     pub(super) fn blocks(&self) -> Result<BTreeSet<BlockHash>> {
         let names = self.storage.list(BLOCKS)?;
         let hash = |name: &String| BlockHash::parse(name.strip_prefix(BLOCKS)?);

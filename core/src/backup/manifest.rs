@@ -1,4 +1,4 @@
-//! The manifest of a backup: whose state it is, and the manifest of the snapshot. See `docs/format.md`.
+//! The manifest of a backup: its origin and the snapshot's manifest. See `docs/format.md`.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -21,17 +21,17 @@ const CRC_BYTES: usize = 4;
 pub(crate) struct Origin {
     /// The name of the cluster.
     pub(crate) cluster: String,
-    /// Tells the group from others with the same id.
+    /// Distinguishes the group from others with the same id.
     pub(crate) formation: Uuid,
     pub(crate) machine_kind: MachineKind,
-    /// Seconds since the beginning of 1970; 0 if that is not known.
+    /// Seconds since the Unix epoch; 0 if unknown.
     pub(crate) made_at_seconds: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BackupManifest {
     pub(crate) origin: Origin,
-    /// The bytes of the blocks that the archive did not have before.
+    /// Total size of the blocks that this backup added to the archive.
     pub(crate) written_bytes: u64,
     pub(crate) snapshot: Manifest,
 }

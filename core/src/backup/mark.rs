@@ -1,8 +1,9 @@
-//! Marks keep a prune from removing blocks that a running backup counts on.
+//! Marks keep a prune from removing blocks that a running backup depends on.
 //!
-//! Whoever begins puts a mark first, and then looks for marks of the other kind. So if a backup and a prune begin at the same
-//! time, at least one of them sees the other, and gives up. A mark is renewed every minute. One that is an hour old was left by
-//! a process that died: whoever finds it removes it. A process that only slept sees that its mark is gone, and gives up too.
+//! Each operation writes its own mark first and then checks for marks of the other kind. So if a
+//! backup and a prune start concurrently, at least one of them sees the other and aborts. A mark is
+//! renewed every minute. After an hour it is considered stale, and the operation that finds it
+//! removes it. A process that was only suspended notices that its mark is gone, and aborts too.
 
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::types::error::{Code, Error, Result};
@@ -35,16 +36,17 @@ impl Work {
     }
 }
 
-/// The mark of something that is under way.
+/// The mark of a backup or prune in progress.
 pub(super) struct Mark {
     work: Work,
     id: Uuid,
-    /// When it was put, in seconds since the beginning of 1970; 0 if that is not known.
+    /// When it was written, in seconds since the Unix epoch; 0 if unknown.
     put_at: u64,
 }
 
 impl Mark {
-    /// **Errors**: `Busy` if something of the other kind is under way; those of the archive.
+    /// **Errors**: `Busy` if an operation of the other kind is in progress; any error
+    /// from the archive.
     pub(super) fn put(archive: &dyn Storage, work: Work, id: Uuid, now: u64) -> Result<Mark> {
         let mark = Mark { work, id, put_at: now };
         let name = mark.name();
@@ -80,7 +82,7 @@ impl Mark {
         Ok(())
     }
 
-    /// Renews the mark if it is time for that. Call it often.
+    /// Renews the mark if renewal is due. Call it frequently.
     pub(super) fn renew(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
         if now < self.put_at.saturating_add(RENEWED_AFTER_SECONDS) {
             return Ok(());
@@ -93,7 +95,7 @@ impl Mark {
         archive.remove(&old)
     }
 
-    /// Fails if somebody took this process for dead, and removed the mark.
+    /// Fails if another operation has removed the mark as stale.
     pub(super) fn check(&self, archive: &dyn Storage) -> Result<()> {
         if archive.list(MARKS)?.contains(&self.name()) {
             return Ok(());
@@ -105,7 +107,7 @@ impl Mark {
         Err(Error::rejected(Code::Timeout, message))
     }
 
-    /// What cannot be removed now stops to count after an hour.
+    /// Best effort: a mark that cannot be removed expires after an hour.
     pub(super) fn remove(&self, archive: &dyn Storage) {
         let _ = archive.remove(&self.name());
     }

@@ -1,10 +1,10 @@
-//! Backups: states of groups in an archive, which is any [`Storage`].
+//! Backups: copies of a group's state in an archive, which can be any [`Storage`].
 //!
-//! [`Group::backup`](crate::Group::backup) makes one while the group runs. The functions here need no node. `docs/backups.md`
-//! says how to use them.
+//! [`Group::backup`](crate::Group::backup) creates one while the group is running. The functions in
+//! this module work without a node. See `docs/backups.md` for usage.
 //!
-//! An archive keeps *blocks* and *manifests*, as the snapshots of a node do, but under names of its own. So the storage of a
-//! node's snapshots can be an archive, too. Blocks belong to no backup: one that several backups have in common is stored once.
+//! Like a node's snapshot store, an archive holds *blocks* and *manifests*, but under different
+//! names, so one storage can serve as both. A block that several backups share is stored once.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -36,21 +36,24 @@ pub struct Backup {
     pub term: Term,
     /// The length of the state in bytes.
     pub bytes: u64,
-    /// How many bytes of the state were written to the archive, because it did not have them yet. 0 if nothing was applied
-    /// since an earlier backup, which [`Group::backup`](crate::Group::backup) then returns.
+    /// Bytes of the state that were written because the archive did not have them yet. 0 if
+    /// nothing was applied since an earlier backup; [`Group::backup`](crate::Group::backup) then
+    /// returns that backup.
     pub written_bytes: u64,
 }
 
-/// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. Returns `None` if there is none.
-/// To see all backups, pass the index of the last one, until there is none.
+/// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit.
+/// Returns `None` if there is none. To iterate over all backups, pass the index of the previous
+/// result until it returns `None`.
 ///
-/// If the archive has backups of several groups with this id, because the group was formed anew, the one counts that was
-/// backed up last.
+/// If the group was re-created, so that the archive has backups of several groups with this id,
+/// only the most recently backed up group is considered.
 ///
-/// With `verify`, reads all of the backup, and checks each block against its name.
+/// With `verify`, also reads the whole backup and verifies the hash of each block.
 ///
-/// **Threads**: blocks while the archive is read. **Errors**: `InvalidArgument` if several clusters have backups of such a
-/// group in the archive; `Corrupted`, which names the damaged object; `NewerFormat`; those of the archive.
+/// **Threads**: blocks while the archive is read. **Errors**: `InvalidArgument` if the archive has
+/// backups of this group from several clusters; `Corrupted`, which names the damaged object;
+/// `NewerFormat`; any error from the archive.
 pub fn find(
     archive: &dyn Storage,
     group_id: GroupId,
@@ -66,8 +69,8 @@ pub fn find(
     Ok(Some(manifest.backup()))
 }
 
-/// Removes the backup of a group at `index`. It is no error if there is none. The blocks stay in the archive, since other
-/// backups may use them, until [`prune`] removes those that nobody needs.
+/// Removes the backup of a group at `index`, if it exists. Other backups may share its blocks, so
+/// they stay in the archive until [`prune`] removes the unreferenced ones.
 ///
 /// **Threads**: blocks until the removal is durable. **Errors**: as [`find`].
 pub fn remove(archive: &dyn Storage, group_id: GroupId, index: Index) -> Result<()> {

@@ -1,5 +1,5 @@
-//! Backups, removals and prunes that a power cut interrupts, after every single change of the disk; and backups
-//! of other groups and clusters.
+//! Tests of backups, removals and prunes with a power cut after each disk operation, and of
+//! archives with backups of other groups and clusters.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -15,7 +15,7 @@ use crate::snapshot::{Block, DirectoryStorage, SnapshotPoint};
 use crate::types::ids::Uuid;
 
 const GROUP: GroupId = 3;
-/// Marks of processes that died no longer count.
+/// A time at which the marks of dead processes have expired.
 const LATER_SECONDS: u64 = 10_000_000_000;
 
 struct At(u64);
@@ -34,7 +34,7 @@ fn open(disk: &MemoryDisk) -> Arc<dyn Storage> {
     Arc::new(DirectoryStorage::open(Arc::new(disk.clone()), 0).expect("the archive opens"))
 }
 
-/// Backs up a state that has a block in common with those before and after it.
+/// Backs up a state that shares a block with the previous and the next backup.
 fn back_up(archive: &Arc<dyn Storage>, index: Index, now: u64) -> Result<Backup> {
     back_up_cluster("tests", archive, index, now)
 }
@@ -67,11 +67,11 @@ fn back_up_cluster(
     writer.finish()
 }
 
-/// What the program was told, until the disk stopped.
+/// The results that the program saw before the disk stopped.
 #[derive(Default)]
 struct Told {
     made: Vec<Index>,
-    /// The removal has begun.
+    /// Backups whose removal has started.
     removing: Vec<Index>,
     removed: Vec<Index>,
 }
@@ -119,7 +119,7 @@ fn a_power_cut_costs_no_backup_that_was_made_and_brings_back_none_that_was_remov
     for stop_after in 0..operations {
         let (disk, mut told) = (MemoryDisk::new(), Told::default());
         disk.stop_after(stop_after);
-        // Nobody is told if only the mark of a backup could not be removed.
+        // Not necessarily an error: a failure to remove a mark is not reported.
         let _ = told.history(&open(&disk));
         for seed in 0..3 {
             let when = format!("a power cut after {stop_after} changes, seed {seed}");

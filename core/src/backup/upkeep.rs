@@ -1,4 +1,4 @@
-//! Looking after a whole archive: what it has, whether that is whole, and what nobody needs any more.
+//! Lists, verifies and prunes an archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,19 +10,20 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
-/// A backup, and which group it is of.
+/// A backup and its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ArchivedBackup {
     /// The name of the cluster.
     pub cluster: String,
     /// The formation of the group: see [`GroupStatus`](crate::GroupStatus).
     pub formation: Uuid,
-    /// When it was made, in seconds since the beginning of 1970; 0 if that is not known.
+    /// When it was created, in seconds since the Unix epoch; 0 if unknown.
     pub made_at_seconds: u64,
     pub backup: Backup,
 }
 
-/// Lists all backups in an archive by group, in the order in which they were made. A damaged manifest is an error in the list.
+/// Lists all backups in an archive, by group and oldest first. A damaged manifest appears as an
+/// error in the list.
 pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
     let archive = Archive::new(archive);
     let details = |place: &Place| {
@@ -39,8 +40,9 @@ pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
     Ok(archive.all_places()?.iter().map(details).collect())
 }
 
-/// Reads every block that a backup in the archive needs, once, and checks it against its name. Returns what is damaged or
-/// missing: an empty list means that every backup can be restored. Calls `progress` with the bytes read, and all bytes.
+/// Reads each block that a backup references once, and verifies its hash. Returns an error for each
+/// damaged or missing object: an empty list means that every backup can be restored. Calls
+/// `progress` with the bytes read and the total.
 pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
     let archive = Archive::new(archive);
     let (mut damage, mut blocks) = (Vec::new(), BTreeMap::new());
@@ -65,11 +67,11 @@ pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resu
     Ok(damage)
 }
 
-/// Removes the blocks that no backup needs: those of removed backups, and what failed ones have left. Returns how many there
-/// were. Calls `progress` with the blocks removed, and all that are to be removed. An interrupted prune does no harm.
+/// Removes unreferenced blocks, left over from removed or failed backups, and returns their number.
+/// Calls `progress` with the blocks removed and the total to remove. It is safe to interrupt.
 ///
-/// **Errors**: `Busy` if a backup to this archive is under way; `Corrupted` or `NewerFormat` if a manifest cannot be read, since
-/// nobody knows then which blocks it needs; those of the archive.
+/// **Errors**: `Busy` if a backup to this archive is in progress; `Corrupted` or `NewerFormat` if a
+/// manifest cannot be read, because its blocks are then unknown; any error from the archive.
 pub fn prune(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<u64> {
     let mut mark = Mark::put(archive, Work::Prune, random_id()?, unix_seconds())?;
     let pruned = remove_unused(archive, &mut mark, progress);
@@ -84,7 +86,7 @@ fn remove_unused(
 ) -> Result<u64> {
     let archive = Archive::new(storage);
     archive.check_names()?;
-    // A backup may be removed after it was listed. Its blocks are then pruned the next time.
+    // If a backup is removed after its manifest was read, the next prune removes its blocks.
     let mut needed: BTreeSet<BlockHash> = BTreeSet::new();
     for place in archive.all_places()? {
         let manifest = archive.read_manifest(&place).map_err(|error| {

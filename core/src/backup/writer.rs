@@ -1,4 +1,5 @@
-//! Writes a backup: blocks, sync, manifest, sync. So a manifest never names a block that a power cut can take away.
+//! Writes a backup in this order: blocks, sync, manifest, sync. So a manifest never references a
+//! block that could be lost in a power cut.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,21 +17,21 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
-/// What a backup asks the runtime.
+/// What a backup needs from the runtime.
 pub(crate) trait Surroundings: Send {
-    /// Fails if the backup is no longer wanted. Asked before each block.
+    /// Fails if the backup has been cancelled. Called before each block.
     fn check_wanted(&self) -> Result<()>;
-    /// Seconds since the beginning of 1970; 0 if that is not known.
+    /// Seconds since the Unix epoch; 0 if unknown.
     fn unix_seconds(&self) -> u64;
 }
 
-/// A backup that is being written. It needs the memory of the names of all blocks. If it is dropped before it is finished, its
-/// blocks stay in the archive, and the next backup goes on from there.
+/// A backup in progress. It keeps the hashes of all blocks in memory. If it is dropped unfinished,
+/// its blocks stay in the archive, and the next backup reuses them.
 pub(crate) struct BackupWriter {
     archive: Arc<dyn Storage>,
     origin: Origin,
     point: SnapshotPoint,
-    /// The number of this backup in the archive: see [`Place`].
+    /// The sequence number of this backup in the archive: see [`Place`].
     number: u64,
     surroundings: Box<dyn Surroundings>,
     mark: Mark,
@@ -42,7 +43,7 @@ pub(crate) struct BackupWriter {
 }
 
 impl BackupWriter {
-    /// `id` is that of this call. Two backups of the same snapshot may run at the same time.
+    /// `id` identifies this call, because two backups of the same snapshot may run concurrently.
     pub(crate) fn begin(
         archive: Arc<dyn Storage>,
         id: Uuid,
@@ -67,12 +68,13 @@ impl BackupWriter {
             stream_bytes,
             written_bytes,
         };
-        // No prune removes a block from now on.
+        // From here on, the mark keeps a prune from removing blocks.
         writer.present = Archive::new(&*writer.archive).blocks()?;
         Ok(writer)
     }
 
-    /// Adds the next block of the state. Returns whether the archive has it. If not, `put` must follow.
+    /// Adds the next block of the state. Returns whether the archive has it. If not,
+    /// `put` must follow.
     pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
         self.surroundings.check_wanted()?;
         self.mark.renew(&*self.archive, self.surroundings.unix_seconds())?;
@@ -110,7 +112,8 @@ impl BackupWriter {
         let name = Place::new(&self.origin, &self.point, self.number).name();
         self.put_object(&name, &manifest.encode())?;
         self.sync()?;
-        // A prune removes the mark before it looks for manifests. So it has seen this one, or the mark is gone.
+        // A prune removes a stale mark before it lists the manifests. So either it has seen this
+        // manifest, or the mark is gone.
         if let Err(error) = self.mark.check(&*self.archive) {
             self.archive.remove(&name)?;
             return Err(error);
@@ -138,7 +141,7 @@ impl Drop for BackupWriter {
     }
 }
 
-/// Adds to an error of the archive what happened, and what to do.
+/// Adds the consequence and the remedy to an error from the archive.
 fn not_written(place: &str, error: Error) -> Error {
     let message = format!(
         "{place}{}. There is no new backup; the next one goes on from what the archive has now",
