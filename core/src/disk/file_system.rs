@@ -11,15 +11,15 @@ use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
 
-/// The most slices that the system takes in one call (`IOV_MAX`).
+/// The maximum number of slices in one system call (`IOV_MAX`).
 const SLICES_MAX: usize = 1024;
-/// How much `write_steadily` gives to the disk at a time, and how many such parts the disk may have to write. Whoever syncs
-/// meanwhile waits for them.
+/// The size of each part that `write_steadily` submits, and how many parts may be in flight. A
+/// concurrent sync has to wait for them.
 const STEADY_BYTES: usize = 512 << 10;
 const STEADY_PARTS: usize = 8;
 
-/// A folder of the real file system, with everything below it. Only the user may read the files and folders that it creates.
-/// Linux only.
+/// A directory tree on the real file system. Only the owner can read the files and folders that it
+/// creates. Linux only.
 #[derive(Clone, Debug)]
 pub struct FileSystem {
     root: PathBuf,
@@ -69,8 +69,8 @@ impl Disk for FileSystem {
         fs::remove_dir_all(self.resolve(path)?)
     }
 
-    /// Syncs the parent of every folder that it creates. If a power cut removed the folder, everything in it
-    /// would be lost too.
+    /// Syncs the parent of every folder that it creates. If a power cut removed the folder,
+    /// everything in it would be lost too.
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         create_durably(&self.resolve(path)?, &self.root)
     }
@@ -109,8 +109,8 @@ impl Disk for FileSystem {
     }
 }
 
-/// Opens a regular file, and refuses anything else. A symbolic link could lead to a file that is not ours,
-/// and opening a pipe could block for ever.
+/// Opens a regular file, and rejects anything else. A symbolic link could point to a file that is
+/// not ours, and opening a pipe could block forever.
 pub fn open_regular(options: &mut fs::OpenOptions, path: &Path) -> io::Result<fs::File> {
     let no_file = |what| Err(io::Error::new(io::ErrorKind::InvalidInput, what));
     let file = match options.custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path) {
@@ -125,10 +125,12 @@ pub fn open_regular(options: &mut fs::OpenOptions, path: &Path) -> io::Result<fs
     Ok(file)
 }
 
-/// Makes the name of an existing folder durable. The program that created it may not have synced it.
+/// Makes the directory entry of an existing folder durable. The program that created it may not
+/// have synced it.
 pub fn sync_name(folder: &Path) -> io::Result<()> {
     match folder.parent().map(sync_folder) {
-        // We may use a folder without the right to read its parent, and then the parent cannot be synced.
+        // A folder can be usable without read permission on its parent, which then
+        // cannot be synced.
         Some(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
         synced => synced.unwrap_or(Ok(())),
     }
@@ -165,16 +167,18 @@ fn sync_folder(folder: &Path) -> io::Result<()> {
 struct SystemFile(fs::File);
 
 impl SystemFile {
-    /// Has the system begin to write a range to the disk, or waits for that. It reports an error of the disk only once, so a later
-    /// `sync` may not know of it.
+    /// Starts or waits for write-back of a range. The kernel reports a disk error only once, so a
+    /// later `sync` may not see it.
     fn write_back(&self, offset: u64, length: usize, what: libc::c_uint) -> io::Result<()> {
         let (offset, length) = (offset as libc::off64_t, length as libc::off64_t);
-        // SAFETY: the descriptor is open as long as `self.0` lives; the call touches no memory of ours.
+        // SAFETY: the descriptor is open as long as `self.0` lives; the call touches no
+        // memory of ours.
         if unsafe { libc::sync_file_range(self.0.as_raw_fd(), offset, length, what) } == 0 {
             return Ok(());
         }
         match io::Error::last_os_error() {
-            // Not every file system and sandbox can do this, and nothing depends on it.
+            // Some file systems and sandboxes do not support this call, and it is only an
+            // optimization.
             error
                 if matches!(
                     error.raw_os_error(),
@@ -220,8 +224,9 @@ impl File for SystemFile {
             let count = buffers.len().min(SLICES_MAX);
             let at = libc::off64_t::try_from(offset).map_err(|_| io::ErrorKind::InvalidInput)?;
             let (descriptor, parts) = (self.0.as_raw_fd(), buffers.as_ptr().cast::<libc::iovec>());
-            // SAFETY: the descriptor is open as long as `self.0` lives. An IoSlice has the layout of an
-            // iovec, and `parts` points to at least `count` of them. The call only reads them.
+            // SAFETY: the descriptor is open as long as `self.0` lives. An IoSlice has the
+            // layout of an iovec, and `parts` points to at least `count` of them. The call
+            // only reads them.
             match unsafe { libc::pwritev64(descriptor, parts, count as libc::c_int, at) } {
                 0 => return Err(io::ErrorKind::WriteZero.into()),
                 written if written > 0 => {
@@ -260,9 +265,10 @@ impl File for SystemFile {
         let offset = libc::off64_t::try_from(offset).map_err(out_of_range)?;
         let length = libc::off64_t::try_from(length).map_err(out_of_range)?;
         loop {
-            // `fallocate` and not `posix_fallocate`: the latter writes when the file system cannot
-            // allocate. SAFETY: the descriptor is open as long as `self.0` lives; the call touches
-            // no memory of ours.
+            // Not `posix_fallocate`, which falls back to writing if the file system
+            // cannot allocate.
+            // SAFETY: the descriptor is open as long as `self.0` lives; the call touches no
+            // memory of ours.
             if unsafe { libc::fallocate64(self.0.as_raw_fd(), 0, offset, length) } == 0 {
                 return Ok(());
             }

@@ -1,8 +1,9 @@
-//! A disk in memory that forgets what was not synced.
+//! An in-memory disk that can lose unsynced data.
 //!
-//! [`MemoryDisk::crash`] returns the disk as a power cut may leave it. The seed decides which unsynced
-//! sectors (512 bytes) of each file survive, and which unsynced names of each folder: all, none, or some. A
-//! test can also ask for errors: a full disk, failing writes, failing syncs. Everything is deterministic.
+//! [`MemoryDisk::crash`] returns the disk as a power cut may leave it. The seed decides which
+//! unsynced sectors (512 bytes) of each file survive, and which unsynced names of each folder: all,
+//! none, or some. A test can also inject errors: a full disk, failing writes, failing syncs.
+//! Everything is deterministic.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
@@ -12,10 +13,10 @@ use std::sync::Arc;
 use super::{Disk, File, OpenMode};
 use crate::os::lock::{Mutex, MutexGuard};
 
-/// A power cut leaves the old or the new content of a sector, never a part of each.
+/// Sector writes are atomic: a power cut leaves either the old or the new content.
 const SECTOR_BYTES: usize = 512;
 
-/// A disk in memory. A clone is the same disk.
+/// An in-memory disk. Clones share its state.
 #[derive(Clone, Default)]
 pub struct MemoryDisk {
     state: Arc<Mutex<State>>,
@@ -25,8 +26,8 @@ pub struct MemoryDisk {
 struct State {
     files: HashMap<u64, Content>,
     next_file: u64,
-    /// The names as the running system sees them, and those that survive a power cut. A folder is synced when
-    /// both are the same for everything directly in it.
+    /// The names as the running system sees them, and those that survive a power cut. A folder is
+    /// synced when both are the same for everything directly in it.
     names: BTreeMap<PathBuf, Name>,
     durable_names: BTreeMap<PathBuf, Name>,
     capacity_bytes: Option<u64>,
@@ -58,7 +59,8 @@ impl MemoryDisk {
         self.state.lock()
     }
 
-    /// Returns the disk as a power cut at this moment may leave it. This disk itself does not change.
+    /// Returns the disk as a power cut at this moment may leave it. This disk itself
+    /// does not change.
     pub fn crash(&self, seed: u64) -> MemoryDisk {
         let mut random = Random(seed);
         let old = self.lock();
@@ -89,8 +91,8 @@ impl MemoryDisk {
         MemoryDisk { state: Arc::new(Mutex::new(state)) }
     }
 
-    /// Returns a copy of the disk as the running system sees it, which is what a process that dies leaves
-    /// behind. A later power cut may still lose what was not synced. Errors that a test asked for are not
+    /// Returns a copy of the disk as the running system sees it, which is what a process crash
+    /// leaves behind. A later power cut may still lose unsynced data. Injected errors are not
     /// copied. This disk itself does not change.
     pub fn image(&self) -> MemoryDisk {
         let mut state = self.lock().clone();
@@ -109,12 +111,12 @@ impl MemoryDisk {
         files.collect()
     }
 
-    /// The bytes that all files together may take; `None` for no limit.
+    /// Limits the total size of all files in bytes; `None` for no limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.lock().capacity_bytes = bytes;
     }
 
-    /// The bytes that all files take.
+    /// The total size of all files in bytes.
     pub fn used_bytes(&self) -> u64 {
         self.lock().used_bytes()
     }
@@ -124,13 +126,15 @@ impl MemoryDisk {
         self.lock().fail_writes = fail;
     }
 
-    /// Whether syncs fail with EIO from now on. A failed sync loses what it should have made durable.
+    /// Whether syncs fail with EIO from now on. A failed sync loses what it should have
+    /// made durable.
     pub fn fail_syncs(&self, fail: bool) {
         self.lock().fail_syncs = fail;
     }
 
-    /// Allows `operations` more changes (writes, syncs, allocations, changes of names). Every later one fails
-    /// with EIO and has no effect. To cut the power at that moment, call [`MemoryDisk::crash`] afterwards.
+    /// Allows `operations` more changes (writes, syncs, allocations, changes of names). Every later
+    /// one fails with EIO and has no effect. To cut the power at that moment, call
+    /// [`MemoryDisk::crash`] afterwards.
     pub fn stop_after(&self, operations: u64) {
         let mut state = self.lock();
         state.cut_after = Some(state.operations + operations);
@@ -168,7 +172,7 @@ impl State {
         }
     }
 
-    /// Counts a change. Fails if [`MemoryDisk::stop_after`] does not allow it any more.
+    /// Counts a change. Fails beyond the limit set by [`MemoryDisk::stop_after`].
     fn change(&mut self) -> io::Result<()> {
         self.operations += 1;
         match self.cut_after {
@@ -199,8 +203,8 @@ impl State {
         folders
     }
 
-    /// Makes the names directly in `folder` the same as in `source`, but only those for which `taken` returns
-    /// true.
+    /// Makes the names directly in `folder` the same as in `source`, but only those for which
+    /// `taken` returns true.
     fn take_names(
         &mut self,
         folder: &Path,
@@ -318,8 +322,8 @@ impl Disk for MemoryDisk {
                 None => {
                     state.change()?;
                     state.names.insert(folder.to_owned(), Name::Folder);
-                    // The real file system syncs the parent, so a new folder is durable when the call
-                    // returns.
+                    // The real file system syncs the parent, so a new folder is durable when the
+                    // call returns.
                     state.durable_names.insert(folder.to_owned(), Name::Folder);
                 }
             }
@@ -366,8 +370,8 @@ impl Disk for MemoryDisk {
 }
 
 impl State {
-    /// Frees the files that have no name, neither now nor after a power cut. (On this disk a file that was
-    /// deleted while it is open reads as empty. Nothing in the library relies on that.)
+    /// Frees the files that have neither a current nor a durable name. (On this disk, a file that
+    /// is deleted while open reads as empty. The library does not rely on that.)
     fn forget_unnamed(&mut self) {
         let names = self.names.values().chain(self.durable_names.values());
         let named: BTreeSet<u64> = names
@@ -456,7 +460,7 @@ impl File for MemoryFile {
     }
 }
 
-/// SplitMix64: small, and the same everywhere.
+/// SplitMix64: small, and identical on every platform.
 struct Random(u64);
 
 impl Random {

@@ -1,8 +1,8 @@
 //! The disk, as two traits: [`Disk`] and [`File`].
 //!
-//! The log, the identity and the snapshot store do all their I/O through them, except for sled. So a
-//! simulator can lose, tear and damage what they write. A call is one system call, and an error is the
-//! system's error.
+//! The log, the identity and the snapshot store do all their I/O through them, except for sled, so
+//! a simulator can lose, tear and corrupt their writes. Calls map directly to system calls, and
+//! errors are those of the operating system.
 
 use std::io::{self, IoSlice};
 use std::path::Path;
@@ -30,16 +30,17 @@ pub enum OpenMode {
 
 /// A tree of files below one root. Paths are relative to it and never contain `..`.
 ///
-/// **Threads**: every method may be called from any thread. **Durability**: the content of a file is durable
-/// after [`File::sync`]. Its name, whether new or changed, is durable after [`Disk::sync_dir`] of its folder.
+/// **Threads**: every method may be called from any thread. **Durability**: the content of a file
+/// is durable after [`File::sync`]. Its name, whether new or changed, is durable after
+/// [`Disk::sync_dir`] of its folder.
 pub trait Disk: Send + Sync + 'static {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
-    /// Renames a file, replacing the target, atomically.
+    /// Atomically renames a file, replacing the target.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     fn delete(&self, path: &Path) -> io::Result<()>;
-    /// Deletes a folder and all it holds. Not atomic.
+    /// Deletes a folder recursively. Not atomic.
     fn delete_dir(&self, path: &Path) -> io::Result<()>;
-    /// Creates a folder and the ones above it. It is no error if it exists.
+    /// Creates a folder and its missing parents. Succeeds if it already exists.
     fn create_dir(&self, path: &Path) -> io::Result<()>;
     /// Makes the names in a folder durable. `""` is the root.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
@@ -55,29 +56,29 @@ pub trait Disk: Send + Sync + 'static {
 
 /// An open file. Closed on drop.
 pub trait File: Send + Sync {
-    /// Reads from `offset` until `buffer` is full or the file ends. Returns the number of bytes read, which
-    /// is 0 at the end of the file.
+    /// Reads from `offset` until `buffer` is full or the file ends. Returns the number of bytes
+    /// read, which is 0 at the end of the file.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
     /// Writes all of `buffer` at `offset`.
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()>;
-    /// Writes all of `buffers`, one after the other, at `offset`. The call may change the slices, but not the
-    /// bytes they refer to.
+    /// Writes all of `buffers` consecutively at `offset`. The call may change the slices, but not
+    /// the bytes they refer to.
     fn write_vectored_at(&self, buffers: &mut [IoSlice<'_>], offset: u64) -> io::Result<()> {
         let pieces: Vec<&[u8]> = buffers.iter().map(|buffer| &**buffer).collect();
         self.write_at(&pieces.concat(), offset)
     }
-    /// Writes all of `buffer` at the beginning. The system begins at once to write it to the disk, and little at a time. So others
-    /// can use the disk meanwhile, and `sync` has little left to do.
+    /// Writes all of `buffer` at offset 0, starting write-back in small parts as it goes. Other
+    /// writers can use the disk meanwhile, and `sync` has little left to do.
     fn write_steadily(&self, buffer: &[u8]) -> io::Result<()> {
         self.write_at(buffer, 0)
     }
-    /// Makes all content written so far durable (`fdatasync`). After an error, nobody knows how much of it is
-    /// durable.
+    /// Makes all content written so far durable (`fdatasync`). After an error, it is unknown how
+    /// much of it is durable.
     fn sync(&self) -> io::Result<()>;
-    /// Reserves the blocks of a range, so that writing there needs no space; the length grows to
-    /// cover it.
+    /// Preallocates a range, so that writing to it needs no more space. Extends the file to
+    /// cover the range.
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()>;
-    /// The device and inode number, if the disk has them. No two open files have the same.
+    /// The device and inode number, if the disk has them. They are unique among open files.
     fn inode(&self) -> io::Result<Option<(u64, u64)>> {
         Ok(None)
     }

@@ -1,6 +1,7 @@
-//! A disk that reads another one, and keeps all changes in memory.
+//! A disk that reads from an underlying disk and keeps all changes in memory.
 //!
-//! Opening a log completes what a crash has interrupted. Over this disk, the same code examines a directory without changing it.
+//! Opening a log completes operations that a crash interrupted. On an overlay, the same code
+//! inspects a directory without modifying it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -10,13 +11,13 @@ use std::sync::Arc;
 use super::{Disk, File, OpenMode};
 use crate::os::lock::Mutex;
 
-/// The free space that it reports: a full disk can be examined too.
+/// The free space that it reports, so that a full disk can be inspected too.
 const AVAILABLE_BYTES: u64 = 1 << 40;
 
-/// See the module. It is meant for few and small changes, and does not rename folders.
+/// See the module documentation. Intended for a few small changes; it cannot rename folders.
 pub(crate) struct Overlay {
     below: Arc<dyn Disk>,
-    /// Each name here hides the same name below, and all that it holds.
+    /// Each name here shadows the same name on the underlying disk, including a folder's contents.
     names: Mutex<Names>,
 }
 
@@ -141,9 +142,9 @@ struct PatchedFile {
 
 struct Changes {
     length: u64,
-    /// How much of the file below was not cut off.
+    /// The length of the underlying file's prefix that has not been truncated.
     below_length: u64,
-    /// What was written where, oldest first.
+    /// The offset and data of each write, oldest first.
     writes: Vec<(u64, Vec<u8>)>,
 }
 
@@ -155,7 +156,7 @@ impl PatchedFile {
     }
 }
 
-/// How many of `count` bytes from `offset` on lie before `end`.
+/// How many of the `count` bytes starting at `offset` are before `end`.
 fn before(end: u64, offset: u64, count: usize) -> usize {
     end.saturating_sub(offset).min(count as u64) as usize
 }
