@@ -1,4 +1,5 @@
-//! The Unix socket in a data directory, through which `raftctl` reaches the node that has the directory open.
+//! The Unix socket in a data directory, through which `raftctl` reaches the node that has the
+//! directory open.
 //!
 //! Only the user that runs the node may connect: the socket has the mode 0600.
 
@@ -12,13 +13,13 @@ use std::path::{Path, PathBuf};
 /// The socket's name in the data directory.
 pub const FILE: &str = "control";
 
-/// The system refuses longer paths of sockets. Linux takes 107 bytes, and others a few less.
+/// Limit on the length of a socket path. Linux allows 107 bytes, other systems slightly fewer.
 const PATH_BYTES_MAX: usize = 100;
 
-/// Makes the socket, in place of one that a killed process has left. The caller has locked the directory, and `temporary` is a
-/// folder in it.
+/// Creates the socket, replacing one that a killed process left behind. The caller has locked the
+/// directory, and `temporary` is a folder in it.
 pub fn listen(directory: &Path, temporary: &Path) -> io::Result<UnixListener> {
-    // In a folder that nobody else may enter, so that nobody can connect before the socket has its mode.
+    // Bind in a private folder, so that no other user can connect before the mode is set.
     let private = temporary.join(FILE);
     DirBuilder::new().mode(0o700).create(&private)?;
     let listener = with_short_path(&private, |folder| UnixListener::bind(folder.join(FILE)))?;
@@ -27,8 +28,8 @@ pub fn listen(directory: &Path, temporary: &Path) -> io::Result<UnixListener> {
     Ok(listener)
 }
 
-/// Connects to the node that has the directory open. **Errors**: `NotFound` if there is no socket, `ConnectionRefused` if its
-/// process has ended.
+/// Connects to the node that has the directory open. **Errors**: `NotFound` if there is no socket,
+/// `ConnectionRefused` if its process has ended.
 pub fn connect(directory: &Path) -> io::Result<UnixStream> {
     with_short_path(directory, |folder| UnixStream::connect(folder.join(FILE)))
 }
@@ -38,7 +39,8 @@ pub fn client_of(stream: &UnixStream) -> io::Result<(u32, i32)> {
     let mut client = libc::ucred { pid: 0, uid: 0, gid: 0 };
     let mut bytes = size_of::<libc::ucred>() as libc::socklen_t;
     let (socket, value) = (stream.as_raw_fd(), (&raw mut client).cast());
-    // SAFETY: the descriptor is open as long as `stream` is borrowed, and `value` is valid for writing `bytes` bytes.
+    // SAFETY: the descriptor is open as long as `stream` is borrowed, and `value` is valid for
+    // writing `bytes` bytes.
     match unsafe {
         libc::getsockopt(socket, libc::SOL_SOCKET, libc::SO_PEERCRED, value, &mut bytes)
     } {
@@ -47,7 +49,7 @@ pub fn client_of(stream: &UnixStream) -> io::Result<(u32, i32)> {
     }
 }
 
-/// Calls `body` with a path of the folder that is short enough for a socket in it.
+/// Calls `body` with a path to the folder that is short enough to address a socket in it.
 fn with_short_path<T>(folder: &Path, body: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
     if folder.as_os_str().len() + 1 + FILE.len() <= PATH_BYTES_MAX {
         return body(folder);

@@ -1,4 +1,5 @@
-//! The file `identity`, which says which node a data directory belongs to. See `docs/format.md`.
+//! The file `identity`, which records the node that a data directory belongs to. See
+//! `docs/format.md`.
 
 use std::path::Path;
 
@@ -7,9 +8,9 @@ use crate::log::Lsn;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
-/// The version of the layout of a data directory that this library writes, and the newest it reads.
+/// The version of the directory layout that this library writes, and the newest that it reads.
 pub const FORMAT_VERSION: u32 = 1;
-/// The longest name of a cluster, in bytes.
+/// The maximum length of a cluster name in bytes.
 pub const CLUSTER_BYTES_MAX: usize = 128;
 
 pub(super) const FILE: &str = "identity";
@@ -19,15 +20,15 @@ const MAGIC: &[u8; 8] = b"raft-idn";
 /// Magic, version, node id, boot counter, incarnation, length of the cluster's name.
 const FIXED_BYTES: usize = 8 + 4 + 8 + 8 + 16 + 2;
 const OPENING_BYTES: usize = 16;
-/// The number of openings that an identity remembers.
+/// The number of openings that an identity retains.
 pub const OPENINGS_MAX: usize = 64;
 const CRC_BYTES: usize = 4;
-/// More than this version needs. A newer version may add fields, and its file should be recognised as newer,
-/// not as damaged.
+/// Larger than this version needs: a newer version may add fields, and its file should be reported
+/// as newer rather than damaged.
 const FILE_BYTES_MAX: usize = 4096;
 
-/// One opening of a data directory. Peers remember the newest one, and so notice a directory that was set
-/// back to an older copy.
+/// One opening of a data directory. Peers remember the newest one, which lets them detect a
+/// directory that was rolled back to an older copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Opening {
     /// A random number, so that two copies of a directory differ once both were opened.
@@ -41,12 +42,13 @@ pub struct Opening {
 pub struct Identity {
     pub cluster: String,
     pub node_id: NodeId,
-    /// Identifies this directory. A node whose directory was wiped comes back with another incarnation.
+    /// Identifies this directory. A node whose directory was wiped comes back with
+    /// another incarnation.
     pub incarnation: Uuid,
-    /// How often the directory was opened, this time included; 0 while it is being made.
+    /// How many times the directory was opened, including this time; 0 while it is being created.
     pub boot_counter: u64,
     pub format_version: u32,
-    /// The last [`OPENINGS_MAX`], the newest one last.
+    /// The last [`OPENINGS_MAX`] openings, oldest first.
     pub openings: Vec<Opening>,
 }
 
@@ -76,7 +78,8 @@ impl Identity {
         Identity::decode(&bytes[..length], &place).map(Some)
     }
 
-    /// Writes durably that the directory on `data` was opened. Call it before any peer hears of this node.
+    /// Durably records an opening of the directory on `data`. Call it before communicating
+    /// with any peer.
     pub fn begin_opening(&mut self, data: &dyn Disk, opening: Opening) -> Result<()> {
         if self.openings.len() == OPENINGS_MAX {
             self.openings.remove(0);
@@ -125,8 +128,8 @@ impl Identity {
         if &bytes[..8] != MAGIC {
             return Err(damaged(0, "it does not begin as an identity does"));
         }
-        // The checksum is the last four bytes in every version, so that a newer file is told from a
-        // damaged one.
+        // The checksum is the last four bytes in every version, so that a newer file can be
+        // distinguished from a damaged one.
         let (body, crc) = bytes.split_at(bytes.len() - CRC_BYTES);
         if crc != crc32c::crc32c(body).to_le_bytes() {
             return Err(damaged(body.len(), "the checksum does not match"));
@@ -163,7 +166,7 @@ impl Identity {
     }
 }
 
-/// Replaces a file atomically and durably, by way of `<name>.new`.
+/// Replaces a file atomically and durably, via `<name>.new`.
 pub(super) fn replace_file(disk: &dyn Disk, folder: &Path, name: &str, bytes: &[u8]) -> Result<()> {
     let new = folder.join(format!("{name}.new"));
     let place = disk.display(&new);
@@ -188,7 +191,7 @@ pub(super) fn delete_file(disk: &dyn Disk, name: &str) -> Result<()> {
     disk.sync_dir(Path::new("")).map_err(failed)
 }
 
-/// The `N` bytes at `offset`, which the caller has checked to be there.
+/// The `N` bytes at `offset`. The caller has checked the bounds.
 fn array<const N: usize>(bytes: &[u8], offset: usize) -> [u8; N] {
     let mut array = [0; N];
     array.copy_from_slice(&bytes[offset..offset + N]);

@@ -1,4 +1,4 @@
-//! Creates and opens a data directory, in steps. After a crash at any step the directory can be opened again.
+//! Creates and opens a data directory. A crash at any step leaves a directory that can be opened.
 
 use std::io;
 use std::path::Path;
@@ -9,7 +9,7 @@ use crate::disk::Disk;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
-/// Who wants to open a data directory.
+/// The node that wants to open a data directory.
 #[derive(Clone, Copy, Debug)]
 pub struct Claim<'a> {
     pub cluster: &'a str,
@@ -18,11 +18,12 @@ pub struct Claim<'a> {
     pub new_incarnation: Uuid,
 }
 
-/// Opens or creates the data directory at the root of `data`, with the snapshot directory at the root of
-/// `snapshots`, and the log directory at the root of `log`, or in the folder `log` of the data directory. The caller has
-/// locked them. They may lie inside the data directory. Returns the identity with the boot counter of this opening.
+/// Opens or creates the data directory at the root of `data`. The snapshot directory is the root of
+/// `snapshots`. The log directory is the root of `log`, or else the folder `log` in the data
+/// directory. Both may be inside the data directory, and the caller has locked all of them. Returns
+/// the identity with the boot counter of this opening.
 ///
-/// Nothing is written before all directories are known to belong to this node, or to none.
+/// Nothing is written until every directory is known to belong to this node or to be unclaimed.
 pub fn claim(
     data: &dyn Disk,
     log: Option<&dyn Disk>,
@@ -67,29 +68,30 @@ pub fn claim(
 
 const LOG_LOST: [&str; 2] =
     ["the node must not vote, for it has lost its memory", Error::REPLACE_NODE];
-/// The node does not do this by itself. If the disk is only not mounted, it would write snapshots that the mount hides later, and
-/// compact the log that the older ones need.
+/// This repair is not automatic. If the disk were merely unmounted, the node would write snapshots
+/// that a later mount hides, and compact log entries that the older snapshots need.
 const SNAPSHOTS_LOST: [&str; 2] = [
     "the log still has the node's votes and entries: copy the file 'identity' from the data directory into the snapshot directory",
     "A group that needs a lost snapshot then gets the state from another member; if none has it, restore a backup",
 ];
 
-/// A folder that may be on another disk than the data directory, and carries a copy of its identity.
+/// A folder that may be on another disk than the data directory, and carries a copy of
+/// its identity.
 struct Part<'a> {
     name: &'a str,
-    /// What the loss of its content means, and what to do then.
+    /// The consequence of losing its content, and the remedy.
     if_lost: [&'a str; 2],
     disk: &'a dyn Disk,
     folder: &'a Path,
 }
 
 impl Part<'_> {
-    /// Whether the folder holds its copy of the identity. Fails if it is the wrong folder: if it should hold
-    /// a copy and does not, or if it holds another identity.
+    /// Whether the folder holds its copy of the identity. Fails if a copy that should exist is
+    /// missing, or if the folder holds another identity.
     fn is_marked(&self, identity: &Identity, data: &dyn Disk) -> Result<bool> {
         match Identity::load(self.disk, self.folder)? {
             Some(owner) => self.check_owner(&owner, identity, data).map(|()| true),
-            // The boot counter is above 0 only if every part had its copy, so this one was lost.
+            // The boot counter exceeds 0 only after every part got its copy, so this one was lost.
             None if identity.boot_counter > 0 => Err(self.missing()),
             None => check_unclaimed(self.disk, self.folder, &[]).map(|()| false),
         }
@@ -188,10 +190,10 @@ impl Claim<'_> {
     }
 }
 
-/// Refuses a folder that has no identity, but holds more than an interrupted creation leaves behind. Without
-/// this check its `tmp` would be emptied, and a log that lost its identity would pass for the log of a new
-/// node, which forgets its votes. The folders in `made` may exist: the log and the snapshots are checked
-/// separately.
+/// Rejects a folder that has no identity but holds more than an interrupted creation leaves behind.
+/// Otherwise its `tmp` would be emptied, and a log that lost its identity would be treated as the
+/// log of a new node, which forgets its votes. The folders in `made` may exist: the log and the
+/// snapshots are checked separately.
 fn check_unclaimed(disk: &dyn Disk, folder: &Path, made: &[&str]) -> Result<()> {
     let list = |path: &Path| match disk.list(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -253,7 +255,7 @@ mod tests {
         for seed in 0..16 {
             for step in 0.. {
                 let (data, snapshots) = (MemoryDisk::new(), MemoryDisk::new());
-                // Even steps cut off the data disk, and odd steps the snapshot disk.
+                // Even steps stop the data disk, and odd steps the snapshot disk.
                 let disk = if step % 2 == 0 { &data } else { &snapshots };
                 disk.stop_after(step / 2);
                 let made = claim_as(&data, &snapshots, 1);

@@ -1,8 +1,8 @@
-//! Keeps a second node, of this process or another, out of a directory.
+//! Locks a directory against a second node, in this process or another.
 //!
-//! The lock is `flock(2)` on the file `lock`. The system releases it when the process dies, and it also keeps
-//! two nodes of the same process apart. The file is never deleted: otherwise one node could lock the deleted
-//! file, while another one locks a new file of the same name.
+//! The lock is `flock(2)` on the file `lock`. The kernel releases it when the process dies, and it
+//! also works between two nodes in one process. The file is never deleted: otherwise one node could
+//! lock the deleted file while another locks a new file of the same name.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read, Write};
@@ -17,15 +17,16 @@ pub(super) const FILE: &str = "lock";
 
 /// Holds the lock of one folder until dropped.
 pub(super) struct DirectoryLock {
-    /// Close-on-exec, as the standard library opens every file.
+    /// Close-on-exec, like every file that the standard library opens.
     file: fs::File,
     path: PathBuf,
-    /// The process that took the lock; `None` for a shared one, which ends when its file is closed.
+    /// The process that took the lock; `None` for a shared lock, which is released when its
+    /// file is closed.
     process_id: Option<u32>,
 }
 
 impl DirectoryLock {
-    /// Takes the lock of `folder` or fails at once.
+    /// Locks `folder`, or fails without blocking.
     pub(super) fn acquire(folder: &Path) -> Result<DirectoryLock> {
         let path = folder.join(FILE);
         let failed = |error: io::Error| Error::from_io("lock", path.display(), &error);
@@ -34,17 +35,18 @@ impl DirectoryLock {
         // The process id is written into this file, so it must not be a link to another one.
         let mut file = open_regular(&mut options, &path).map_err(failed)?;
         try_lock(&mut file, folder, libc::LOCK_EX)?;
-        // Whoever can read the file can lock it, and keep the node from starting. Earlier versions let everybody read it. Some file
-        // systems have no permissions, and refuse this.
+        // Any user who can read the file can lock it and keep the node from starting, and earlier
+        // versions made it world-readable. This fails on file systems without permissions.
         let _ = file.set_permissions(fs::Permissions::from_mode(0o600));
-        // The process id is only for the error message that the next node shows. It need not be durable, and
-        // writing it may fail on a full disk.
+        // The process id is only used in the error message of a second node. It need not be
+        // durable, and writing it may fail on a full disk.
         let process_id = std::process::id();
         let _ = file.set_len(0).and_then(|()| writeln!(file, "{process_id}"));
         Ok(DirectoryLock { file, path, process_id: Some(process_id) })
     }
 
-    /// Keeps nodes out of `folder`, but not other readers, and writes nothing. `None` if the folder has no lock: no node runs there.
+    /// Takes a shared lock, which excludes nodes but not other readers, and writes nothing. `None`
+    /// if the folder has no lock file, in which case no node is running there.
     pub(super) fn share(folder: &Path) -> Result<Option<DirectoryLock>> {
         let path = folder.join(FILE);
         let mut file = match open_regular(OpenOptions::new().read(true), &path) {
@@ -60,8 +62,8 @@ impl DirectoryLock {
     }
 
     /// A forked child shares the lock with its parent: closing the file in the parent would leave
-    /// it locked, and unlocking it in the child would take it from the parent. So the parent
-    /// unlocks, and the child does not.
+    /// it locked, and unlocking it in the child would release the parent's lock. So only the
+    /// parent unlocks.
     fn unlock(&self) -> io::Result<()> {
         if self.process_id != Some(std::process::id()) {
             return Ok(());
@@ -99,7 +101,7 @@ fn flock(file: &fs::File, operation: libc::c_int) -> io::Result<()> {
 
 fn in_use(folder: &Path, file: &mut fs::File) -> Error {
     let mut text = String::new();
-    // A process id is short. If the file holds something else, do not read all of it.
+    // A process id is short. Bound the read in case the file holds something else.
     let _ = file.take(32).read_to_string(&mut text);
     let holder = match text.trim().parse::<u32>() {
         Ok(process_id) if process_id == std::process::id() => "another node of this process".into(),

@@ -1,7 +1,9 @@
-//! The file `marked`: a member has said that this data directory must not vote. See `docs/format.md`.
+//! The file `marked`, which records a member's report that this data directory must not vote. See
+//! `docs/format.md`.
 //!
-//! Only some members may know that a directory lacks votes and entries. Without the mark, the node could be started while they are
-//! away, and elect a leader that lacks acknowledged entries.
+//! Only some members may know that a directory has lost votes and entries. Without the mark, the
+//! node could restart while they are unreachable, and help elect a leader that lacks
+//! acknowledged entries.
 
 use std::fmt;
 use std::io;
@@ -13,17 +15,18 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::NodeId;
 
 const FILE: &str = "marked";
-/// More than this version writes.
+/// Larger than any mark that this version writes.
 const FILE_BYTES_MAX: usize = 128;
 
-/// Why a data directory must not vote, and which member said so.
+/// Why a data directory must not vote, and which member reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// The member has seen this node with data that the directory lacks.
     RolledBack { told_by: NodeId },
     /// The member was connected to another process with a copy of this directory.
     Copied { told_by: NodeId },
-    /// The file exists, but says neither: the disk was full, or the power failed while it was written.
+    /// The file exists but gives no reason: the disk was full, or the power failed
+    /// during the write.
     Unreadable,
 }
 
@@ -39,13 +42,13 @@ impl Mark {
         }
     }
 
-    /// Marks the directory durably. An earlier mark stays as it is.
+    /// Marks the directory durably. An existing mark is left unchanged.
     pub fn store(self, data: &dyn Disk) -> Result<()> {
         let path = Path::new(FILE);
         let failed = |error| Error::from_io("write", data.display(path), &error);
         if !data.exists(path).map_err(failed)? {
             let file = data.open(path, OpenMode::CreateNew).map_err(failed)?;
-            // The name alone is the mark, so that a directory on a full disk gets one too.
+            // The file's existence is the mark, so a directory on a full disk can be marked too.
             let _ = file.write_at(self.encode().as_bytes(), 0).and_then(|()| file.sync());
         }
         data.sync_dir(Path::new("")).map_err(failed)
@@ -56,7 +59,7 @@ impl Mark {
         delete_file(data, FILE)
     }
 
-    /// The error with which the node stops, and with which every later start fails.
+    /// The error that stops the node and fails every later start.
     pub fn refusal(self, data: &dyn Disk) -> Error {
         let (code, advice) = match self {
             Mark::Copied { .. } => {

@@ -1,5 +1,5 @@
-//! A node's data directory: says which node it belongs to, keeps other nodes out, and has a folder for the
-//! files of each part.
+//! A node's data directory. It records which node owns it, locks out other nodes, and has a folder
+//! for each component's files.
 //!
 //! ```text
 //! <directory>/           identity  lock  control  tmp/  log/  snapshots/
@@ -7,12 +7,13 @@
 //! <snapshot directory>/  identity  lock  ...
 //! ```
 //!
-//! The log directory is `<directory>/log` and the snapshot directory `<directory>/snapshots`, unless the program chose another
-//! place, such as another disk. Each then has a lock of its own, so that two nodes never share one.
+//! The log directory is `<directory>/log` and the snapshot directory `<directory>/snapshots`,
+//! unless the program chose another location, such as another disk. Each then has its own lock, so
+//! that two nodes never share one.
 //!
-//! Both hold copies of the identity. If a copy is missing, a disk is not
-//! mounted or a folder was lost. The node must not start then: with an empty log it would have forgotten its
-//! votes. Snapshots that are lost for good cost no vote, but only a person can tell that from a missing mount.
+//! Both hold a copy of the identity. A missing copy means that a disk is not mounted or a folder
+//! was lost. The node must not start then: with an empty log it would forget its votes. Losing the
+//! snapshots loses no votes, but only an operator can distinguish that from a missing mount.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -39,23 +40,23 @@ pub use receipt::{Receipt, Secret};
 
 use lock::DirectoryLock;
 
-/// An open data directory. No other node, of this process or another, can open it until it is
-/// released or dropped; the system releases it when the process dies, however it dies.
+/// An open data directory. No other node, in this process or another, can open it until it is
+/// released or dropped. The kernel releases it when the process exits for any reason.
 pub struct Directory {
     identity: Identity,
     path: PathBuf,
     log_path: PathBuf,
     snapshot_path: PathBuf,
     access: Access,
-    /// That of the data directory first. A log in the data directory has none of its own.
+    /// The data directory's lock comes first. A log inside the data directory has no separate lock.
     locks: Vec<DirectoryLock>,
 }
 
-/// What a directory is opened for.
+/// The mode in which a directory is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     Write,
-    /// What would be written stays in memory.
+    /// Writes are kept in memory and never reach the disk.
     Read,
 }
 
@@ -82,15 +83,14 @@ impl Access {
 }
 
 impl Directory {
-    /// Opens the data directory at `path`, or makes one there if the folder is missing or empty.
-    /// Everything that is made, and the incremented boot counter, is durable when this returns.
+    /// Opens the data directory at `path`, or creates one if the folder is missing or empty.
+    /// Everything created, and the incremented boot counter, is durable on return.
     ///
-    /// `new_incarnation` becomes the incarnation of a directory that is made; an existing one keeps
-    /// its own.
+    /// `new_incarnation` becomes the incarnation of a new directory; an existing one keeps its own.
     ///
     /// **Errors**: `DirectoryInUse`; `WrongIdentity` if it belongs to another cluster or node, or
-    /// the log or snapshot directory to another data directory; `InvalidArgument` for a folder that holds
-    /// something else; `NewerFormat`; `Corrupted`; `PermissionDenied`; `NoSpace`; `Io`.
+    /// the log or snapshot directory to another data directory; `InvalidArgument` for a folder that
+    /// holds something else; `NewerFormat`; `Corrupted`; `PermissionDenied`; `NoSpace`; `Io`.
     pub fn open(
         path: &Path,
         log_directory: Option<&Path>,
@@ -119,7 +119,8 @@ impl Directory {
         };
         let log_path = chosen(log_directory, "log")?;
         let snapshot_path = chosen(snapshot_directory, "snapshots")?;
-        // Before the folders are created: if one stayed in the data directory, the next attempt would fail too.
+        // Check before creating the folders: one left behind in the data directory would make the
+        // next attempt fail too.
         check_apart([("data", &path), ("log", &log_path)], "log")?;
         check_apart([("data", &path), ("snapshot", &snapshot_path)], "snapshots")?;
         check_apart([("log", &log_path), ("snapshot", &snapshot_path)], "")?;
@@ -134,7 +135,7 @@ impl Directory {
         Ok(Directory { identity, path, log_path, snapshot_path, access, locks })
     }
 
-    /// One of its folders as a disk, with the access for which the directory was opened.
+    /// One of its folders as a disk, in the directory's access mode.
     pub(crate) fn disk(&self, folder: &Path) -> Arc<dyn Disk> {
         self.access.disk(folder)
     }
@@ -143,8 +144,8 @@ impl Directory {
         &self.identity
     }
 
-    /// Writes durably that this opening began. Call it before any peer hears of this node. Otherwise a crash
-    /// could leave a directory without an opening that peers remember, and they would refuse the node.
+    /// Durably records this opening. Call it before communicating with any peer. Otherwise a crash
+    /// could lose an opening that peers remember, and they would reject the node.
     pub fn begin_opening(&mut self, opening: Opening) -> Result<()> {
         self.identity.begin_opening(&FileSystem::new(self.path.clone()), opening)
     }
@@ -164,14 +165,14 @@ impl Directory {
         self.snapshot_path.clone()
     }
 
-    /// The folder for files that are needed only while the node is open. It exists, and the opening emptied
-    /// it.
+    /// The folder for files that are needed only while the node is open. It exists, and was
+    /// emptied on open.
     pub fn temporary_directory(&self) -> PathBuf {
         self.path.join("tmp")
     }
 
-    /// Releases the directory for other nodes. Dropping does the same, but cannot report an error. Call it
-    /// when nothing writes below the directory any more.
+    /// Releases the directory for other nodes. Dropping does the same, but cannot report an error.
+    /// Call it after all writes under the directory have finished.
     pub fn release(self) -> Result<()> {
         self.locks.into_iter().rev().try_for_each(DirectoryLock::release)
     }
@@ -187,8 +188,8 @@ fn absolute(path: &Path) -> Result<PathBuf> {
     })
 }
 
-/// Refuses the second directory if it lies in the first, among the files that the node writes and deletes there. Only the
-/// folder `own` of the first is meant for it.
+/// Rejects the second directory if it is inside the first, where the node writes and deletes files.
+/// The only exception is the first directory's folder `own`.
 fn check_apart([outer, inner]: [(&str, &Path); 2], own: &str) -> Result<()> {
     let ((outer_name, outer), (inner_name, inner)) = (outer, inner);
     let (outer_path, inner_path) = (without_links(outer), without_links(inner));
@@ -211,8 +212,9 @@ fn check_apart([outer, inner]: [(&str, &Path); 2], own: &str) -> Result<()> {
     ))
 }
 
-/// Refuses a log elsewhere while the data directory has one too, which was probably copied instead of moved. If the option were
-/// left out one day, the node would go on with the old one, and would have forgotten its votes.
+/// Rejects an external log if the data directory also has one, which was probably copied instead
+/// of moved. If the option were omitted later, the node would resume from the stale log and
+/// forget its votes.
 fn check_only_log(own: &Path, elsewhere: &Path) -> Result<()> {
     if !own.join(identity::FILE).exists() {
         return Ok(());
@@ -228,7 +230,7 @@ fn check_only_log(own: &Path, elsewhere: &Path) -> Result<()> {
     ))
 }
 
-/// Resolves the symbolic links and the `..` of an absolute path, of which folders may be missing.
+/// Resolves symbolic links and `..` in an absolute path whose folders need not exist.
 fn without_links(path: &Path) -> PathBuf {
     let mut resolved = PathBuf::new();
     for component in path.components() {
@@ -236,7 +238,7 @@ fn without_links(path: &Path) -> PathBuf {
             Component::ParentDir => drop(resolved.pop()),
             name => resolved.push(name),
         }
-        // This fails for a missing folder, which is no link.
+        // This fails for a missing folder, which cannot be a link.
         if let Ok(target) = resolved.canonicalize() {
             resolved = target;
         }
@@ -252,7 +254,8 @@ fn create_folder(path: &Path) -> Result<()> {
         Err(error) => return Err(Error::from_io("create", path.display(), &error)),
     }
     if !path.join(identity::FILE).exists() {
-        // The folder may become a data directory now, and another program may have created it without a sync.
+        // The folder may become a data directory now, and another program may have created it
+        // without a sync.
         sync_name(path)
             .map_err(|error| Error::from_io("sync the name of", path.display(), &error))?;
     }

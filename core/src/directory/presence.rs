@@ -1,5 +1,5 @@
-//! Notices that a directory was emptied or replaced under its running node. Writes to files that were deleted succeed, so the node would go on
-//! acknowledging entries that no start can find.
+//! Detects that a directory was emptied or replaced while its node is running. Writes to deleted
+//! files succeed, so the node would keep acknowledging entries that a restart cannot recover.
 
 use std::io;
 use std::path::Path;
@@ -11,22 +11,23 @@ use crate::disk::{Disk, File, OpenMode};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
-/// The directories without which a node must not acknowledge, each at the root of a disk.
+/// The directories that must still exist for a node to acknowledge entries, each at the
+/// root of a disk.
 #[derive(Clone)]
 pub(crate) struct Presence {
     data: Arc<dyn Disk>,
-    /// The incarnation and the boot counter. A process that starts on the emptied directory
-    /// writes others.
+    /// The incarnation and the boot counter. A process that starts in the emptied directory writes
+    /// different values.
     start: Option<(Uuid, u64)>,
-    /// The identity of the data directory is rewritten at every opening, but its lock is not.
+    /// The lock file, which unlike the identity is not replaced at every opening.
     lock: Option<Arc<dyn File>>,
     log: Arc<dyn Disk>,
-    /// The identity of the log, which is never rewritten. A copy of it has another inode.
+    /// The log's identity file, which is never rewritten. A copy of it has a different inode.
     log_identity: Option<Arc<dyn File>>,
 }
 
 impl Presence {
-    /// Watches those of the directories that have an identity now.
+    /// Watches the directories that currently have an identity.
     pub(crate) fn of(data: &Arc<dyn Disk>, log: &Arc<dyn Disk>) -> Result<Presence> {
         Ok(Presence {
             data: data.clone(),
@@ -37,7 +38,8 @@ impl Presence {
         })
     }
 
-    /// An error of a disk proves nothing, and may pass.
+    /// The disk whose directory was replaced, if any. I/O errors are ignored: they prove nothing,
+    /// and may be transient.
     fn replaced(&self) -> Option<&dyn Disk> {
         let is_other_start = |start| start_of(&*self.data).is_ok_and(|found| found != Some(start));
         let lock = open(&*self.data, LOCK_FILE).ok().flatten();
@@ -50,7 +52,8 @@ impl Presence {
         found.is_none_or(|found| differ(held, &found)).then_some(&*self.log)
     }
 
-    /// **Threads**: may block for as long as a disk does. **Errors**: `Corrupted` if an identity is gone, or is another one.
+    /// **Threads**: may block on disk I/O. **Errors**: `Corrupted` if an identity is missing or
+    /// was replaced.
     pub(crate) fn check(&self) -> Result<()> {
         let Some(disk) = self.replaced() else { return Ok(()) };
         let message = format!(

@@ -1,8 +1,9 @@
-//! Receipts: statements by a data directory of how far it has been durable, authenticated with the
+//! Receipts: statements of how far a data directory's journal was durable, authenticated with the
 //! file `secret`. See `docs/format.md`.
 //!
-//! A peer keeps the latest receipt of a node, and presents it when the node returns with less. An
-//! old copy does not know the members that joined later, but it can verify its own receipts.
+//! A peer keeps a node's latest receipt, and presents it if the node returns with less data. An
+//! old copy of a directory does not know the members that joined later, but it can verify its
+//! own receipts.
 
 use std::fmt;
 use std::io;
@@ -18,7 +19,7 @@ const TAG_BYTES: usize = 16;
 /// The number of the opening, the position, and the tag.
 const RECEIPT_BYTES: usize = 8 + 8 + TAG_BYTES;
 
-/// Says that the journal was durable up to a position during an opening.
+/// Attests that the journal was durable up to a position during an opening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Receipt([u8; RECEIPT_BYTES]);
 

@@ -1,4 +1,4 @@
-//! Tests of the data directory on the real file system, as its user sees it.
+//! Tests of the data directory's public interface on the real file system.
 
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
@@ -10,7 +10,7 @@ use std::io;
 const INCARNATION: Uuid = Uuid([1; 16]);
 const LATER_INCARNATION: Uuid = Uuid([2; 16]);
 
-/// A folder of this test alone, deleted when it ends.
+/// A folder private to one test, deleted when the test ends.
 struct Scratch(PathBuf);
 
 impl Scratch {
@@ -103,7 +103,7 @@ fn snapshots_are_not_kept_where_the_node_deletes_files() {
         assert_eq!(error.code, Code::InvalidArgument, "{inside}: {error}");
         assert!(error.message.contains("lies in the data directory"), "{error}");
     }
-    // What was refused has left nothing behind that keeps the node out.
+    // The rejected attempts left nothing behind that prevents opening.
     with(&data.join("snapshots")).unwrap().unwrap();
 }
 
@@ -112,7 +112,7 @@ fn a_directory_held_by_another_process_names_it_and_is_free_once_that_is_killed(
     let scratch = Scratch::new("killed");
     let path = scratch.path("node");
     open(&path).unwrap().release().unwrap();
-    // flock(1) takes the lock as another node would, and says so before it waits to be killed.
+    // flock(1) takes the lock as another node would, reports that, and waits to be killed.
     let mut holder = Command::new("flock")
         .arg("--no-fork")
         .arg(path.join("lock"))
@@ -148,7 +148,7 @@ fn a_child_process_does_not_inherit_the_lock() {
     let scratch = Scratch::new("inherited");
     let path = scratch.path("node");
     let directory = open(&path).unwrap();
-    // The program runs when `spawn` returns, so the descriptors that must not reach it are closed by now.
+    // `spawn` returns after the exec, so close-on-exec descriptors are closed by now.
     let mut child = Command::new("sleep").arg("60").spawn().unwrap();
     let descriptors = fs::read_dir(format!("/proc/{}/fd", child.id())).unwrap();
     let open_files: Vec<PathBuf> =
@@ -267,7 +267,8 @@ fn a_directory_that_may_not_be_written_is_a_question_of_permission() {
     let path = scratch.path("node");
     fs::create_dir(&path).unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o500)).unwrap();
-    // Root may write anywhere. In that case the test uses a place where not even root may create a folder.
+    // Root may write anywhere. In that case the test uses a place where not even root may
+    // create a folder.
     let code = if fs::write(path.join("probe"), "").is_ok() {
         fs::remove_file(path.join("probe")).unwrap();
         error_of(open(Path::new("/sys/libraft"))).code
@@ -317,7 +318,7 @@ fn a_log_on_a_disk_of_its_own_is_locked_and_missed_if_it_is_not_mounted() {
         error.message.contains("mounted") && error.message.contains("must not vote"),
         "{error}"
     );
-    // The option was forgotten.
+    // The `log_directory` option is omitted.
     let error = error_of(open(&path));
     assert!(error.message.contains("must not vote"), "{error}");
 }
