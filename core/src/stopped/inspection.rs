@@ -1,5 +1,5 @@
-//! Examines the directory of a stopped node, and writes nothing to it: it may be the last copy, on a disk that is failing or mounted
-//! read-only.
+//! Inspects the directory of a stopped node without writing to it: it may be the last copy, on a
+//! disk that is failing or mounted read-only.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
@@ -11,10 +11,12 @@ use crate::directory::{Access, Identity, Mark};
 use crate::disk::open_regular;
 use crate::types::error::{Code, Error, Result};
 
-/// The directory of a stopped node, open for reading. No node can open it meanwhile, but other inspections can.
+/// The directory of a stopped node, open for reading. No node can open it meanwhile, but other
+/// inspections can.
 ///
-/// It shows what the node would find at its next start. sled cannot read a database without writing to it. So that part of the log is
-/// copied to the temporary directory of the system (`TMPDIR`), until this is dropped.
+/// It shows what the node would find at its next start. sled cannot read a database without writing
+/// to it, so that part of the log is copied to the system's temporary directory (`TMPDIR`). The
+/// copy is deleted on drop.
 pub struct Inspection {
     node: StoppedNode,
     /// Deleted after sled has closed it.
@@ -22,7 +24,8 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// **Errors**: those of [`StoppedNode::open`]; `NoSpace` if the copy does not fit into the temporary directory.
+    /// **Errors**: as [`StoppedNode::open`]; `NoSpace` if the copy does not fit into the
+    /// temporary directory.
     pub fn open(
         path: &Path,
         log_directory: Option<&Path>,
@@ -55,7 +58,7 @@ impl Inspection {
     }
 }
 
-/// A copy of sled's folder, which only this user may enter. Deleted on drop.
+/// A copy of sled's folder, accessible only to this user. Deleted on drop.
 struct SledCopy {
     original: PathBuf,
     path: PathBuf,
@@ -76,14 +79,14 @@ impl SledCopy {
         };
         DirBuilder::new().mode(0o700).create(&path).map_err(failed)?;
         let copy = SledCopy { original: original.clone(), path: path.clone() };
-        // If it is missing, the log says whether it was needed.
+        // If the folder is missing, log recovery determines whether it was needed.
         if original.try_exists().map_err(failed)? {
             copy_folder(&original, &path).map_err(failed)?;
         }
         Ok(copy)
     }
 
-    /// Makes an error about damage name the file of the node, and not its copy.
+    /// Rewrites a corruption error to name the node's file instead of its copy.
     fn blame_original(&self, error: Error) -> Error {
         if error.code != Code::Corrupted {
             return error;

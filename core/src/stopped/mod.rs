@@ -1,4 +1,4 @@
-//! A node that does not run: what its directory holds, whether that is whole, and how to repair it. `raftctl` uses this.
+//! Inspects, verifies and repairs the directory of a stopped node. Used by `raftctl`.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -16,17 +16,17 @@ mod inspection;
 
 pub use inspection::Inspection;
 
-/// The log keeps records of the node itself under this id, which no group has.
+/// The id under which the log keeps the node's own records. No group has this id.
 const OWN_RECORDS: GroupId = 0;
 /// How many bytes of entries are read at once.
 const READ_BYTES: u64 = 4 << 20;
 
-/// The open directory of a node that does not run. No node can open it meanwhile.
+/// The open directory of a stopped node. No node can open it meanwhile.
 pub struct StoppedNode {
     identity: Identity,
     log: Log,
     groups: Vec<RecoveredGroup>,
-    /// Those of `groups` that were recovered since they were read.
+    /// The `groups` on which `recover` has run since they were read.
     recovered: Vec<GroupId>,
     snapshots: SnapshotStore,
     /// Released last.
@@ -39,21 +39,22 @@ pub struct StoppedGroup {
     pub group_id: GroupId,
     pub held: HeldGroup,
     pub term: Term,
-    /// The last entry that is known to be committed. More of them may be.
+    /// The last entry known to be committed. Later entries may be committed too.
     pub commit_index: Index,
     pub first_index: Index,
     pub last_index: Index,
     pub last_term: Term,
-    /// Index and bytes of each snapshot, oldest first.
+    /// The index and size in bytes of each snapshot, oldest first.
     pub snapshots: Vec<(Index, u64)>,
 }
 
 impl StoppedNode {
-    /// Opens the directory as the node itself would. That completes what a crash has interrupted, and changes nothing else.
-    /// [`Inspection`] changes nothing at all.
+    /// Opens the directory as the node itself would. That completes operations that a crash
+    /// interrupted, and changes nothing else. [`Inspection`] changes nothing at all.
     ///
-    /// **Errors**: `NotFound` if there is no node; `DirectoryInUse` if it runs; `PermissionDenied` if this process is root and
-    /// the node ran as another user, who could not read the files that root would create; those of [`crate::Node::open`].
+    /// **Errors**: `NotFound` if there is no node; `DirectoryInUse` if it is running;
+    /// `PermissionDenied` if this process is root and the node ran as another user, who could not
+    /// read the files that root would create; any error from [`crate::Node::open`].
     pub fn open(
         path: &Path,
         log_directory: Option<&Path>,
@@ -83,13 +84,15 @@ impl StoppedNode {
         &self.identity
     }
 
-    /// The mark that keeps the node from starting, if a member has said that its directory is rolled back or copied.
+    /// The mark that keeps the node from starting, if a member has reported its directory as rolled
+    /// back or copied.
     pub fn mark(&self) -> Result<Option<Mark>> {
         Mark::find(&self.data())
     }
 
-    /// Lets a marked node start again. If it does lack votes or entries, its groups can lose acknowledged writes. A member that still
-    /// remembers more of it marks it again. Durable when this returns.
+    /// Lets a marked node start again. If it really lacks votes or entries, its groups can lose
+    /// acknowledged writes. A member that remembers a later state of the node marks it again.
+    /// Durable on return.
     pub fn lift_mark(&mut self) -> Result<()> {
         Mark::lift(&self.data())
     }
@@ -120,8 +123,9 @@ impl StoppedNode {
         })
     }
 
-    /// Reads every entry and every block of every snapshot, and checks them. Returns what is damaged. Calls `progress` with the
-    /// bytes read so far. Opening the node has checked the rest.
+    /// Reads and verifies every entry and every block of every snapshot; opening the node has
+    /// verified the rest. Returns an error for each damaged part. Calls `progress` with the
+    /// bytes read so far.
     pub fn verify(&self, progress: &mut dyn FnMut(u64)) -> Vec<Error> {
         let (mut damage, mut bytes) = (Vec::new(), 0);
         for group in &self.groups {
@@ -166,13 +170,13 @@ impl StoppedNode {
         Ok(())
     }
 
-    /// Makes this node the only member of a group that has lost its majority for good. What the others had acknowledged, and this
-    /// node does not have, is lost. Durable when this returns.
+    /// Makes this node the only member of a group that has permanently lost its majority. Entries
+    /// that the others acknowledged but this node lacks are lost. Durable on return.
     ///
-    /// A [mark](StoppedNode::mark) is lifted with the last group that had other members: each of them may count on what the
-    /// directory lacks.
+    /// A [mark](StoppedNode::mark) is lifted only when the last group with other members is
+    /// recovered, because each such group may depend on data that the directory lacks.
     ///
-    /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is no member.
+    /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is not a member.
     pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
         let group = self.group(group_id)?;
         let log_id = group.log_id;
@@ -195,11 +199,12 @@ impl StoppedNode {
         }
     }
 
-    /// Deletes what this node holds of a group. If the group has formed, a tombstone remains: the node never forms the group again,
-    /// and takes part only as a new member. Durable when this returns.
+    /// Deletes this node's data for a group. If the group has formed, a tombstone remains: the node
+    /// never forms the group again, and can only join as a new member. Durable on return.
     ///
-    /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the group has formed, and `even_if_formed` is not set: its members may
-    /// count on the votes and entries of this node.
+    /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the group has formed and
+    /// `even_if_formed` is not set, because its members may depend on this node's
+    /// votes and entries.
     pub fn forget_group(&mut self, group_id: GroupId, even_if_formed: bool) -> Result<()> {
         let group = self.group(group_id)?.clone();
         let tombstone = tombstone(&group)?;
@@ -262,7 +267,8 @@ fn open_directory(
     Directory::open_for(access, path, log_directory, snapshot_directory, &claim)
 }
 
-/// Refuses root if the node last ran as another user. Every start writes the identity anew, so that user owns it.
+/// Rejects root if the node last ran as another user. Every start rewrites the identity, so that
+/// user owns it.
 fn check_owner(path: &Path) -> Result<()> {
     let owner = path.join("identity").symlink_metadata().map_or(0, |metadata| metadata.uid());
     // SAFETY: takes no arguments, and cannot fail.
