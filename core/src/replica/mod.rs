@@ -1,4 +1,4 @@
-//! A Raft replica: one member of a group, as a deterministic state machine around `raft::RawNode`.
+//! A Raft replica: one member of a group, as a deterministic state machine around raft-rs.
 //!
 //! A [`Replica`] does no I/O. It has no thread, clock, socket, file or random numbers, so the same events
 //! always lead to the same effects. All of that is the job of its driver: in the library the event loop
@@ -59,73 +59,67 @@
 //!
 //! The real event loop syncs the records of all groups at once, and keeps stepping events meanwhile.
 //!
+//! # The parts
+//!
+//! Each part keeps its state private, and imports only those above it in this table. What concerns
+//! a part further down is returned, and `core/` passes it on.
+//!
+//! | part | holds |
+//! |---|---|
+//! | `data/` | plain data: events, effects, entries, memberships, reports |
+//! | `outbox.rs` | effects on their way out, and tickets for the records that are durable |
+//! | `context.rs` | what every part needs: options, clock, identity and the outbox |
+//! | `consensus/` | the node of raft-rs, its view of the log, and the validation of its messages |
+//! | `members/` | the phase, the membership and its changes, formation, removal and returns |
+//! | `machine/` | the state machine's status and queue, restores, skips and comparisons |
+//! | `snapshots/` | when to take a snapshot, compaction, and transfers to other members |
+//! | `calls/` | proposals, forwarding, reads and backpressure |
+//! | `health/` | problems, reports, the status, and leadership transfer |
+//! | `start.rs` | the first state of the parts, from the log or for a new group |
+//! | `core/` | [`Replica`]: which part gets each event, and the order in which the parts run |
+//!
+//! The transcripts in `tests/transcripts/` show each part at work.
+//!
 //! # The path of a proposal
 //!
 //! | file | what happens there |
 //! |---|---|
-//! | `core.rs` | [`Replica::step`] takes the event |
-//! | `pending.rs` | the call waits here until it is done |
-//! | `propose.rs` | the proposal leaves: into raft-rs, or to the leader |
-//! | `entry.rs` | its payload becomes the data of an entry |
-//! | `ready.rs` | the entry goes to the log and to the followers |
-//! | `apply.rs` | the committed entry goes to the state machine, and its result to the call |
+//! | `core/step.rs` | [`Replica::step`] takes the event |
+//! | `calls/pending.rs` | the call waits until it completes |
+//! | `calls/proposing.rs` | the proposal leaves: into raft-rs, or to the leader |
+//! | `data/entry.rs` | its payload becomes the data of an entry |
+//! | `consensus/ready.rs` | the entry goes to the log and to the followers |
+//! | `machine/queue.rs` | the committed entry goes to the state machine |
+//! | `calls/mod.rs` | its result completes the call |
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod apply;
-mod change;
-mod comparison;
-mod conf_change;
-mod confirmation;
+mod calls;
+mod consensus;
+mod context;
 mod core;
-mod effect;
-mod entry;
-mod entry_cache;
-mod event;
-mod formation;
-mod handover;
+mod data;
 mod health;
-mod initial_members;
-mod install;
-mod links;
-mod logging;
-mod membership;
-mod meta;
-mod observe;
-mod pending;
-mod problems;
-mod propose;
-mod readiness;
-mod reads;
-mod ready;
-mod receive;
-mod recovery;
-mod released_log;
-mod removal;
-mod report;
-mod returning;
-mod rivals;
-mod skipping;
+mod machine;
+mod members;
+mod outbox;
 mod snapshots;
 mod start;
-mod state;
-mod storage;
 #[cfg(test)]
 mod tests;
-mod tombstone;
 
-pub use self::core::{Replica, ReplicaOptions, ReplicaStatus};
+pub use self::core::Replica;
+pub use self::data::conf_change::ConfChange;
+pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
+pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
+pub use self::data::event::{DialFailures, Event, StateHash, Wanted};
+pub use self::data::membership::{ConfiguredRole, Member, Membership};
+pub(crate) use self::data::meta::restored_snapshot_id;
+pub use self::data::options::ReplicaOptions;
+pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
+pub use self::health::{Condition, ConditionKey};
+pub use self::machine::skipping::may_hold_skipped;
+pub use self::members::recovery::{recover_alone, HeldGroup};
+pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone};
 pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
-pub use comparison::StateHash;
-pub use conf_change::ConfChange;
-pub use effect::{Effects, MachineWork, SendSnapshot};
-pub use entry::{Payload, ProposalId, BLOCK_BYTES};
-pub use event::{Event, InitialState, SnapshotMeta, SnapshotTaken};
-pub use health::DialFailures;
-pub use membership::{ConfiguredRole, Member, Membership};
-pub(crate) use meta::restored_snapshot_id;
-pub use problems::{Condition, ConditionKey};
-pub use propose::Wanted;
-pub use recovery::{recover_alone, HeldGroup};
-pub use skipping::may_hold_skipped;
-pub use tombstone::{has_forgotten, is_tombstone, tombstone};
+pub use crate::types::status::GroupStatus as ReplicaStatus;

@@ -92,7 +92,7 @@ pub enum PeerMessage {
         machine_version: u64,
     },
     /// An initial member tells another one its incarnation, and the incarnations that it has stored
-    /// durably (see `formation.rs`).
+    /// durably (see `members/formation.rs`).
     Formation {
         members: Uuid,
         incarnation: Uuid,

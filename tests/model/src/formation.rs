@@ -1,4 +1,4 @@
-//! How initial members form a group: `formation.rs`.
+//! How initial members form a group: `members/formation.rs`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Members, and the entries that change them: `membership.rs` and `conf_change.rs`.
+//! Members, and the entries that change them: `data/membership.rs` and `data/conf_change.rs`.
 
 use crate::{items, NodeId, Set};
 

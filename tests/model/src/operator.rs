@@ -77,7 +77,7 @@ fn remount(state: &mut State, node: NodeId) -> Option<()> {
     Some(())
 }
 
-/// `tombstone.rs`
+/// `members/tombstone.rs`
 fn forget(rules: Rules, state: &mut State, node: NodeId) -> Option<()> {
     if state.node(node).directory.phase == Phase::Waiting {
         return None;
@@ -92,7 +92,7 @@ fn forget(rules: Rules, state: &mut State, node: NodeId) -> Option<()> {
     Some(())
 }
 
-/// `recovery.rs`
+/// `members/recovery.rs`
 fn recover(state: &mut State, node: NodeId) -> Option<()> {
     let old = state.held(node)?.clone();
     let members = state.membership(&old).members()
@@ -115,7 +115,8 @@ fn recover(state: &mut State, node: NodeId) -> Option<()> {
     raft::lead_alone(state, node)
 }
 
-/// `initial_members.rs`. If the start is refused, the operator reverts to the options that worked.
+/// `members/initial_members.rs`. If the start is refused, the operator reverts to the options
+/// that worked.
 fn switch_list(scenario: &Scenario, state: &mut State, node: NodeId) -> Option<()> {
     let configured = set_of(scenario.lists[usize::from(node)].iter().copied());
     let list = state.node(node).list ^ configured;

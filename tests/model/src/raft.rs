@@ -1,4 +1,4 @@
-//! Member behaviour: Raft, the checks that `receive.rs` applies before it, and a leader's
+//! Member behaviour: Raft, the checks that `core/step.rs` applies before it, and a leader's
 //! automatic changes.
 
 use std::sync::Arc;
@@ -67,7 +67,7 @@ pub fn send(rules: Rules, state: &mut State, from: NodeId, to: RaftId) -> Option
     }
     let knows_of_removal = state.membership(state.running(place.node)?).is_dead(sender.raft_id);
     let receiver = state.replica_mut(place.node)?;
-    // A replica that was removed and is added again keeps its log and its term: `removal.rs`.
+    // A replica that was removed and is added again keeps its log and its term: `members/removal.rs`.
     receiver.raft_id = receiver.raft_id.max(to);
     if receiver.raft_id != to || knows_of_removal {
         return None;
@@ -105,13 +105,13 @@ fn join(state: &mut State, sender: &Replica, to: RaftId, node: NodeId) -> Option
     Some(())
 }
 
-/// `tombstone.rs`
+/// `members/tombstone.rs`
 fn has_forgotten(state: &State, node: NodeId, sender: &Replica, raft_id: RaftId) -> bool {
     let mut tombstone = state.node(node).directory.tombstone.iter();
     tombstone.any(|(formation, last)| *formation == sender.formation && raft_id <= *last)
 }
 
-/// A message reaches a replica of another formation: `rivals.rs`.
+/// A message reaches a replica of another formation: `health/rivals.rs`.
 fn meet_rival(state: &mut State, from: NodeId, listed: Place) -> Option<()> {
     let (sender, receiver) = (state.running(from)?, state.running(listed.node)?);
     let is_earlier =
@@ -182,8 +182,8 @@ pub fn commit(rules: Rules, state: &mut State, leader: NodeId) -> Option<()> {
     Some(())
 }
 
-/// The changes that a leader may make automatically: `change.rs`, `returning.rs`
-/// and `tombstone.rs`.
+/// The changes that a leader may make automatically: `members/changes.rs`, `members/returning.rs`
+/// and `members/tombstone.rs`.
 fn own_changes(rules: Rules, state: &State, own: &Replica, membership: &Membership) -> Vec<Change> {
     if membership.outgoing != 0 {
         return vec![Change::Leave];

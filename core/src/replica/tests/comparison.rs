@@ -2,7 +2,7 @@
 
 use super::world::{options_with, World};
 use crate::machine::MachineKind;
-use crate::replica::comparison::COMPARE_STATES;
+use crate::replica::data::entry::COMPARE_STATES;
 use crate::replica::{MachineWork, PeerMessage, ReplicaOptions};
 
 const INTERVAL_TICKS: u64 = 10;

@@ -18,8 +18,9 @@ fn can_stop(world: &World, node_id: NodeId) -> bool {
 fn change_until_left(world: &mut World, steps: Vec<Change>, voters: &[NodeId]) -> u64 {
     let call = world.change(1, steps);
     world.run_until(|world| {
-        let membership = &world.node(1).replica.as_ref().unwrap().membership;
-        !membership.is_joint() && membership.voters().map(|m| m.node_id).eq(voters.iter().copied())
+        let [current, outgoing] = world.node(1).replica.as_ref().unwrap().voters();
+        // In these groups, raft ids and node ids are the same.
+        outgoing.is_empty() && current == voters
     });
     call
 }
@@ -89,7 +90,7 @@ fn with_learner() -> World {
 /// Node 4 replaces node 3, which has the longest log, and is told of its removal by node 1. Then node 1 dies.
 fn leave_longest_log_on_the_removed(world: &mut World) {
     world.change(1, vec![Change::promote(4), Change::remove(3)]);
-    world.run_until(|world| world.node(1).replica.as_ref().unwrap().membership.is_joint());
+    world.run_until(|world| !world.node(1).replica.as_ref().unwrap().voters()[1].is_empty());
     world.sync(1);
     let running: Vec<NodeId> = (2..=4).filter(|id| world.node(*id).replica.is_some()).collect();
     running.iter().for_each(|node_id| pass(world, 1, *node_id));

@@ -54,7 +54,7 @@ pub fn leader(world: &World) -> Option<NodeId> {
 }
 
 fn failures_tolerated(world: &World) -> u64 {
-    world.nodes[&1].replica.as_ref().unwrap().failures_tolerated()
+    world.nodes[&1].replica.as_ref().unwrap().condition().failures_tolerated
 }
 
 #[test]

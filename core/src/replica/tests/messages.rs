@@ -55,13 +55,13 @@ fn group() -> World {
 /// Sends a message to replica 2, and expects that it is refused and that the group continues to serve.
 #[track_caller]
 fn is_refused(mut world: World, message: Message) {
+    let dropped = |world: &World| world.node(2).replica.as_ref().unwrap().dropped_messages();
     let envelope = envelope(&world, message);
-    let before = world.node(2).replica.as_ref().unwrap().refused_messages;
+    let before = dropped(&world);
     let peer = identity(envelope.from);
     world.step(2, Event::Message { peer, envelope });
     assert!(world.network.is_empty(), "it is not answered");
-    let replica = world.node(2).replica.as_ref().unwrap();
-    assert_eq!(replica.refused_messages, before + 1, "it is counted");
+    assert_eq!(dropped(&world), before + 1, "it is counted");
     serves(world);
 }
 
@@ -229,7 +229,7 @@ fn a_snapshot_of_an_impossible_index_or_membership_is_refused() {
         let mut world = group();
         world.step(2, event);
         assert_eq!(world.status(2).last_index, 4);
-        assert_eq!(world.node(2).replica.as_ref().unwrap().refused_messages, 1);
+        assert_eq!(world.node(2).replica.as_ref().unwrap().dropped_messages(), 1);
         serves(world);
     }
 }
@@ -269,9 +269,7 @@ fn a_panic_puts_one_replica_out_of_service_and_answers_its_calls() {
     let call = world.propose(2, "x");
     let replica = world.node_mut(2).replica.as_mut().unwrap();
     // Set the commit index beyond the end of the log. No message can do this any more.
-    if let Some(raft) = replica.raft.as_mut() {
-        raft.raft.raft_log.committed = 100;
-    }
+    replica.consensus_mut().unwrap().corrupt();
     world.tick(2);
     for _ in 0..40 {
         world.tick(2);
@@ -358,7 +356,7 @@ fn a_node_that_is_no_member_gets_no_answer_and_no_state_from_a_replica_without_a
     for (request, count) in requests.into_iter().zip(1..) {
         from_stranger(&mut world, 2, request);
         assert!(world.network.is_empty(), "it is answered");
-        assert_eq!(world.node(2).replica.as_ref().unwrap().refused_messages, count);
+        assert_eq!(world.node(2).replica.as_ref().unwrap().dropped_messages(), count);
     }
 }
 

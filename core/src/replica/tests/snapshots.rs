@@ -538,7 +538,7 @@ fn sending() -> World {
 fn a_state_is_not_streamed_again_before_the_member_has_heard_of_its_arrival() {
     let mut world = sending();
     let leader = world.node_mut(1);
-    leader.replica.as_mut().unwrap().options.machine_kind = MachineKind::OnDisk;
+    leader.replica.as_mut().unwrap().context_mut().options.machine_kind = MachineKind::OnDisk;
     let to = leader.sends.remove(0).to;
     world.step(1, Event::SnapshotSent { to, succeeded: true });
     (0..3).for_each(|_| {
@@ -555,7 +555,8 @@ fn a_state_is_not_streamed_again_before_the_member_has_heard_of_its_arrival() {
 fn a_long_transfer_keeps_any_amount_of_log_until_space_is_scarce() {
     let mut world = sending();
     world.node_mut(1).sends.clear();
-    world.node_mut(1).replica.as_mut().unwrap().options.group.snapshot_log_bytes = 1_000;
+    world.node_mut(1).replica.as_mut().unwrap().context_mut().options.group.snapshot_log_bytes =
+        1_000;
     let write = |world: &mut World| {
         for _ in 0..30 {
             world.propose(1, &"x".repeat(1_000));

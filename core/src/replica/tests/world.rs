@@ -652,7 +652,7 @@ impl World {
     pub fn change(&mut self, node_id: NodeId, change: Vec<Change>) -> u64 {
         let node = self.node_mut(node_id);
         if let (Some(replica), [_]) = (&mut node.replica, &node.options.group.initial_members[..]) {
-            replica.options.group.initial_members.clear();
+            replica.context_mut().options.group.initial_members.clear();
             node.options.group.initial_members.clear();
         }
         self.change_as_started(node_id, change)

@@ -1,4 +1,4 @@
-//! The health of a node: its own problems, and those of its replicas (`replica/problems.rs`).
+//! The health of a node: its own problems, and those of its replicas (`replica/health/problems.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,0 +1,217 @@
+//! The proposals and reads of this node's callers, until each has completed exactly once, and the
+//! proposals that followers forward to this leader.
+
+mod forwarded;
+mod pending;
+mod proposing;
+mod reads;
+mod room;
+
+use bytes::Bytes;
+
+use self::forwarded::Forwarded;
+use self::pending::Proposals;
+pub use self::pending::WAIT_SAMPLES;
+pub use self::proposing::CallHandler;
+use self::reads::Reads;
+use self::room::RoomWaiters;
+use super::context::Context;
+use super::data::clock::Tick;
+use super::data::entry::{Payload, ProposalId};
+use super::data::event::Wanted;
+use super::data::options::ReplicaOptions;
+use super::machine::{Batch, Machine};
+use super::outbox::Outbox;
+use crate::deliberate::{is_on, Bug};
+use crate::types::error::{Code, Error, Outcome};
+use crate::types::ids::{Index, Term};
+use crate::types::message::{Completion, Envelope, PeerMessage};
+
+pub struct Calls<C> {
+    /// The boot counter in the ids of this replica's proposals.
+    boot: u64,
+    proposals: Proposals<C>,
+    forwarding: Forwarding,
+    forwarded: Forwarded,
+    reads: Reads<C>,
+    room: RoomWaiters<C>,
+}
+
+/// A follower's trouble with sending proposals to its leader.
+#[derive(Default)]
+struct Forwarding {
+    /// Some could not be sent, and must go back into the queue.
+    has_unsent: bool,
+    /// The connection was lost, perhaps with proposals. Those that are unsettled are sent again.
+    must_send_again: bool,
+    /// Nothing is sent before this tick.
+    paused_until: Tick,
+}
+
+/// Why this replica, as the leader, takes no proposals now.
+pub fn overload<C>(cx: &Context<C>, machine: &Machine) -> Option<Error> {
+    let is_behind = machine.unapplied_bytes() > cx.options.group.unapplied_bytes_max;
+    let message = "the leader's state machine is too far behind; try later";
+    let refusal = cx.outbox.space().admission.refusal();
+    refusal.or_else(|| is_behind.then(|| Error::rejected(Code::Busy, message)))
+}
+
+impl<C> Calls<C> {
+    pub fn new(options: &ReplicaOptions) -> Calls<C> {
+        Calls {
+            boot: if is_on(Bug::ReuseProposalIds) { 0 } else { options.boot_counter },
+            proposals: Proposals::new(options.first_sequence),
+            forwarding: Forwarding::default(),
+            forwarded: Forwarded::default(),
+            reads: Reads::new(options),
+            room: RoomWaiters::new(),
+        }
+    }
+
+    /// The boot counter in the ids of this replica's proposals.
+    pub fn boot(&self) -> u64 {
+        self.boot
+    }
+
+    pub fn next_sequence(&self) -> u64 {
+        self.proposals.next_sequence().max(self.reads.next_sequence())
+    }
+
+    /// The number and the bytes of the proposals that have not completed.
+    pub fn pending(&self) -> (u64, u64) {
+        (self.proposals.count(), self.proposals.bytes())
+    }
+
+    /// The bytes of the proposals that are yet to be appended to a log.
+    pub fn queued_bytes(&self) -> u64 {
+        self.proposals.queue_bytes() + self.forwarded.bytes()
+    }
+
+    /// Whether some proposal has been pending for [`WAIT_SAMPLES`] election timeouts.
+    pub fn have_waited_for_long(&self) -> bool {
+        self.proposals.has_waited_for_long()
+    }
+
+    /// Called once per election timeout.
+    pub fn sample(&mut self) {
+        self.proposals.sample();
+    }
+
+    pub fn propose(&mut self, cx: &Context<C>, proposals: Vec<(Payload, C)>, deadline: Tick) {
+        for (payload, call) in proposals {
+            let sizes = 1..=cx.options.group.proposal_bytes_max;
+            debug_assert!(sizes.contains(&(payload.len() as u64)), "`Group` refuses other sizes");
+            self.proposals.enqueue(payload, call, deadline);
+        }
+    }
+
+    pub fn read(&mut self, call: C, deadline: Tick) {
+        self.reads.add(call, deadline);
+    }
+
+    pub fn wait_for_room(&mut self, call: C, deadline: Tick, wanted: Wanted) {
+        self.room.add(call, deadline, wanted);
+    }
+
+    /// The state machine has applied a batch, and with it everything up to `applied`.
+    pub fn on_applied(
+        &mut self,
+        outbox: &mut Outbox<C>,
+        batch: &Batch,
+        results: Vec<Bytes>,
+        applied: Index,
+    ) {
+        let own = batch.entries.iter().zip(results).filter(|(entry, _)| entry.sequence != 0);
+        for (entry, result) in own {
+            self.room.on_accepted();
+            let completion = Completion { index: entry.index, term: entry.term, result };
+            self.proposals.complete(entry.sequence, outbox.completions(), Ok(completion));
+        }
+        self.complete_reads(outbox, applied);
+        let term = batch.through_term;
+        let is_hasty =
+            self.proposals.has_terms_below(term + 1) && is_on(Bug::ProposeAgainWhatMayBeApplied);
+        let term = term + u64::from(is_hasty);
+        if !self.proposals.has_terms_below(term) {
+            return;
+        }
+        if is_on(Bug::LoseWhatWasOverwritten) {
+            self.proposals.complete_terms(|own| own < term, &mut Vec::new(), Error::cancelled);
+        }
+        // A new leader replaced these proposals before they were committed, so they leave again.
+        self.proposals.take_back_terms(term);
+    }
+
+    /// Completes the reads that have waited for the state machine to reach `applied`.
+    pub fn complete_reads(&mut self, outbox: &mut Outbox<C>, applied: Index) {
+        self.reads.complete(applied, outbox.completions());
+    }
+
+    /// The group skips the entry of one of this replica's proposals.
+    pub fn on_skipped(&mut self, outbox: &mut Outbox<C>, sequence: u64) {
+        let message =
+            "an operator had the group skip this entry, since no state machine could apply it";
+        let error = Error::rejected(Code::ApplyFailed, message);
+        self.proposals.complete(sequence, outbox.completions(), Err(error));
+    }
+
+    /// The state machine continues from a snapshot that ends with an entry of `term`. That may
+    /// contain the proposals up to this term, but not their results.
+    pub fn on_snapshot(&mut self, outbox: &mut Outbox<C>, term: Term) {
+        let message =
+            "a snapshot took the place of the entries before it; the proposal may be in it";
+        let lost = || Error::unknown(Code::OutcomeLost, message);
+        self.proposals.complete_terms(|own| own <= term, outbox.completions(), lost);
+    }
+
+    pub fn on_leader_changed(&mut self, now: Tick) {
+        self.reads.on_leader_changed(now);
+    }
+
+    /// A message was never sent, so no other member has the proposals in it.
+    pub fn on_not_sent(&mut self, now: Tick, envelope: &Envelope) {
+        let PeerMessage::Propose { proposals, .. } = &envelope.body else { return };
+        for (id, _) in proposals.iter().filter_map(|data| ProposalId::read(data)) {
+            if !self.proposals.went_to(id.sequence, envelope.to) {
+                continue;
+            }
+            if self.proposals.mark_dead(id.sequence) {
+                self.forwarding.has_unsent = true;
+            } else {
+                (self.forwarding.must_send_again, self.forwarding.paused_until) = (true, now + 1);
+            }
+        }
+    }
+
+    /// Whether a proposal or a read may have reached its deadline.
+    pub fn are_late(&self, now: Tick) -> bool {
+        self.proposals.is_late(now) || self.reads.is_late(now)
+    }
+
+    /// Fails the proposals and reads that have reached their deadline. `why` says what delays them.
+    pub fn expire(&mut self, cx: &mut Context<C>, why: &str) {
+        self.proposals.expire(cx.now(), why, cx.outbox.completions());
+        self.reads.expire(cx.now(), why, cx.outbox.completions());
+    }
+
+    pub fn are_waiters_late(&self, now: Tick) -> bool {
+        self.room.is_late(now)
+    }
+
+    /// The same for the calls that wait for room.
+    pub fn expire_waiters(&mut self, cx: &mut Context<C>, why: &str) {
+        self.room.expire(cx.now(), why, cx.outbox.completions());
+    }
+
+    /// Fails every call. Those that never left are rejected; the outcome of the others is unknown.
+    pub fn fail_all(&mut self, outbox: &mut Outbox<C>, error: &Error) {
+        self.forwarded.take_all();
+        let rejected = || Error { outcome: Outcome::Rejected, ..error.clone() };
+        let unknown = || Error { outcome: Outcome::Unknown, ..error.clone() };
+        let done = outbox.completions();
+        self.proposals.reject_queued(done, rejected);
+        self.proposals.complete_terms(|_| true, done, unknown);
+        self.reads.reject_all(done, rejected);
+        self.room.reject_all(done, rejected);
+    }
+}

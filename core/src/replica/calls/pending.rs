@@ -1,0 +1,438 @@
+//! The proposals of this node that are not done yet. Each completes exactly once.
+//!
+//! A proposal waits in the queue until it can leave: into raft-rs if this replica leads, otherwise in a
+//! message to the leader. It leaves under the current term, and can only be appended in that term. Terms
+//! never decrease along a log. So once an entry of a later term is applied, a proposal that was not applied
+//! before it never will be. It goes back to the head of the queue and leaves again: a change of leadership
+//! costs callers time, but no error. A proposal is rejected only if it never left, or cannot be in any log.
+//!
+//! The proposals of one replica are applied in the order in which they were made, except those that fail. For
+//! this reason nothing leaves until everything that left under an earlier term is settled.
+
+use std::collections::VecDeque;
+
+use bytes::{Bytes, BytesMut};
+
+use crate::deliberate::{is_on, Bug};
+use crate::replica::data::entry::{Payload, ProposalId, BLOCK_BYTES, PROPOSAL_ID_BYTES_MAX};
+use crate::replica::outbox::Done;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{RaftId, Term};
+use crate::types::message::Completion;
+
+/// A proposal waits for long if it has outlived so many intervals between samples.
+pub const WAIT_SAMPLES: usize = 3;
+
+/// A proposal that has not left.
+struct Queued<C> {
+    payload: Payload,
+    completion: C,
+    deadline: u64,
+}
+
+/// Proposals that left together. Their sequence numbers are consecutive.
+struct Run<C> {
+    first_sequence: u64,
+    slots: Vec<Slot<C>>,
+    /// How many are not done.
+    open: usize,
+    term: Term,
+    /// The leader they went to; this replica's own id if it was the leader.
+    to: RaftId,
+    deadline_min: u64,
+}
+
+struct Slot<C> {
+    completion: Option<C>,
+    /// The data of its entry, in case the proposal has to leave again.
+    data: Bytes,
+    /// The bytes of its payload.
+    bytes: u32,
+    deadline: u64,
+    /// The proposal is in no log and never will be: the leader refused it, or it was never sent.
+    is_dead: bool,
+    /// It was sent twice, because nobody knows whether it arrived the first time. So only an entry of a later
+    /// term can show that it is in no log.
+    may_have_arrived: bool,
+}
+
+pub struct Proposals<C> {
+    queue: VecDeque<Queued<C>>,
+    queue_bytes: u64,
+    queue_deadline_min: u64,
+    runs: VecDeque<Run<C>>,
+    /// The run of the last proposal that completed. The next one is usually there too, since entries are
+    /// applied in the order in which they left.
+    cursor: usize,
+    next_sequence: u64,
+    count: u64,
+    bytes: u64,
+    /// How many proposals were made in all: now, and at each of the last samples, the oldest first.
+    made: u64,
+    made_before: [u64; WAIT_SAMPLES + 1],
+}
+
+impl<C> Proposals<C> {
+    /// `first_sequence` is the sequence number of the first proposal.
+    pub fn new(first_sequence: u64) -> Proposals<C> {
+        Proposals {
+            queue: VecDeque::new(),
+            queue_bytes: 0,
+            queue_deadline_min: u64::MAX,
+            runs: VecDeque::new(),
+            cursor: 0,
+            next_sequence: first_sequence,
+            count: 0,
+            bytes: 0,
+            made: 0,
+            made_before: Default::default(),
+        }
+    }
+
+    /// Call it at a fixed interval.
+    pub fn sample(&mut self) {
+        self.made_before.rotate_left(1);
+        self.made_before[WAIT_SAMPLES] = self.made;
+    }
+
+    /// Whether fewer proposals are done than had been made at the oldest sample.
+    pub fn has_waited_for_long(&self) -> bool {
+        self.made - self.count < self.made_before[0]
+    }
+
+    /// How many proposals are not done.
+    pub fn count(&self) -> u64 {
+        self.count
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The bytes of the payloads that have not left.
+    pub fn queue_bytes(&self) -> u64 {
+        self.queue_bytes
+    }
+
+    /// The sequence number of the proposal that leaves next.
+    pub fn next_sequence(&self) -> u64 {
+        self.next_sequence
+    }
+
+    /// The size of the entry that leaves next, or a little more.
+    pub fn next_bytes(&self) -> u64 {
+        let next = self.queue.front();
+        next.map_or(0, |queued| (queued.payload.len() + PROPOSAL_ID_BYTES_MAX) as u64)
+    }
+
+    pub fn has_queued(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    pub fn enqueue(&mut self, payload: Payload, completion: C, deadline: u64) {
+        self.count += 1;
+        self.made += 1;
+        self.bytes += payload.len() as u64;
+        self.queue_bytes += payload.len() as u64;
+        self.queue_deadline_min = self.queue_deadline_min.min(deadline);
+        self.queue.push_back(Queued { payload, completion, deadline });
+    }
+
+    /// Takes the next proposals from the queue to send them: as many as fit into `bytes_max`, but at least
+    /// one. Returns the data of their entries. Short ones share a few buffers.
+    pub fn leave(
+        &mut self,
+        raft_id: RaftId,
+        boot: u64,
+        term: Term,
+        to: RaftId,
+        bytes_max: u64,
+    ) -> Vec<Bytes> {
+        debug_assert!(
+            !self.has_terms_below(term),
+            "proposals are applied in the order of the calls"
+        );
+        debug_assert!(self.runs.back().is_none_or(|run| run.term <= term), "terms ascend");
+        let mut count = 0;
+        let (mut bytes, mut short_bytes) = (0, 0);
+        for queued in &self.queue {
+            let entry_bytes = queued.payload.len() + PROPOSAL_ID_BYTES_MAX;
+            bytes += entry_bytes;
+            if count > 0 && bytes as u64 > bytes_max {
+                break;
+            }
+            count += 1;
+            if !Payload::is_long(queued.payload.len()) {
+                short_bytes += entry_bytes;
+            }
+        }
+        let mut short = BytesMut::new();
+        let mut data = Vec::with_capacity(count);
+        let mut slots = Vec::with_capacity(count);
+        let mut deadline_min = u64::MAX;
+        let first_sequence = self.next_sequence;
+        for queued in self.queue.drain(..count) {
+            let id = ProposalId { raft_id, boot, sequence: self.next_sequence };
+            self.next_sequence += 1;
+            let bytes = queued.payload.len();
+            self.queue_bytes -= bytes as u64;
+            if !Payload::is_long(bytes) {
+                let entry_bytes = bytes + PROPOSAL_ID_BYTES_MAX;
+                if short.capacity() < entry_bytes {
+                    short = BytesMut::with_capacity(short_bytes.min(BLOCK_BYTES).max(entry_bytes));
+                }
+                short_bytes -= entry_bytes;
+            }
+            let entry = queued.payload.leave(id, &mut short);
+            deadline_min = deadline_min.min(queued.deadline);
+            slots.push(Slot {
+                completion: Some(queued.completion),
+                data: entry.clone(),
+                bytes: bytes as u32,
+                deadline: queued.deadline,
+                is_dead: false,
+                may_have_arrived: false,
+            });
+            data.push(entry);
+        }
+        if self.queue.is_empty() {
+            self.queue_deadline_min = u64::MAX;
+        }
+        if count > 0 {
+            let run = Run { first_sequence, slots, open: count, term, to, deadline_min };
+            self.runs.push_back(run);
+        }
+        data
+    }
+
+    /// Marks a proposal that is in no log and never will be. Returns `false` if that is not certain, because it
+    /// was sent before.
+    pub fn mark_dead(&mut self, sequence: u64) -> bool {
+        let Some(position) = self.find(sequence) else { return true };
+        let run = &mut self.runs[position];
+        let slot = &mut run.slots[(sequence - run.first_sequence) as usize];
+        slot.is_dead |= !slot.may_have_arrived;
+        !slot.may_have_arrived
+    }
+
+    /// Whether a proposal that went to this leader in this term is not settled yet.
+    pub fn has_sent(&self, term: Term, to: RaftId) -> bool {
+        self.runs.iter().any(|run| run.open > 0 && run.term == term && run.to == to)
+    }
+
+    /// The data of all proposals that went to this leader in this term and are not settled yet, in messages of
+    /// at most `bytes_max`, or one proposal.
+    pub fn sent(&mut self, term: Term, to: RaftId, bytes_max: u64) -> Vec<Vec<Bytes>> {
+        let mut messages: Vec<Vec<Bytes>> = Vec::new();
+        let mut bytes = u64::MAX;
+        for run in self.runs.iter_mut().filter(|run| run.term == term && run.to == to) {
+            for slot in
+                run.slots.iter_mut().filter(|slot| slot.completion.is_some() && !slot.is_dead)
+            {
+                slot.may_have_arrived = true;
+                bytes = bytes.saturating_add(slot.data.len() as u64);
+                if bytes > bytes_max {
+                    bytes = slot.data.len() as u64;
+                    messages.push(Vec::new());
+                }
+                if let Some(message) = messages.last_mut() {
+                    message.push(slot.data.clone());
+                }
+            }
+        }
+        messages
+    }
+
+    /// Puts all proposals that left before `term` back at the head of the queue.
+    /// None of them will be applied.
+    pub fn take_back_terms(&mut self, term: Term) {
+        let runs = self.runs.iter().take_while(|run| run.term < term).count();
+        self.take_back(0, runs);
+    }
+
+    /// Puts dead proposals back at the head of the queue. But if a later one may still be applied, they would
+    /// come after it, out of order: then they fail with `error`.
+    pub fn take_back_dead(&mut self, done: &mut Done<C>, mut error: impl FnMut() -> Error) {
+        let is_dead = |slot: &Slot<C>| slot.completion.is_none() || slot.is_dead;
+        let dead = self.runs.iter().rev().take_while(|run| run.slots.iter().all(is_dead)).count();
+        let first = self.runs.len() - dead;
+        for run in self.runs.iter_mut().take(first) {
+            for slot in run.slots.iter_mut().filter(|slot| slot.is_dead) {
+                if let Some(completion) = slot.completion.take() {
+                    run.open -= 1;
+                    self.count -= 1;
+                    self.bytes -= u64::from(slot.bytes);
+                    done.push((completion, Err(error())));
+                }
+            }
+        }
+        self.take_back(first, dead);
+    }
+
+    /// Puts the proposals of some runs back at the head of the queue, in order.
+    fn take_back(&mut self, first: usize, count: usize) {
+        for run in self.runs.iter_mut().skip(first).take(count).rev() {
+            for slot in std::mem::take(&mut run.slots).into_iter().rev() {
+                let Some(completion) = slot.completion else { continue };
+                let id_bytes = slot.data.len() - slot.bytes as usize;
+                let payload = Payload::from(slot.data.slice(id_bytes..));
+                self.queue_bytes += u64::from(slot.bytes);
+                self.queue_deadline_min = self.queue_deadline_min.min(slot.deadline);
+                self.queue.push_front(Queued { payload, completion, deadline: slot.deadline });
+            }
+            run.open = 0;
+        }
+        self.drop_done_runs();
+    }
+
+    /// Fails everything in the queue. None of it can be in a log.
+    pub fn reject_queued(&mut self, done: &mut Done<C>, mut error: impl FnMut() -> Error) {
+        for queued in self.queue.drain(..) {
+            self.count -= 1;
+            self.bytes -= queued.payload.len() as u64;
+            done.push((queued.completion, Err(error())));
+        }
+        self.queue_bytes = 0;
+        self.queue_deadline_min = u64::MAX;
+    }
+
+    /// Completes a proposal whose entry was applied, or that the leader refused.
+    pub fn complete(&mut self, sequence: u64, done: &mut Done<C>, result: Result<Completion>) {
+        let Some(position) = self.find(sequence) else { return };
+        self.cursor = position;
+        let run = &mut self.runs[position];
+        let mut offset = (sequence - run.first_sequence) as usize;
+        if run.open > 1 && is_on(Bug::AnswerAnotherCall) {
+            offset = run.slots.iter().rposition(|slot| slot.completion.is_some()).unwrap_or(offset);
+        }
+        let slot = &mut run.slots[offset];
+        if let Some(completion) = slot.completion.take() {
+            run.open -= 1;
+            self.count -= 1;
+            self.bytes -= u64::from(slot.bytes);
+            done.push((completion, result));
+        }
+        self.drop_done_runs();
+    }
+
+    /// Whether the proposal was sent to this leader. No other may refuse it.
+    pub fn went_to(&self, sequence: u64, leader: RaftId) -> bool {
+        self.find(sequence).is_some_and(|position| self.runs[position].to == leader)
+    }
+
+    /// Whether a proposal that left before `term` is not settled yet.
+    pub fn has_terms_below(&self, term: Term) -> bool {
+        self.runs.front().is_some_and(|run| run.term < term)
+    }
+
+    /// Fails all proposals that left under a term for which `applies` is true.
+    pub fn complete_terms(
+        &mut self,
+        applies: impl Fn(Term) -> bool,
+        done: &mut Done<C>,
+        mut error: impl FnMut() -> Error,
+    ) {
+        for run in &mut self.runs {
+            // Terms ascend from run to run.
+            if !applies(run.term) {
+                break;
+            }
+            for slot in &mut run.slots {
+                if let Some(completion) = slot.completion.take() {
+                    self.count -= 1;
+                    self.bytes -= u64::from(slot.bytes);
+                    done.push((completion, Err(error())));
+                }
+            }
+            run.open = 0;
+        }
+        self.drop_done_runs();
+    }
+
+    /// Whether a proposal has reached its deadline at tick `now`.
+    pub fn is_late(&self, now: u64) -> bool {
+        self.queue_deadline_min <= now
+            || self.runs.iter().any(|run| run.open > 0 && run.deadline_min <= now)
+    }
+
+    /// Fails all proposals that have reached their deadline at tick `now`. `why` says what the
+    /// group waits for.
+    pub fn expire(&mut self, now: u64, why: &str, done: &mut Done<C>) {
+        if self.queue_deadline_min <= now {
+            self.expire_queue(now, why, done);
+        }
+        for run in self.runs.iter_mut().filter(|run| run.open > 0 && run.deadline_min <= now) {
+            run.deadline_min = u64::MAX;
+            for slot in run.slots.iter_mut().filter(|slot| slot.completion.is_some()) {
+                if slot.deadline > now {
+                    run.deadline_min = run.deadline_min.min(slot.deadline);
+                } else if let Some(completion) = slot.completion.take() {
+                    run.open -= 1;
+                    self.count -= 1;
+                    self.bytes -= u64::from(slot.bytes);
+                    let error = if slot.is_dead || is_on(Bug::RejectWhatIsUnknown) {
+                        let message = format!("the proposal was not made in time: {why}");
+                        Error::rejected(Code::Timeout, message)
+                    } else {
+                        let message = format!(
+                            "the group did not apply the proposal in time, but still may: {why}"
+                        );
+                        Error::unknown(Code::Timeout, message)
+                    };
+                    done.push((completion, Err(error)));
+                }
+            }
+            if run.open == 0 {
+                run.slots = Vec::new();
+            }
+        }
+        self.drop_done_runs();
+    }
+
+    fn expire_queue(&mut self, now: u64, why: &str, done: &mut Done<C>) {
+        self.queue_deadline_min = u64::MAX;
+        for queued in std::mem::take(&mut self.queue) {
+            if queued.deadline > now {
+                self.queue_deadline_min = self.queue_deadline_min.min(queued.deadline);
+                self.queue.push_back(queued);
+                continue;
+            }
+            self.count -= 1;
+            self.bytes -= queued.payload.len() as u64;
+            self.queue_bytes -= queued.payload.len() as u64;
+            let message = format!("the proposal was not made in time: {why}");
+            done.push((queued.completion, Err(Error::rejected(Code::Timeout, message))));
+        }
+    }
+
+    fn find(&self, sequence: u64) -> Option<usize> {
+        let holds = |position: usize| {
+            let run = self.runs.get(position)?;
+            let offset = sequence.checked_sub(run.first_sequence)?;
+            (offset < run.slots.len() as u64).then_some(position)
+        };
+        holds(self.cursor).or_else(|| holds(self.cursor + 1)).or_else(|| {
+            let after = self.runs.partition_point(|run| run.first_sequence <= sequence);
+            holds(after.checked_sub(1)?)
+        })
+    }
+
+    /// Frees the memory of runs that are done.
+    fn drop_done_runs(&mut self) {
+        if let Some(run) = self.runs.get_mut(self.cursor).filter(|run| run.open == 0) {
+            run.slots = Vec::new();
+        }
+        while self.runs.front().is_some_and(|run| run.open == 0) {
+            self.runs.pop_front();
+            self.cursor = self.cursor.saturating_sub(1);
+        }
+        debug_assert!(self.is_count_right(), "a proposal was lost, or counted twice");
+    }
+
+    /// Whether `count` is the number of proposals that are not done. Always true if there are many runs, because
+    /// this is asserted for every entry.
+    fn is_count_right(&self) -> bool {
+        let open = || self.runs.iter().map(|run| run.open).sum::<usize>();
+        self.runs.len() > 64 || self.count == (self.queue.len() + open()) as u64
+    }
+}

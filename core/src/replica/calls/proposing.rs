@@ -1,0 +1,337 @@
+//! Sends proposals and reads on their way: into raft-rs if this replica leads, else to the leader.
+
+use bytes::Bytes;
+
+use super::{overload, Calls};
+use crate::deliberate::{is_on, Bug};
+use crate::replica::consensus::Consensus;
+use crate::replica::context::Context;
+use crate::replica::data::entry::{ProposalId, PROPOSAL_ID_BYTES_MAX};
+use crate::replica::data::event::Wanted;
+use crate::replica::machine::Machine;
+use crate::replica::members::{Members, Roster};
+use crate::types::error::{Code, Error};
+use crate::types::ids::{Index, NodeId, RaftId, Term, NUMBER_LIMIT};
+use crate::types::message::PeerMessage;
+
+/// The most bytes of proposals that go into raft-rs, or to the leader, in one message.
+const LEAVING_BYTES_MAX: u64 = 1 << 20;
+/// Proposals wait while this many bytes of entries are on their way to the leader's disk: enough to
+/// keep the disk busy while the next entries are prepared, and few enough to keep barriers short.
+const UNPERSISTED_BYTES_MAX: u64 = 8 << 20;
+/// Proposals wait while this many bytes of entries are uncommitted, which is three quarters of the
+/// default entry cache. A leader whose disk is faster than its followers would otherwise have to
+/// read entries from the disk to send them.
+const UNCOMMITTED_BYTES_MAX: u64 = 24 << 20;
+/// How many ReadIndex requests a leader handles at the same time.
+const READS_MAX: usize = 1_024;
+
+/// Exists for one step, and borrows what that needs.
+pub struct CallHandler<'a, C> {
+    pub cx: &'a mut Context<C>,
+    pub consensus: &'a mut Consensus,
+    pub members: &'a Members,
+    pub machine: &'a Machine,
+    pub calls: &'a mut Calls<C>,
+}
+
+impl<C> CallHandler<'_, C> {
+    /// Whether there are proposals that can leave now.
+    pub fn can_propose(&self) -> bool {
+        let has_forwarded = !self.calls.forwarded.is_empty();
+        if self.consensus.leads() {
+            let takes_entries = self.consensus.transferee().is_none() && self.append_room() > 0;
+            return takes_entries && (has_forwarded || self.own_may_leave());
+        }
+        let has_own = self.own_may_leave() || self.calls.forwarding.must_send_again;
+        has_forwarded || has_own && self.may_forward()
+    }
+
+    /// Whether proposals are queued, and none that left in an earlier term is still unsettled.
+    fn own_may_leave(&self) -> bool {
+        let proposals = &self.calls.proposals;
+        proposals.has_queued() && !proposals.has_terms_below(self.consensus.term())
+    }
+
+    fn may_forward(&self) -> bool {
+        self.cx.now() >= self.calls.forwarding.paused_until
+            && self.members.route(self.consensus.leader()).is_some()
+    }
+
+    /// Sends off the proposals that can leave. They wait while there is no leader, or while
+    /// leadership is being transferred.
+    pub fn propose_all(&mut self) {
+        if !self.can_propose() {
+            return;
+        }
+        if !self.consensus.leads() {
+            self.refuse_forwarded(Code::NotLeader);
+            return self.forward_own();
+        }
+        if let Some(error) = overload(self.cx, self.machine) {
+            self.refuse_forwarded(error.code);
+            return self
+                .calls
+                .proposals
+                .reject_queued(self.cx.outbox.completions(), || error.clone());
+        }
+        let mut room_bytes = self.append_room();
+        self.append_forwarded(&mut room_bytes);
+        self.append_own(room_bytes);
+    }
+
+    /// How many more bytes the leader may append before it waits for its disk or for a commit.
+    fn append_room(&self) -> u64 {
+        let unpersisted = UNPERSISTED_BYTES_MAX.saturating_sub(self.consensus.unpersisted_bytes());
+        unpersisted.min(UNCOMMITTED_BYTES_MAX.saturating_sub(self.consensus.uncommitted_bytes()))
+    }
+
+    fn append_own(&mut self, mut room_bytes: u64) {
+        let (own, term) = (self.cx.raft_id(), self.consensus.term());
+        while self.own_may_leave() && room_bytes > 0 {
+            let limit_bytes = uncommitted_room(self.cx, self.consensus);
+            let (proposals, done) = (&mut self.calls.proposals, self.cx.outbox.completions());
+            if proposals.next_bytes() > limit_bytes {
+                let message = "the bytes of uncommitted entries reached their limit; try later";
+                return proposals.reject_queued(done, || Error::rejected(Code::Busy, message));
+            }
+            let (first, bytes_max) =
+                (proposals.next_sequence(), limit_bytes.min(LEAVING_BYTES_MAX));
+            let data = proposals.leave(own, self.calls.boot, term, own, bytes_max);
+            room_bytes = room_bytes.saturating_sub(total_bytes(&data));
+            if !self.consensus.append(data) {
+                for sequence in first..proposals.next_sequence() {
+                    let error = Error::rejected(Code::Busy, "the leader did not take the proposal");
+                    proposals.complete(sequence, done, Err(error));
+                }
+            }
+        }
+    }
+
+    fn append_forwarded(&mut self, room_bytes: &mut u64) {
+        while !self.calls.forwarded.is_empty() && *room_bytes > 0 {
+            let limit_bytes = uncommitted_room(self.cx, self.consensus);
+            let (ids, data) = self.calls.forwarded.take(limit_bytes, LEAVING_BYTES_MAX);
+            if ids.is_empty() {
+                return self.refuse_forwarded(Code::Busy);
+            }
+            *room_bytes = room_bytes.saturating_sub(total_bytes(&data));
+            if !self.consensus.append(data) {
+                self.refuse(&ids, Code::Busy);
+            }
+        }
+    }
+
+    fn forward_own(&mut self) {
+        if !self.may_forward() {
+            return;
+        }
+        let (own, term, leader) =
+            (self.cx.raft_id(), self.consensus.term(), self.consensus.leader());
+        // These must come first: the leader takes none that is older than one that it has.
+        if std::mem::take(&mut self.calls.forwarding.must_send_again) {
+            for proposals in self.calls.proposals.sent(term, leader, LEAVING_BYTES_MAX) {
+                self.members.send(self.cx, leader, PeerMessage::Propose { term, proposals });
+            }
+        }
+        while self.own_may_leave() {
+            let Calls { proposals, boot, .. } = &mut *self.calls;
+            let proposals = proposals.leave(own, *boot, term, leader, LEAVING_BYTES_MAX);
+            self.members.send(self.cx, leader, PeerMessage::Propose { term, proposals });
+        }
+    }
+
+    /// Puts proposals that could not be sent back into the queue. They leave again at the next tick.
+    pub fn take_back_unsent(&mut self) {
+        if !std::mem::take(&mut self.calls.forwarding.has_unsent) {
+            return;
+        }
+        self.calls.forwarding.paused_until = self.cx.now() + 1;
+        let leader = Roster::new(self.cx, self.consensus, self.members).leader();
+        let message =
+            "the proposal could not be sent to the leader, and later ones were; it was not made";
+        let error = || Error::rejected(Code::Unreachable, message).with_leader(leader.clone());
+        self.calls.proposals.take_back_dead(self.cx.outbox.completions(), error);
+    }
+
+    /// The connection to a node was lost. If that is the leader's, it may lack proposals.
+    pub fn on_disconnected(&mut self, node_id: NodeId) {
+        let (leader, term) = (self.consensus.leader(), self.consensus.term());
+        let is_leaders = self.members.membership().of_node(node_id).any(|m| m.raft_id == leader);
+        if is_leaders && !self.consensus.leads() && self.calls.proposals.has_sent(term, leader) {
+            self.calls.forwarding.must_send_again = true;
+        }
+    }
+
+    /// Takes proposals from a follower. They are appended in the `term` that they were sent for, or
+    /// refused.
+    pub fn on_forwarded(&mut self, from: RaftId, term: Term, proposals: Vec<Bytes>) {
+        let group = &self.cx.options.group;
+        let bytes_max = group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
+        let is_full = self.calls.forwarded.bytes() > group.pending_bytes_max;
+        let id_of = |data: &Bytes| {
+            let (id, id_bytes) = ProposalId::read(data)?;
+            (id.raft_id == from && (id_bytes + 1..=bytes_max).contains(&data.len())).then_some(id)
+        };
+        let Some(ids) = proposals.iter().map(id_of).collect::<Option<Vec<ProposalId>>>() else {
+            return self.cx.drop_message("a forwarded proposal is not the sender's own");
+        };
+        if !self.consensus.leads() || self.consensus.term() != term {
+            return self.refuse(&ids, Code::NotLeader);
+        }
+        let mut refused = Vec::new();
+        for (id, data) in ids.into_iter().zip(proposals) {
+            // A proposal that is refused counts as received: the refusal is final.
+            match self.calls.forwarded.is_new(term, &id) {
+                true if is_full => refused.push(id),
+                true => self.calls.forwarded.push(id, data),
+                false => {}
+            }
+        }
+        self.refuse(&refused, Code::Busy);
+    }
+
+    fn refuse_forwarded(&mut self, code: Code) {
+        let ids = self.calls.forwarded.take_all();
+        self.refuse(&ids, code);
+    }
+
+    fn refuse(&mut self, ids: &[ProposalId], code: Code) {
+        for same in ids.chunk_by(|one, next| (one.raft_id, one.boot) == (next.raft_id, next.boot)) {
+            let (ProposalId { raft_id, boot, .. }, sequences) =
+                (same[0], same.iter().map(|id| id.sequence).collect());
+            self.members.send(
+                self.cx,
+                raft_id,
+                PeerMessage::ProposeRefused { boot, sequences, code },
+            );
+        }
+    }
+
+    /// The leader has refused proposals: they were not appended and never will be.
+    pub fn on_refused(&mut self, from: RaftId, boot: u64, sequences: &[u64], code: Code) {
+        if boot != self.calls.boot {
+            return;
+        }
+        if matches!(code, Code::Busy | Code::NoSpace) {
+            self.calls.room.on_refused(&self.cx.clock);
+        }
+        let leader = Roster::new(self.cx, self.consensus, self.members).leader();
+        let proposals = &mut self.calls.proposals;
+        for &sequence in sequences {
+            if !proposals.went_to(sequence, from) {
+                continue;
+            }
+            if code == Code::NotLeader {
+                // It leaves again once the next leader has settled the proposals before it.
+                proposals.mark_dead(sequence);
+            } else {
+                let message = "the leader refused the proposal; it was not made";
+                let error = Error::rejected(code, message).with_leader(leader.clone());
+                proposals.complete(sequence, self.cx.outbox.completions(), Err(error));
+            }
+        }
+    }
+
+    /// Completes the calls that wait for room, as far as there is any.
+    pub fn complete_waiters(&mut self) {
+        let Calls { proposals, reads, room, .. } = &mut *self.calls;
+        if room.is_empty() || self.consensus.leader() == 0 {
+            return;
+        }
+        let group = &self.cx.options.group;
+        let (count_max, bytes_max) = (group.pending_count_max, group.pending_bytes_max);
+        let fits = |used: u64, wanted: u64, max: u64| {
+            used == 0 || used <= max / 2 && used.saturating_add(wanted) <= max
+        };
+        let is_overloaded = overload(self.cx, self.machine).is_some();
+        let limit_bytes = uncommitted_room(self.cx, self.consensus);
+        let has_room = |wanted: Wanted| {
+            let can_append = !is_overloaded && limit_bytes >= wanted.bytes.max(bytes_max / 2);
+            fits(proposals.count() + reads.count(), wanted.count, count_max)
+                && fits(proposals.bytes(), wanted.bytes, bytes_max)
+                && (!self.consensus.leads() || can_append)
+        };
+        room.complete(
+            self.cx.now(),
+            self.machine.applied(),
+            has_room,
+            self.cx.outbox.completions(),
+        );
+    }
+
+    /// Requests the read indexes that are due, from raft-rs or from the leader.
+    pub fn request_reads(&mut self) {
+        let (consensus, reads) = (&mut *self.consensus, &mut self.calls.reads);
+        let can_ask =
+            || consensus.leader() != 0 && (!consensus.leads() || consensus.can_give_read_index());
+        if !reads.is_due(self.cx.now()) || !can_ask() {
+            return;
+        }
+        let boot = reads.boot();
+        for sequence in reads.ask(self.cx.now(), self.cx.clock.elections(1)) {
+            if consensus.leader() == self.cx.raft_id() {
+                consensus.request_read_index(reads.new_context(self.cx.raft_id(), boot, sequence));
+            } else {
+                self.members.send(
+                    self.cx,
+                    consensus.leader(),
+                    PeerMessage::Read { boot, sequence },
+                );
+            }
+        }
+    }
+
+    /// A follower asks for a read index.
+    pub fn on_read(&mut self, from: RaftId, boot: u64, sequence: u64) {
+        let code = if !self.consensus.leads() {
+            Code::NotLeader
+        } else if !self.consensus.can_give_read_index() {
+            Code::NoLeader
+        } else if self.consensus.pending_reads() >= READS_MAX {
+            Code::Busy
+        } else {
+            let context = self.calls.reads.new_context(from, boot, sequence);
+            return self.consensus.request_read_index(context);
+        };
+        self.members.send(self.cx, from, PeerMessage::ReadRefused { boot, sequence, code });
+    }
+
+    /// raft-rs has confirmed a read index. It goes to the replica that has asked for it.
+    pub fn on_read_confirmed(&mut self, context: &[u8], index: Index) {
+        let Some((asker, boot, sequence)) = super::reads::parse_context(context) else { return };
+        match asker == self.cx.raft_id() {
+            true => self.on_read_index(boot, sequence, index),
+            false => {
+                self.members.send(self.cx, asker, PeerMessage::ReadIndex { boot, sequence, index })
+            }
+        }
+    }
+
+    pub fn on_read_index(&mut self, boot: u64, sequence: u64, index: Index) {
+        if boot == self.calls.reads.boot() && index < NUMBER_LIMIT {
+            self.calls.reads.on_known(sequence, index);
+            self.calls.complete_reads(&mut self.cx.outbox, self.machine.applied());
+        }
+    }
+
+    pub fn on_read_refused(&mut self, boot: u64, sequence: u64) {
+        if boot == self.calls.reads.boot() {
+            self.calls.reads.on_refused(sequence, self.cx.now() + 1);
+        }
+    }
+}
+
+/// How many more bytes the leader takes before it refuses proposals. While nothing is uncommitted,
+/// it takes an entry of any size.
+fn uncommitted_room<C>(cx: &Context<C>, consensus: &Consensus) -> u64 {
+    let used = consensus.uncommitted_bytes();
+    match used == 0 || is_on(Bug::AdmitAnyBytes) {
+        true => u64::MAX,
+        false => cx.options.group.pending_bytes_max.saturating_sub(used),
+    }
+}
+
+fn total_bytes(data: &[Bytes]) -> u64 {
+    data.iter().map(|data| data.len() as u64).sum()
+}

@@ -1,0 +1,236 @@
+//! Linearizable reads: batches of calls that share one read index.
+//!
+//! A read has no effect, so its read index can be requested again, after a change of leadership or when no
+//! answer comes. So a read succeeds or is rejected, and its outcome is never unknown.
+
+use std::collections::VecDeque;
+
+use crate::deliberate::{is_on, Bug};
+use crate::replica::data::options::ReplicaOptions;
+use crate::replica::outbox::Done;
+use crate::types::error::{Code, Error};
+use crate::types::ids::{Index, RaftId};
+use crate::types::message::Completion;
+
+/// How many batches may wait for a read index at the same time. Later reads share the next batch.
+const ASKED_MAX: usize = 4;
+const READ_CONTEXT_BYTES: usize = 32;
+
+struct Read<C> {
+    completion: C,
+    deadline: u64,
+}
+
+struct Batch<C> {
+    sequence: u64,
+    reads: Vec<Read<C>>,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// The read index must be requested at this tick.
+    Due { tick: u64 },
+    /// The read index was requested, and must be requested again if there is no answer by this tick.
+    Asked { again: u64 },
+    /// Completes once the machine has applied up to here.
+    Known { index: Index },
+}
+
+pub struct Reads<C> {
+    /// The boot counter in the ids of this replica's reads.
+    boot: u64,
+    /// Reads that are not part of a batch yet.
+    fresh: Vec<Read<C>>,
+    batches: VecDeque<Batch<C>>,
+    next_sequence: u64,
+    /// How many contexts this replica has given to raft-rs.
+    contexts: u64,
+    count: u64,
+    deadline_min: u64,
+}
+
+impl<C> Reads<C> {
+    pub fn new(options: &ReplicaOptions) -> Reads<C> {
+        Reads {
+            boot: if is_on(Bug::ReuseReadIds) { 0 } else { options.boot_counter },
+            fresh: Vec::new(),
+            batches: VecDeque::new(),
+            next_sequence: options.first_sequence,
+            contexts: 0,
+            count: 0,
+            deadline_min: u64::MAX,
+        }
+    }
+
+    pub fn boot(&self) -> u64 {
+        self.boot
+    }
+
+    pub fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// The sequence number of the next batch.
+    pub fn next_sequence(&self) -> u64 {
+        self.next_sequence
+    }
+
+    pub fn add(&mut self, completion: C, deadline: u64) {
+        self.count += 1;
+        self.deadline_min = self.deadline_min.min(deadline);
+        self.fresh.push(Read { completion, deadline });
+    }
+
+    /// Whether a read index must be requested at tick `now`.
+    pub fn is_due(&self, now: u64) -> bool {
+        let asked = self.batches.iter().filter(|batch| batch.state.is_open()).count();
+        !self.fresh.is_empty() && asked < ASKED_MAX
+            || self.batches.iter().any(|batch| batch.state.is_due(now))
+    }
+
+    /// The batches whose read index must be requested at tick `now`, and again after
+    /// `patience` ticks without an answer.
+    pub fn ask(&mut self, now: u64, patience: u64) -> Vec<u64> {
+        let asked = self.batches.iter().filter(|batch| batch.state.is_open()).count();
+        if !self.fresh.is_empty() && asked < ASKED_MAX {
+            let reads = std::mem::take(&mut self.fresh);
+            let sequence = self.next_sequence;
+            self.next_sequence += 1;
+            self.batches.push_back(Batch { sequence, reads, state: State::Due { tick: now } });
+        }
+        let due = self.batches.iter_mut().filter(|batch| batch.state.is_due(now));
+        due.map(|batch| {
+            batch.state = State::Asked { again: now + patience };
+            batch.sequence
+        })
+        .collect()
+    }
+
+    /// The context under which raft-rs confirms a read index for a batch of `asker`.
+    ///
+    /// Each is new, also if the batch is asked for again. raft-rs takes a heartbeat response with a context as confirmation of
+    /// every read that was queued before it. With a repeated context, a response that was sent before those reads began would
+    /// confirm them. The count may begin anew at a restart, since a restarted replica never leads in the same term again.
+    pub fn new_context(&mut self, asker: RaftId, boot: u64, sequence: u64) -> Vec<u8> {
+        self.contexts += u64::from(!is_on(Bug::ReuseReadContexts));
+        let mut context = Vec::with_capacity(READ_CONTEXT_BYTES);
+        for number in [asker, boot, sequence, self.contexts] {
+            context.extend_from_slice(&number.to_be_bytes());
+        }
+        context
+    }
+
+    /// The read index of a batch is known.
+    pub fn on_known(&mut self, sequence: u64, index: Index) {
+        if let Some(batch) = self.batches.iter_mut().find(|batch| batch.sequence == sequence) {
+            if batch.state.is_open() {
+                batch.state = State::Known { index };
+            }
+        }
+    }
+
+    /// The leader refused to give a read index. It is requested again at `tick`.
+    pub fn on_refused(&mut self, sequence: u64, tick: u64) {
+        if let Some(batch) = self.batches.iter_mut().find(|batch| batch.sequence == sequence) {
+            if matches!(batch.state, State::Asked { .. }) {
+                batch.state = State::Due { tick };
+            }
+        }
+    }
+
+    /// The leader changed, so read indexes without an answer are requested again.
+    pub fn on_leader_changed(&mut self, now: u64) {
+        for batch in &mut self.batches {
+            if batch.state.is_open() {
+                batch.state = State::Due { tick: now };
+            }
+        }
+    }
+
+    /// The machine has applied up to `applied`. Completes the reads that were waiting for that.
+    pub fn complete(&mut self, applied: Index, done: &mut Done<C>) {
+        let ready = |batch: &Batch<C>| match batch.state {
+            State::Known { index } => index <= applied || is_on(Bug::AnswerReadsBeforeTheApply),
+            _ => false,
+        };
+        if !self.batches.iter().any(ready) {
+            return;
+        }
+        for batch in std::mem::take(&mut self.batches) {
+            if !ready(&batch) {
+                self.batches.push_back(batch);
+                continue;
+            }
+            self.count -= batch.reads.len() as u64;
+            for read in batch.reads {
+                let completion = Completion { index: applied, ..Completion::default() };
+                done.push((read.completion, Ok(completion)));
+            }
+        }
+        let open = || self.batches.iter().map(|batch| batch.reads.len()).sum::<usize>();
+        debug_assert_eq!(self.count, (self.fresh.len() + open()) as u64, "a read was lost");
+    }
+
+    /// Whether a read may have reached its deadline at tick `now`.
+    pub fn is_late(&self, now: u64) -> bool {
+        self.deadline_min <= now
+    }
+
+    /// Rejects all reads that have reached their deadline at tick `now`. `why` says
+    /// what they were waiting for.
+    pub fn expire(&mut self, now: u64, why: &str, done: &mut Done<C>) {
+        if self.deadline_min > now {
+            return;
+        }
+        let mut deadline_min = u64::MAX;
+        let mut count = 0;
+        let mut keep = |reads: &mut Vec<Read<C>>| {
+            for read in std::mem::take(reads) {
+                if read.deadline > now {
+                    deadline_min = deadline_min.min(read.deadline);
+                    count += 1;
+                    reads.push(read);
+                } else {
+                    let message = format!("the group did not serve in time: {why}");
+                    done.push((read.completion, Err(Error::rejected(Code::Timeout, message))));
+                }
+            }
+        };
+        keep(&mut self.fresh);
+        self.batches.iter_mut().for_each(|batch| keep(&mut batch.reads));
+        self.batches.retain(|batch| !batch.reads.is_empty());
+        self.count = count;
+        self.deadline_min = deadline_min;
+    }
+
+    /// Rejects all reads, since the replica stops.
+    pub fn reject_all(&mut self, done: &mut Done<C>, mut error: impl FnMut() -> Error) {
+        let batches = self.batches.drain(..).flat_map(|batch| batch.reads);
+        for read in batches.chain(self.fresh.drain(..)) {
+            done.push((read.completion, Err(error())));
+        }
+        self.count = 0;
+        self.deadline_min = u64::MAX;
+    }
+}
+
+impl State {
+    fn is_open(&self) -> bool {
+        !matches!(self, State::Known { .. })
+    }
+
+    fn is_due(&self, now: u64) -> bool {
+        match self {
+            State::Due { tick } => *tick <= now,
+            State::Asked { again } => *again <= now,
+            State::Known { .. } => false,
+        }
+    }
+}
+
+/// The asker, its boot counter and its sequence number in a context of [`Reads::new_context`].
+pub fn parse_context(context: &[u8]) -> Option<(RaftId, u64, u64)> {
+    let number = |at: usize| Some(u64::from_be_bytes(*context.get(at..)?.first_chunk()?));
+    Some((number(0)?, number(8)?, number(16)?))
+}

@@ -1,0 +1,83 @@
+//! Backpressure: calls that wait until there is room for more proposals.
+
+use crate::replica::data::clock::{Clock, Tick};
+use crate::replica::data::event::Wanted;
+use crate::replica::outbox::Done;
+use crate::types::error::{Code, Error};
+use crate::types::ids::Index;
+use crate::types::message::Completion;
+
+struct Waiter<C> {
+    call: C,
+    deadline: Tick,
+    wanted: Wanted,
+}
+
+pub struct RoomWaiters<C> {
+    waiting: Vec<Waiter<C>>,
+    /// A follower does not know when its leader has room again, so it pauses after each refusal.
+    paused_until: Tick,
+    /// The length of the last pause. It doubles until the leader takes a proposal.
+    pause_ticks: u64,
+}
+
+impl<C> RoomWaiters<C> {
+    pub fn new() -> RoomWaiters<C> {
+        RoomWaiters { waiting: Vec::new(), paused_until: 0, pause_ticks: 0 }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    pub fn add(&mut self, call: C, deadline: Tick, wanted: Wanted) {
+        self.waiting.push(Waiter { call, deadline, wanted });
+    }
+
+    /// The leader has refused a proposal for lack of room. Refusals during a pause do not count.
+    pub fn on_refused(&mut self, clock: &Clock) {
+        if clock.now() >= self.paused_until {
+            self.pause_ticks = (2 * self.pause_ticks).clamp(1, clock.elections(1));
+            self.paused_until = clock.now() + self.pause_ticks;
+        }
+    }
+
+    pub fn on_accepted(&mut self) {
+        self.pause_ticks = 0;
+    }
+
+    /// Completes the calls for which there is room, with the applied index.
+    pub fn complete(
+        &mut self,
+        now: Tick,
+        index: Index,
+        has_room: impl Fn(Wanted) -> bool,
+        done: &mut Done<C>,
+    ) {
+        if now >= self.paused_until {
+            let result = || Ok(Completion { index, ..Completion::default() });
+            done.extend(self.take(|waiter| has_room(waiter.wanted)).map(|call| (call, result())));
+        }
+    }
+
+    pub fn is_late(&self, now: Tick) -> bool {
+        self.waiting.iter().any(|waiter| waiter.deadline <= now)
+    }
+
+    pub fn expire(&mut self, now: Tick, why: &str, done: &mut Done<C>) {
+        let message = format!("there was no room for proposals in time: {why}");
+        let error = || Error::rejected(Code::Timeout, message.clone());
+        done.extend(self.take(|waiter| waiter.deadline <= now).map(|call| (call, Err(error()))));
+    }
+
+    pub fn reject_all(&mut self, done: &mut Done<C>, error: impl Fn() -> Error) {
+        done.extend(self.take(|_| true).map(|call| (call, Err(error()))));
+    }
+
+    fn take(&mut self, is_due: impl Fn(&Waiter<C>) -> bool) -> impl Iterator<Item = C> {
+        let (due, others): (Vec<_>, _) =
+            std::mem::take(&mut self.waiting).into_iter().partition(is_due);
+        self.waiting = others;
+        due.into_iter().map(|waiter| waiter.call)
+    }
+}

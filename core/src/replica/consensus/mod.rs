@@ -1,0 +1,436 @@
+//! Elections, replication and commitment: the only part that touches the node of raft-rs.
+//!
+//! [`Consensus`] exists from the moment the group has formed, or has added this replica. Each
+//! method that reaches into the internals of raft-rs says which behaviour it works around.
+
+mod entry_cache;
+mod flow;
+mod logger;
+mod ready;
+mod storage;
+mod validation;
+
+use bytes::Bytes;
+use raft::eraftpb::{self, Entry, EntryType, Message, MessageType};
+use raft::{Config, ProgressState, RawNode, ReadState, SnapshotStatus, StateRole};
+
+use self::flow::Flow;
+pub use self::ready::Output;
+use self::ready::ReadyQueue;
+pub use self::storage::{ReplicaStorage, SCAN_BYTES_MAX};
+use super::context::Context;
+use super::data::clock::Clock;
+use super::data::conf_change::ConfChange;
+use super::data::entry::{entry_bytes, entry_of};
+use super::data::membership::{same_configuration, Membership};
+use super::data::snapshot::SnapshotMeta;
+use super::outbox::Outbox;
+use crate::deliberate::{is_on, Bug};
+use crate::log::HardState;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, RaftId, Term};
+use crate::types::status::Role;
+
+/// The most bytes of committed entries that raft-rs hands out at once.
+const COMMITTED_BYTES_MAX: u64 = 4 << 20;
+/// A member counts as caught up if it lacks at most this many committed entries, or as many as are
+/// in flight.
+const CAUGHT_UP_ENTRIES: u64 = 1_000;
+
+pub struct Consensus {
+    node: Box<RawNode<ReplicaStorage>>,
+    group_id: GroupId,
+    readies: ReadyQueue,
+    flow: Flow,
+    /// The state for which `election_timeout_ticks` was drawn; `None` before the first draw.
+    settled: Option<Leadership>,
+    election_timeout_ticks: u64,
+}
+
+/// A replica's role, its term, and the leader that it knows in that term.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct Leadership {
+    pub role: Role,
+    pub term: Term,
+    /// 0 if no leader is known.
+    pub leader: RaftId,
+}
+
+/// The state with which raft-rs starts.
+pub struct Start<'a> {
+    pub hard_state: HardState,
+    /// raft-rs hands out the committed entries after this one.
+    pub applied: Index,
+    /// The membership at `applied`.
+    pub membership: &'a Membership,
+}
+
+impl Consensus {
+    /// **Errors**: `Corrupted` if raft-rs refuses the log.
+    pub fn start<C>(cx: &Context<C>, log: ReplicaStorage, start: Start<'_>) -> Result<Consensus> {
+        let flow = Flow::new(&cx.options);
+        Ok(Consensus {
+            node: new_node(cx, log, &flow, start)?,
+            group_id: cx.group_id(),
+            readies: ReadyQueue::default(),
+            flow,
+            settled: None,
+            election_timeout_ticks: 0,
+        })
+    }
+
+    /// Replaces the node by a new one on the same log, as a restart of the process would. raft-rs
+    /// can neither change its id nor take a snapshot that does not name it.
+    ///
+    /// **Errors**: `Corrupted`; this part must then be dropped.
+    pub fn restart<C>(&mut self, cx: &Context<C>, start: Start<'_>) -> Result<()> {
+        debug_assert!(self.readies.is_empty(), "the new node starts from what is on the disk");
+        self.flow = Flow::new(&cx.options);
+        self.node = new_node(cx, self.node.mut_store().take(), &self.flow, start)?;
+        Ok(())
+    }
+
+    pub fn log(&self) -> &ReplicaStorage {
+        self.node.store()
+    }
+
+    pub fn log_mut(&mut self) -> &mut ReplicaStorage {
+        self.node.mut_store()
+    }
+
+    pub fn term(&self) -> Term {
+        self.node.raft.term
+    }
+
+    pub fn hard_state(&self) -> HardState {
+        let eraftpb::HardState { term, vote, commit, .. } = self.node.raft.hard_state();
+        HardState { term, vote, commit }
+    }
+
+    /// 0 if no leader is known.
+    pub fn leader(&self) -> RaftId {
+        self.node.raft.leader_id
+    }
+
+    pub fn leads(&self) -> bool {
+        self.node.raft.state == StateRole::Leader
+    }
+
+    /// Whether this replica leads, or has heard from its leader within an election timeout.
+    pub fn is_in_lease(&self) -> bool {
+        self.node.raft.election_elapsed < self.node.raft.election_timeout()
+    }
+
+    /// Whether this replica votes in either half of the configuration.
+    pub fn is_voter(&self) -> bool {
+        self.node.raft.promotable()
+    }
+
+    pub fn has_single_voter(&self) -> bool {
+        self.node.raft.prs().is_singleton()
+    }
+
+    pub fn commit_index(&self) -> Index {
+        self.node.raft.raft_log.committed
+    }
+
+    /// The last entry, including those that are not in a ready yet.
+    pub fn last_index(&self) -> Index {
+        self.node.raft.raft_log.last_index()
+    }
+
+    pub fn persisted_index(&self) -> Index {
+        self.node.raft.raft_log.persisted
+    }
+
+    pub fn has_committed_in_term(&self) -> bool {
+        self.node.raft.commit_to_current_term()
+    }
+
+    /// Whether the log of this leader may hold a configuration entry that is not applied yet.
+    pub fn has_pending_configuration(&self) -> bool {
+        self.node.raft.has_pending_conf()
+    }
+
+    /// The target of the leadership transfer in progress.
+    pub fn transferee(&self) -> Option<RaftId> {
+        self.node.raft.lead_transferee
+    }
+
+    pub fn uncommitted_bytes(&self) -> u64 {
+        self.node.raft.uncommitted_size() as u64
+    }
+
+    /// The last entry that a member has acknowledged; `None` if it is not in the configuration.
+    pub fn matched(&self, member: RaftId) -> Option<Index> {
+        self.node.raft.prs().get(member).map(|progress| progress.matched)
+    }
+
+    /// Whether a member is known to have all but the newest entries. The state `Probe` is no sign
+    /// that it lags: in an idle group, raft-rs may keep probing a member that has everything.
+    pub fn has_caught_up(&self, member: RaftId) -> bool {
+        let in_flight = self.last_index() - self.commit_index();
+        let index_min = self.commit_index().saturating_sub(CAUGHT_UP_ENTRIES.max(in_flight));
+        self.node.raft.prs().get(member).is_some_and(|progress| {
+            progress.state != ProgressState::Snapshot && progress.matched >= index_min.max(1)
+        })
+    }
+
+    /// Call it after every use of this part. raft-rs draws its election timeouts from a generator
+    /// of its own. This replaces them, so that the same events always lead to the same effects.
+    pub fn settle(&mut self, clock: &mut Clock) -> Leadership {
+        let raft = &mut self.node.raft;
+        let role = match raft.state {
+            StateRole::Leader => Role::Leader,
+            StateRole::Candidate => Role::Candidate,
+            StateRole::PreCandidate => Role::PreCandidate,
+            StateRole::Follower if raft.prs().conf().voters().contains(raft.id) => Role::Follower,
+            StateRole::Follower => Role::Learner,
+        };
+        let leadership = Leadership { role, term: raft.term, leader: raft.leader_id };
+        if self.settled.replace(leadership) != Some(leadership) {
+            self.election_timeout_ticks = clock.draw_election_timeout();
+        }
+        raft.set_randomized_election_timeout(self.election_timeout_ticks as usize);
+        leadership
+    }
+
+    pub fn tick(&mut self, may_campaign: bool) {
+        if self.leads() || may_campaign {
+            self.node.tick();
+        } else {
+            // raft-rs grants no vote until an election timeout has passed since it heard from its
+            // leader, so the tick must count even if it cannot start an election.
+            self.node.raft.election_elapsed += 1;
+        }
+        // raft-rs forgets a silent leader only when it campaigns. Any voter that may campaign has
+        // done so after two election timeouts.
+        let raft = &mut self.node.raft;
+        if raft.state == StateRole::Follower && raft.election_elapsed >= 2 * raft.election_timeout()
+        {
+            raft.leader_id = raft::INVALID_ID;
+        }
+    }
+
+    /// Steps a message that has passed [`Consensus::validate`].
+    pub fn step(&mut self, message: Message) {
+        if let Err(error) = self.node.step(message) {
+            tracing::debug!(group = self.group_id, "raft did not take a message: {error}");
+        }
+    }
+
+    /// Offers a snapshot that is complete in the store. raft-rs decides whether it replaces the log.
+    pub fn offer_snapshot(&mut self, from: RaftId, term: Term, snapshot: &SnapshotMeta) {
+        let Some(snapshot) = snapshot.to_raft() else { return };
+        let mut message = Message { from, to: self.node.raft.id, term, ..Message::default() };
+        message.set_msg_type(MessageType::MsgSnapshot);
+        message.set_snapshot(snapshot);
+        self.step(message);
+    }
+
+    /// Asks for votes without waiting for an election timeout, if this replica is a follower.
+    pub fn campaign(&mut self) {
+        if self.is_voter() && self.node.raft.state == StateRole::Follower {
+            if let Err(error) = self.node.campaign() {
+                tracing::debug!(group = self.group_id, "raft does not campaign: {error}");
+            }
+        }
+    }
+
+    /// Campaigns as the target of a transfer would, so that members vote although they have just
+    /// heard from the old leader. raft-rs ignores this if `term` is over.
+    pub fn take_over(&mut self, term: Term) {
+        let mut message = Message { to: self.node.raft.id, term, ..Message::default() };
+        message.set_msg_type(MessageType::MsgTimeoutNow);
+        self.step(message);
+    }
+
+    /// Stops leading or campaigning. raft-rs does neither by itself when it loses its vote.
+    pub fn step_down(&mut self) {
+        if self.node.raft.state != StateRole::Follower {
+            let term = self.term();
+            self.node.raft.become_follower(term, raft::INVALID_ID);
+        }
+    }
+
+    /// Sends heartbeats at once, if this replica leads.
+    pub fn ping(&mut self) {
+        self.node.ping();
+    }
+
+    pub fn transfer_to(&mut self, voter: RaftId) {
+        self.node.transfer_leader(voter);
+    }
+
+    /// raft-rs would wait for an election timeout, and take no proposals meanwhile.
+    pub fn abort_transfer(&mut self) {
+        self.node.raft.abort_leader_transfer();
+    }
+
+    pub fn report_unreachable(&mut self, member: RaftId) {
+        self.node.report_unreachable(member);
+    }
+
+    pub fn report_snapshot(&mut self, to: RaftId, succeeded: bool) {
+        let status = if succeeded { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
+        self.node.report_snapshot(to, status);
+    }
+
+    /// Treats the stored snapshot as sent to a member whose log is empty, and returns it. raft-rs
+    /// would not send a snapshot that was taken before the member was added.
+    pub fn send_older_snapshot(&mut self, to: RaftId) -> Option<SnapshotMeta> {
+        let snapshot = self.log().snapshot()?;
+        let progress = self.node.raft.mut_prs().get_mut(to);
+        // A member with an empty log has rejected every append, down to the first entry.
+        let empty = progress.filter(|progress| progress.matched == 0 && progress.next_idx <= 1)?;
+        empty.become_snapshot(snapshot.index);
+        Some(snapshot)
+    }
+
+    /// Appends normal entries to the leader's log, all or none. Returns whether it did.
+    pub fn append(&mut self, data: Vec<Bytes>) -> bool {
+        let entries: Vec<Entry> = data.into_iter().map(entry_of).collect();
+        self.fit_flow(&entries);
+        self.propose(entries)
+    }
+
+    /// Appends a configuration entry. Returns its index and term, or `None` if raft-rs refuses it.
+    pub fn propose_configuration(&mut self, change: &ConfChange) -> Option<(Index, Term)> {
+        debug_assert!(Membership::from_bytes(change.membership()).is_ok(), "all members refuse it");
+        // raft-rs would silently append an empty entry instead of a second configuration.
+        if self.has_pending_configuration() {
+            return None;
+        }
+        let entry =
+            Entry { entry_type: EntryType::EntryConfChangeV2, ..entry_of(change.to_bytes()) };
+        self.propose(vec![entry]).then(|| (self.last_index(), self.term()))
+    }
+
+    fn propose(&mut self, entries: Vec<Entry>) -> bool {
+        let mut message = Message { from: self.node.raft.id, ..Message::default() };
+        message.set_msg_type(MessageType::MsgPropose);
+        message.set_entries(entries.into());
+        self.node.step(message).is_ok()
+    }
+
+    /// Applies the committed configuration entry at `index`, which must lead to `next`.
+    pub fn apply_configuration(
+        &mut self,
+        index: Index,
+        change: &ConfChange,
+        next: &Membership,
+    ) -> Result<()> {
+        let applied = self.node.apply_conf_change(&change.to_raft());
+        if applied.is_ok_and(|applied| same_configuration(&applied, &next.conf_state())) {
+            return Ok(());
+        }
+        let message = format!(
+            "the configuration entry at index {index} does not fit the configuration before it"
+        );
+        Err(Error::rejected(Code::Internal, message))
+    }
+
+    /// Tells raft-rs that the entries up to `index` are applied. The state machine may apply them
+    /// much later.
+    pub fn advance_applied(&mut self, index: Index) {
+        self.node.advance_apply_to(index);
+    }
+
+    /// Raises the commit index to an entry that is known to be committed. A power cut can lose the
+    /// newest commit index, since it is never synced by itself.
+    pub fn raise_commit_index(&mut self, index: Index) {
+        self.node.raft.raft_log.commit_to(index);
+    }
+
+    /// Whether this leader can give read indexes (Raft thesis, section 6.4).
+    pub fn can_give_read_index(&self) -> bool {
+        self.has_committed_in_term() || is_on(Bug::ReadBeforeACommitInTheTerm)
+    }
+
+    pub fn pending_reads(&self) -> usize {
+        self.node.raft.pending_read_count()
+    }
+
+    /// Whether a read index waits for heartbeat responses with this context.
+    pub fn awaits_read(&self, context: &[u8]) -> bool {
+        self.node.raft.read_only.pending_read_index.contains_key(context)
+    }
+
+    /// Asks a quorum to confirm the commit index. The answer comes in [`Output::read_states`].
+    pub fn request_read_index(&mut self, request_ctx: Vec<u8>) {
+        let is_blind = !self.has_committed_in_term() && is_on(Bug::ReadBeforeACommitInTheTerm);
+        if is_blind || is_on(Bug::ReadWithoutAQuorum) {
+            let index = self.commit_index();
+            return self.node.raft.read_states.push(ReadState { index, request_ctx });
+        }
+        self.node.read_index(request_ctx);
+    }
+
+    /// Gives raft-rs the entries from `low` on, if it has asked for them.
+    pub fn on_entries_read(&mut self, low: Index, entries: Vec<Entry>) {
+        self.fit_flow(&entries);
+        for context in self.log_mut().begin_fetched(low, entries) {
+            self.node.on_entries_fetched(context);
+        }
+        self.log_mut().end_fetched();
+    }
+
+    /// Ends a drain: frees cached entries up to `applied`, and starts the reads that raft-rs needs.
+    pub fn finish_drain<C>(&mut self, outbox: &mut Outbox<C>, applied: Index) {
+        self.fit_flow(&[]);
+        self.log_mut().evict(applied);
+        for (low, high, bytes_max) in self.log_mut().take_reads() {
+            outbox.read(low, high, bytes_max);
+        }
+    }
+
+    /// Adjusts the limit on messages in flight to the largest entry that may be sent now: a cached
+    /// one, or one of `upcoming`.
+    fn fit_flow(&mut self, upcoming: &[Entry]) {
+        let upcoming_bytes = upcoming.iter().map(entry_bytes).max().unwrap_or(0);
+        let largest_bytes = self.log().largest_cached_bytes().max(upcoming_bytes);
+        let Some(messages_max) = self.flow.fit(largest_bytes) else { return };
+        let members: Vec<RaftId> = self.node.raft.prs().iter().map(|(id, _)| *id).collect();
+        for member in members {
+            self.node.raft.adjust_max_inflight_msgs(member, messages_max);
+        }
+    }
+
+    /// Makes the next use of raft-rs panic.
+    #[cfg(test)]
+    pub fn corrupt(&mut self) {
+        self.node.raft.raft_log.committed = self.last_index() + 100;
+    }
+}
+
+fn new_node<C>(
+    cx: &Context<C>,
+    mut log: ReplicaStorage,
+    flow: &Flow,
+    Start { hard_state, applied, membership }: Start<'_>,
+) -> Result<Box<RawNode<ReplicaStorage>>> {
+    let mut configuration = membership.conf_state();
+    if !configuration.learners.is_empty() && is_on(Bug::CountTheVotesOfLearners) {
+        configuration.voters.append(&mut configuration.learners);
+    }
+    let HardState { term, vote, commit } = hard_state;
+    log.set_initial(eraftpb::HardState { term, vote, commit, ..Default::default() }, configuration);
+    let config = Config {
+        id: cx.raft_id(),
+        election_tick: cx.clock.elections(1) as usize,
+        heartbeat_tick: cx.clock.heartbeat_ticks() as usize,
+        applied,
+        max_size_per_msg: flow.message_bytes_max(),
+        max_inflight_msgs: flow.messages_max(),
+        check_quorum: true,
+        pre_vote: true,
+        // The replica enforces this limit itself. raft-rs refuses one below the size of a message.
+        max_uncommitted_size: cx.options.group.pending_bytes_max.max(flow.message_bytes_max()),
+        max_committed_size_per_ready: COMMITTED_BYTES_MAX,
+        ..Config::default()
+    };
+    let node = RawNode::new(&config, log, &logger::logger(cx.group_id(), cx.raft_id()));
+    node.map(Box::new).map_err(|error| {
+        Error::rejected(Code::Corrupted, format!("raft cannot start from this log: {error}"))
+    })
+}

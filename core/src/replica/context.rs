@@ -1,0 +1,133 @@
+//! What every part of a replica works with: its options, clock, identity and outbox.
+
+use super::data::clock::{Clock, Tick};
+use super::data::meta::Meta;
+use super::data::options::ReplicaOptions;
+use super::outbox::{Outbox, Ticket};
+use crate::log::Record;
+use crate::machine::MachineKind;
+use crate::types::error::Code;
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+
+pub struct Context<C> {
+    pub options: ReplicaOptions,
+    pub clock: Clock,
+    /// A part that changes it also records it: see [`Context::record_meta`].
+    pub meta: Meta,
+    pub outbox: Outbox<C>,
+    dropped_messages: u64,
+    refusals_sent: u64,
+}
+
+impl<C> Context<C> {
+    pub fn new(options: ReplicaOptions) -> Context<C> {
+        Context {
+            clock: Clock::new(&options),
+            meta: Meta::new(options.incarnation),
+            outbox: Outbox::new(),
+            dropped_messages: 0,
+            refusals_sent: 0,
+            options,
+        }
+    }
+
+    pub fn now(&self) -> Tick {
+        self.clock.now()
+    }
+
+    pub fn group_id(&self) -> GroupId {
+        self.options.group.group_id
+    }
+
+    pub fn node_id(&self) -> NodeId {
+        self.options.node.node_id
+    }
+
+    pub fn raft_id(&self) -> RaftId {
+        self.meta.raft_id
+    }
+
+    pub fn has_on_disk_machine(&self) -> bool {
+        self.options.machine_kind == MachineKind::OnDisk
+    }
+
+    pub fn record_meta(&mut self) {
+        self.outbox.record(Record::Meta(self.meta.to_bytes()));
+    }
+
+    pub fn sync_meta(&mut self) -> Ticket {
+        self.outbox.record_synced(Record::Meta(self.meta.to_bytes()))
+    }
+
+    /// Records which entry an on-disk state machine must have applied to lack nothing that is
+    /// compacted. This must precede the record that compacts: after a crash between the two, the
+    /// replica asks for a snapshot instead of taking an old state for a complete one.
+    pub fn record_last_user_index(&mut self, last_user_index: Option<Index>) {
+        if self.meta.last_user_index != last_user_index {
+            self.meta.last_user_index = last_user_index;
+            self.record_meta();
+        }
+    }
+
+    /// Sends a message to the replica `to`, which runs on `peer`.
+    pub fn send(&mut self, peer: PeerIdentity, to: RaftId, body: PeerMessage) {
+        self.send_as(self.meta.formation, self.meta.raft_id, (peer, to), body);
+    }
+
+    /// The same in the name of any replica.
+    pub fn send_as(
+        &mut self,
+        formation: Uuid,
+        from: RaftId,
+        (peer, to): (PeerIdentity, RaftId),
+        body: PeerMessage,
+    ) {
+        let (group_id, to_incarnation) = (self.group_id(), peer.incarnation);
+        let envelope = Envelope { group_id, formation, from, to, to_incarnation, body };
+        self.outbox.send(peer.node_id, envelope);
+    }
+
+    /// Tells a peer that the group will never accept it as the member `to`.
+    pub fn refuse(&mut self, peer: PeerIdentity, to: RaftId, code: Code, reason: &str) {
+        let refusal = self.refusal(peer, code, reason);
+        self.send(peer, to, refusal);
+    }
+
+    /// Refuses a message in the name of the member that it was addressed to, which is not this one.
+    pub fn refuse_as_addressee(
+        &mut self,
+        peer: PeerIdentity,
+        envelope: &Envelope,
+        code: Code,
+        reason: &str,
+    ) {
+        let refusal = self.refusal(peer, code, reason);
+        self.send_as(envelope.formation, envelope.to, (peer, envelope.from), refusal);
+    }
+
+    fn refusal(&mut self, peer: PeerIdentity, code: Code, reason: &str) -> PeerMessage {
+        // The peer repeats its message at every tick, until an operator acts.
+        self.refusals_sent += 1;
+        if self.refusals_sent.is_power_of_two() {
+            let (group, node, count) = (self.group_id(), peer.node_id, self.refusals_sent);
+            tracing::warn!(group, node, count, "a message is refused: {reason}");
+        }
+        PeerMessage::Refused { code, message: reason.to_string() }
+    }
+
+    /// Counts a message that is dropped without an answer. Only the 1st, 2nd, 4th, 8th... is
+    /// logged, so that a hostile peer cannot fill a disk.
+    pub fn drop_message(&mut self, reason: &str) {
+        self.dropped_messages += 1;
+        if self.dropped_messages.is_power_of_two() {
+            let (group, count) = (self.group_id(), self.dropped_messages);
+            tracing::warn!(group, count, "a message to this replica is refused: {reason}");
+        }
+    }
+
+    #[cfg(test)]
+    pub fn dropped_messages(&self) -> u64 {
+        self.dropped_messages
+    }
+}

@@ -1,0 +1,300 @@
+//! What follows from the events since the last drain, in the order in which the parts run.
+
+use bytes::Bytes;
+use raft::eraftpb::{Entry, EntryType, Message, MessageType};
+
+use super::Replica;
+use crate::deliberate::{is_on, Bug};
+use crate::log::{HardState, Record};
+use crate::replica::calls::overload;
+use crate::replica::consensus::{Consensus, Output, Start};
+use crate::replica::data::conf_change::ConfChange;
+use crate::replica::data::entry::{asks_for_comparison, COMPARE_STATES};
+use crate::replica::data::snapshot::SnapshotMeta;
+use crate::replica::members::removal::Removal;
+use crate::replica::members::{Phase, Roster};
+use crate::replica::outbox::Ticket;
+use crate::types::error::Result;
+use crate::types::ids::{Index, RaftId, Term};
+use crate::types::message::PeerMessage;
+
+/// This member campaigns at once, so that a new group need not wait for an election timeout.
+const FIRST_CANDIDATE: RaftId = 1;
+
+impl<C> Replica<C> {
+    /// An error puts the replica out of service.
+    pub(super) fn advance(&mut self) -> Result<()> {
+        if let Phase::Forming(forming) = &mut self.phase {
+            forming.repeat(&mut self.cx);
+            self.finish_forming()?;
+        }
+        self.with_calls(|calls| calls.take_back_unsent());
+        while self.advance_consensus()? {}
+        if !self.changes.is_empty() {
+            self.with_reports(|cx, changes, reports, own| {
+                changes.complete_confirmed(cx, reports, own)
+            });
+        }
+        if !self.diagnosis().is_out_of_service() {
+            self.begin_with_first_snapshot()?;
+            self.accept_offered_state();
+            self.feed_machine();
+            self.with_snapshots(|snapshots| snapshots.take_if_due());
+            self.with_calls(|calls| calls.complete_waiters());
+        }
+        if let Some(consensus) = self.phase.consensus_mut() {
+            self.members.refresh(&mut self.cx.outbox, consensus, self.machine.applying());
+            consensus.finish_drain(&mut self.cx.outbox, self.machine.applying());
+            self.machine.assert_order(consensus.commit_index());
+        }
+        self.cx.outbox.assert_sync_has_records();
+        Ok(())
+    }
+
+    /// Gives raft-rs what is due, and handles its readies. Returns whether there is more to do.
+    fn advance_consensus(&mut self) -> Result<bool> {
+        self.begin_comparison();
+        self.with_calls(|calls| {
+            calls.propose_all();
+            calls.request_reads();
+        });
+        while self.handle_ready()? {
+            self.release_readies();
+        }
+        self.health_handler().drive_transfers();
+        let may_change = !self.changes.is_empty() || self.members.membership().is_joint();
+        let has_proposed =
+            may_change && self.change_handler().is_some_and(|mut it| it.propose_next());
+        Ok(has_proposed
+            || self.phase.consensus().is_some_and(Consensus::has_ready)
+            || self.call_handler().is_some_and(|calls| calls.can_propose()))
+    }
+
+    /// Begins the group, if all initial members are ready for that.
+    pub(super) fn finish_forming(&mut self) -> Result<()> {
+        let Phase::Forming(forming) = &self.phase else { return Ok(()) };
+        let Some(membership) = forming.finish(&mut self.cx)? else { return Ok(()) };
+        self.start(|starter| starter.begin_group(membership))?;
+        match self.cx.options.initial_state.as_ref().map(|backup| backup.term) {
+            _ if self.cx.raft_id() != FIRST_CANDIDATE => {}
+            // It may not campaign until the record of the backup is durable.
+            Some(term) => self.health_handler().take_over_in(term),
+            None => self.campaign(),
+        }
+        Ok(())
+    }
+
+    fn begin_comparison(&mut self) {
+        let is_due = self.phase.leads() && self.machine.comparisons().may_begin(&self.cx);
+        if !is_due || overload(&self.cx, &self.machine).is_some() {
+            return;
+        }
+        let (own_report, last_user_index) =
+            (self.diagnosis().own_report(), self.machine.last_user_index());
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        let reports = Roster::new(&self.cx, consensus, &self.members).with_own_report(own_report);
+        if self.machine.comparisons_mut().begin(&self.cx, &reports, last_user_index) {
+            consensus.append(vec![Bytes::from_static(COMPARE_STATES)]);
+        }
+    }
+
+    /// Handles the next ready of raft-rs. Returns whether there was one.
+    fn handle_ready(&mut self) -> Result<bool> {
+        let ready = self.phase.consensus_mut().map(Consensus::take_ready).transpose()?;
+        let Some(mut ready) = ready.flatten() else { return Ok(false) };
+        if let Some((snapshot, hard_state)) = ready.reset.take() {
+            self.install_from_leader(snapshot, hard_state)?;
+        }
+        let Some(consensus) = self.phase.consensus_mut() else { return Ok(false) };
+        let Output { read_states, messages, committed } = consensus.persist(&mut self.cx, ready);
+        for state in read_states {
+            self.with_calls(|calls| calls.on_read_confirmed(&state.request_ctx, state.index));
+        }
+        self.send(messages);
+        self.commit(&committed)?;
+        Ok(true)
+    }
+
+    /// Tells raft-rs which readies are durable, and sends the messages that have waited for them.
+    pub(super) fn release_readies(&mut self) {
+        while let Some(released) =
+            self.phase.consensus_mut().and_then(|raft| raft.release(&self.cx.outbox))
+        {
+            if let Some(index) = released.snapshot_index {
+                self.machine.on_snapshot_recorded(&mut self.cx.outbox, index);
+            }
+            self.send(released.messages);
+        }
+    }
+
+    /// Sends messages of raft-rs. Heartbeats and their responses carry reports of health.
+    fn send(&mut self, messages: Vec<Message>) {
+        for mut message in messages {
+            match message.get_msg_type() {
+                MessageType::MsgSnapshot => {
+                    self.with_snapshots(|snapshots| snapshots.on_raft_message(&message));
+                    continue;
+                }
+                MessageType::MsgHeartbeat => {
+                    self.diagnosis().report_for(message.to).write(&mut message)
+                }
+                MessageType::MsgHeartbeatResponse => {
+                    self.diagnosis().own_report().write(&mut message)
+                }
+                _ => {}
+            }
+            self.members.send(&mut self.cx, message.to, PeerMessage::Raft(message));
+        }
+    }
+
+    /// Takes committed entries from raft-rs. Configurations come into force at once; the state
+    /// machine may apply the other entries much later.
+    fn commit(&mut self, entries: &[Entry]) -> Result<()> {
+        let Some(last) = entries.last() else { return Ok(()) };
+        self.machine.on_committed(entries);
+        self.snapshots.on_committed(entries);
+        for entry in entries {
+            if entry.entry_type != EntryType::EntryNormal {
+                self.apply_configuration(entry)?;
+            }
+            if let Some(consensus) = self.phase.consensus().filter(|_| !self.changes.is_empty()) {
+                let roster = Roster::new(&self.cx, consensus, &self.members);
+                self.changes.on_committed(&mut self.cx, &roster, entry.term);
+            }
+        }
+        self.phase.consensus_mut().into_iter().for_each(|raft| raft.advance_applied(last.index));
+        Ok(())
+    }
+
+    fn apply_configuration(&mut self, &Entry { index, term, ref data, .. }: &Entry) -> Result<()> {
+        let (change, next) = ConfChange::from_bytes(data)?;
+        next.check_level(self.cx.options.feature_level)?;
+        next.check_machine_version(self.cx.options.group.machine_version)?;
+        let Some(consensus) = self.phase.consensus_mut() else { return Ok(()) };
+        consensus.apply_configuration(index, &change, &next)?;
+        let (before, failed_entry) = (self.members.membership(), self.diagnosis().failed_entry());
+        let changes_voters = before.is_joint() && before.changes_voters();
+        let noticed =
+            self.machine.notice_skipped(&mut self.cx, (before, &next), index, failed_entry);
+        noticed.or_else(|error| self.lose_state(error))?;
+        self.members.advance(&mut self.cx, index, next, change.membership().clone());
+        self.changes.on_configuration(index, term);
+        if !self.members.membership().is_joint() {
+            self.on_joint_left(index, term, changes_voters);
+            self.take_new_role(term);
+        }
+        Ok(())
+    }
+
+    fn on_joint_left(&mut self, index: Index, term: Term, changes_voters: bool) {
+        let deposed =
+            (!self.changes.is_empty() && !self.phase.leads()).then(|| self.diagnosis().deposed());
+        self.changes.on_joint_left(&mut self.cx, (index, term), changes_voters, deposed.as_ref());
+    }
+
+    /// Leaves the group, steps down or takes over, as the new membership of `term` demands.
+    fn take_new_role(&mut self, term: Term) {
+        if self.members.membership().is_dead(self.cx.raft_id()) {
+            return self.on_removed(Removal::default());
+        }
+        self.health_handler().on_membership_changed(term);
+        if self.phase.leads() && !self.members.membership().is_voter(self.cx.raft_id()) {
+            self.phase.consensus_mut().into_iter().for_each(Consensus::step_down);
+        }
+    }
+
+    /// raft-rs has replaced its log by a snapshot of the leader.
+    fn install_from_leader(
+        &mut self,
+        mut snapshot: SnapshotMeta,
+        hard_state: HardState,
+    ) -> Result<()> {
+        let membership = self.members.membership();
+        if membership.get(self.cx.raft_id()).is_some() && is_on(Bug::LoseTheMembershipOfASnapshot) {
+            snapshot.membership = membership.to_bytes();
+        }
+        let (index, term) = (snapshot.index, snapshot.term);
+        self.replace_log(&snapshot, hard_state)?;
+        self.machine.on_log_replaced(snapshot, None);
+        if !self.changes.is_empty() {
+            let deposed = self.diagnosis().deposed();
+            self.changes.on_log_replaced(&mut self.cx, index, &deposed);
+        }
+        if !self.members.membership().is_joint() {
+            self.on_joint_left(index, term, true);
+        }
+        Ok(())
+    }
+
+    /// A new member begins with a snapshot from before it was added, which raft-rs would refuse. So
+    /// raft-rs starts again, with a log that is compacted at the snapshot. The entries that the
+    /// leader sends next name the member.
+    fn begin_with_first_snapshot(&mut self) -> Result<()> {
+        let can_begin = self.snapshots.first().is_some() && self.can_restart();
+        let Some(consensus) = self.phase.consensus_mut().filter(|_| can_begin) else {
+            return Ok(());
+        };
+        let is_new = |first: &SnapshotMeta| {
+            consensus.log().last_log_index() == 0 && first.term <= consensus.term()
+        };
+        let Some(first) = self.snapshots.take_first().filter(is_new) else { return Ok(()) };
+        let (applied, hard_state) =
+            (first.index, HardState { commit: first.index, ..consensus.hard_state() });
+        consensus.log_mut().reset(first.index, first.term);
+        let ticket = self.replace_log(&first, hard_state)?;
+        self.cx.outbox.request_sync();
+        self.machine.on_log_replaced(first, Some(ticket));
+        let start = Start { hard_state, applied, membership: self.members.membership() };
+        self.phase.consensus_mut().map_or(Ok(()), |consensus| consensus.restart(&self.cx, start))
+    }
+
+    /// Whether nothing is on its way to the disk or the state machine that a new node of raft-rs
+    /// would not know of.
+    pub(super) fn can_restart(&self) -> bool {
+        self.phase.consensus().is_some_and(Consensus::is_at_rest) && !self.machine.is_restoring()
+    }
+
+    /// Writes the one record that replaces the log by a snapshot.
+    fn replace_log(&mut self, meta: &SnapshotMeta, hard_state: HardState) -> Result<Ticket> {
+        let SnapshotMeta { snapshot, index, term, membership } = meta.clone();
+        let record = Record::Reset { index, term, membership, snapshot, hard_state };
+        let ticket = self.members.reset(&mut self.cx, meta, record)?;
+        self.snapshots.on_log_replaced(index);
+        self.calls.on_snapshot(&mut self.cx.outbox, term);
+        Ok(ticket)
+    }
+
+    pub(super) fn accept_offered_state(&mut self) {
+        let Some(consensus) = self.phase.consensus() else { return };
+        if let Some(term) = self.machine.accept_offer(&mut self.cx, consensus) {
+            self.calls.on_snapshot(&mut self.cx.outbox, term);
+        }
+    }
+
+    /// Hands committed entries to the state machine, as many as it can take.
+    fn feed_machine(&mut self) {
+        while let Some(batch) =
+            self.phase.consensus().and_then(|raft| self.machine.next_batch(&mut self.cx, raft))
+        {
+            self.submit(&batch);
+        }
+    }
+
+    pub(super) fn submit(&mut self, entries: &[Entry]) {
+        // The state is compared as it is right after the entry that asks for it.
+        for batch in entries.split_inclusive(asks_for_comparison) {
+            let (membership, boot) = (self.members.membership(), self.calls.boot());
+            for sequence in self.machine.submit(&mut self.cx, membership, boot, batch) {
+                self.calls.on_skipped(&mut self.cx.outbox, sequence);
+            }
+            self.finish_internal_batches();
+            self.members.trim_history(self.machine.submitted());
+        }
+    }
+
+    pub(super) fn finish_internal_batches(&mut self) {
+        while let Some(batch) = self.machine.finish_internal_batch() {
+            self.calls.on_applied(&mut self.cx.outbox, &batch, Vec::new(), self.machine.applied());
+        }
+    }
+}

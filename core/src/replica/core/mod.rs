@@ -1,0 +1,403 @@
+//! [`Replica`], which owns the parts and passes on what one of them returns for another.
+//!
+//! This file has its public interface and its life cycle, `step.rs` what it does for each event,
+//! and `drain.rs` the order in which the parts then run.
+
+mod drain;
+mod step;
+
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::calls::{CallHandler, Calls};
+use super::consensus::{Consensus, ReplicaStorage};
+use super::context::Context;
+use super::data::effect::Effects;
+use super::data::event::Event;
+use super::data::membership::Member;
+use super::data::options::ReplicaOptions;
+use super::data::snapshot::SnapshotMeta;
+use super::health::{Condition, ConditionKey, Diagnosis, Health, HealthHandler};
+use super::machine::Machine;
+use super::members::removal::{self, Removal};
+use super::members::{ChangeHandler, Changes, Members, Phase, Reports, Roster};
+use super::snapshots::{SnapshotHandler, Snapshots};
+use super::start::{self, Found, Starter};
+use crate::deliberate::{is_on, Bug};
+use crate::log::{EntryReader, RecoveredGroup};
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, RaftId, Term, Uuid};
+use crate::types::message::PeerIdentity;
+use crate::types::status::{self, GroupStatus};
+
+/// One member of a Raft group, without I/O. The [module](super) says what its driver must do.
+///
+/// **Threads**: none of its own. The owner calls [`step`](Replica::step) for everything that
+/// happens, and then [`drain`](Replica::drain) for everything that follows.
+pub struct Replica<C> {
+    cx: Context<C>,
+    /// Reads entries that are no longer in memory.
+    reader: Arc<dyn EntryReader>,
+    phase: Phase,
+    members: Members,
+    changes: Changes<C>,
+    machine: Machine,
+    snapshots: Snapshots<C>,
+    calls: Calls<C>,
+    health: Health<C>,
+}
+
+impl<C> Replica<C> {
+    /// Opens a replica. `recovered` is what the log has of the group, or `None` if the group is new
+    /// on this node. `reader` reads entries that are no longer in memory. The state machine may
+    /// still be opening: report it later with [`Event::MachineOpened`].
+    ///
+    /// **Errors**: `InitialMembersConflict` if the group cannot form with the list of initial
+    /// members; `WrongIdentity` if the log belongs to another data directory; `Corrupted`.
+    pub fn open(
+        options: ReplicaOptions,
+        recovered: Option<&RecoveredGroup>,
+        reader: Arc<dyn EntryReader>,
+    ) -> Result<Replica<C>> {
+        let mut replica = Replica {
+            reader,
+            phase: Phase::Waiting,
+            members: Members::default(),
+            changes: Changes::new(),
+            machine: Machine::default(),
+            snapshots: Snapshots::new(options.first_sequence),
+            calls: Calls::new(&options),
+            health: Health::new(),
+            cx: Context::new(options),
+        };
+        match start::examine(&mut replica.cx, recovered)? {
+            Found::Unformed(unformed) => replica.phase.enter(unformed.into()),
+            Found::Formed(group) => replica.start(|starter| starter.resume(group))?,
+        }
+        if replica.members.membership().is_dead(replica.cx.raft_id()) {
+            replica.on_removed(Removal::default());
+        }
+        replica.settle();
+        Ok(replica)
+    }
+
+    /// Handles an event. Its effects come out of the next [`drain`](Replica::drain).
+    ///
+    /// Never panics. If raft-rs or the replica itself does, the replica goes out of service.
+    pub fn step(&mut self, event: Event<C>) {
+        self.guarded(|replica| replica.handle(event));
+    }
+
+    /// Moves the effects of all events since the last call into `effects`.
+    pub fn drain(&mut self, effects: &mut Effects<C>) {
+        self.guarded(Replica::advance);
+        self.cx.outbox.drain(effects);
+    }
+
+    pub fn status(&self) -> GroupStatus {
+        self.diagnosis().status()
+    }
+
+    pub fn condition(&self) -> Condition {
+        self.diagnosis().condition()
+    }
+
+    pub fn condition_key(&self) -> ConditionKey {
+        self.diagnosis().condition_key()
+    }
+
+    pub fn members(&self) -> Vec<status::Member> {
+        self.members.membership().to_public()
+    }
+
+    /// Fills in how far each of the members is, and whether its state differs. Only a leader knows
+    /// how far they are; otherwise those numbers are 0.
+    pub fn tell_progress(&self, members: &mut [status::Member]) {
+        self.diagnosis().fill_in_progress(members);
+    }
+
+    /// The raft ids that vote: in the configuration, and in the old half of a joint one.
+    pub fn voters(&self) -> [Vec<RaftId>; 2] {
+        let mut configuration = self.members.membership().conf_state();
+        [configuration.take_voters(), configuration.take_voters_outgoing()]
+    }
+
+    /// The members from which this leader has heard nothing for an election timeout.
+    pub(crate) fn silent_members(&self) -> impl Iterator<Item = PeerIdentity> + '_ {
+        let leading = self.diagnosis().roster().filter(|roster| roster.leads());
+        leading.into_iter().flat_map(|roster| {
+            let members = roster.membership().members.iter();
+            members.filter(move |member| !roster.answers(member.raft_id)).map(Member::identity)
+        })
+    }
+
+    /// A number above every sequence number that this replica has used in ids. Ids also contain the
+    /// boot counter, so a replica that is opened again in the same boot must continue from here.
+    pub fn next_sequence(&self) -> u64 {
+        self.calls.next_sequence().max(self.snapshots.next_sequence())
+    }
+
+    /// Whether the driver must copy the backup that `restore_from` names into the snapshot store,
+    /// and then step [`Event::BackupFetched`]. Meanwhile a running group may add this node: its
+    /// directory may only have been emptied.
+    pub fn awaits_backup(&self) -> bool {
+        matches!(self.phase, Phase::Fetching(None))
+    }
+
+    /// Whether the next drain has a message to send, such as the acknowledgement of entries that
+    /// have just become durable.
+    pub(crate) fn has_messages(&self) -> bool {
+        self.cx.outbox.has_messages()
+    }
+
+    /// The bytes of the proposals that are yet to be appended to a log.
+    pub(crate) fn queued_bytes(&self) -> u64 {
+        self.calls.queued_bytes()
+    }
+
+    /// Whether a leadership transfer that this replica has begun by itself is under way.
+    pub(crate) fn is_handing_over(&self) -> bool {
+        self.diagnosis().is_handing_over()
+    }
+
+    /// Whether the state machine has reported its state, and has not failed since.
+    pub fn has_open_machine(&self) -> bool {
+        self.machine.is_open()
+    }
+
+    /// The term of an entry; `None` if the log does not have it.
+    pub fn term_of(&self, index: Index) -> Option<Term> {
+        self.phase.consensus()?.log().term_of(index)
+    }
+
+    /// Identifies a snapshot of the state that the state machine has once it has done all drained
+    /// work: its id, index, term and membership. `None` if it has no state yet.
+    pub fn next_snapshot(&mut self) -> Option<(Uuid, Index, Term, Bytes)> {
+        let SnapshotMeta { snapshot, index, term, membership } =
+            self.snapshot_handler()?.identify_state()?;
+        Some((snapshot, index, term, membership))
+    }
+
+    pub(crate) fn has_offered_state(&self) -> bool {
+        self.machine.offered_snapshot().is_some()
+    }
+
+    /// Whether a received snapshot may be of use later, and must be kept.
+    pub(crate) fn keeps_snapshot(&self, snapshot: Uuid) -> bool {
+        let backup = self.cx.options.initial_state.as_ref().map(|backup| backup.snapshot);
+        let backup = backup.filter(|_| self.cx.meta.formation.is_nil());
+        [self.machine.offered_snapshot(), self.snapshots.first(), backup].contains(&Some(snapshot))
+    }
+
+    /// Fails if the majority has another state than this replica.
+    pub(crate) fn check_state_is_right(&self) -> Result<()> {
+        let (comparisons, own) = (self.machine.comparisons(), self.cx.raft_id());
+        comparisons.warning(own).filter(|_| comparisons.is_outvoted(own)).map_or(Ok(()), Err)
+    }
+
+    /// Whether no member is known to have had a wrong state at `index`: one that differs, or that
+    /// has a skipped entry.
+    pub(crate) fn are_states_sound_at(&self, index: Index) -> bool {
+        let has_skips = !self.members.membership().skipped.is_empty();
+        let may_hold_skipped = has_skips && index < self.cx.meta.repaired_index;
+        !may_hold_skipped && !self.machine.comparisons().has_found_difference()
+    }
+
+    #[cfg(test)]
+    pub(super) fn dropped_messages(&self) -> u64 {
+        self.cx.dropped_messages()
+    }
+
+    #[cfg(test)]
+    pub(super) fn context_mut(&mut self) -> &mut Context<C> {
+        &mut self.cx
+    }
+
+    #[cfg(test)]
+    pub(super) fn consensus_mut(&mut self) -> Option<&mut Consensus> {
+        self.phase.consensus_mut()
+    }
+}
+
+/// The life cycle.
+impl<C> Replica<C> {
+    fn start(&mut self, start: impl FnOnce(Starter<'_, C>) -> Result<Consensus>) -> Result<()> {
+        let Replica { cx, reader, members, machine, snapshots, .. } = self;
+        let log = ReplicaStorage::new(&cx.options, reader.clone());
+        let consensus = start(Starter { cx, members, machine, snapshots, log })?;
+        self.phase.enter(Phase::Running(consensus));
+        self.campaign_if_alone();
+        Ok(())
+    }
+
+    /// The only member of a group need not wait for an election timeout.
+    fn campaign_if_alone(&mut self) {
+        let is_alone = self.members.membership().members.len() == 1;
+        if is_alone && self.phase.consensus().is_some_and(Consensus::has_single_voter) {
+            self.campaign();
+        }
+    }
+
+    fn campaign(&mut self) {
+        if self.diagnosis().may_campaign() {
+            self.phase.consensus_mut().into_iter().for_each(Consensus::campaign);
+        }
+    }
+
+    /// Runs a step or a drain. An error or a panic puts the replica out of service.
+    fn guarded(&mut self, work: impl FnOnce(&mut Replica<C>) -> Result<()>) {
+        let run = || {
+            if let Err(error) = work(self) {
+                self.fail(error);
+            }
+            self.settle();
+        };
+        // `fail` drops the node of raft-rs, so nothing can use what a panic has left half changed.
+        if catch_unwind(AssertUnwindSafe(run)).is_ok() {
+            return;
+        }
+        self.cx.outbox.discard();
+        let cause = self.phase.consensus_mut().and_then(|raft| raft.log_mut().take_read_error());
+        self.fail(match cause {
+            Some(Error { code, message, .. }) => {
+                Error::unknown(code, format!("the group is out of service on this node: {message}"))
+            }
+            None => Error::unknown(
+                Code::Panicked,
+                "the replica is out of service after a panic; close the group and report this",
+            ),
+        });
+    }
+
+    /// Announces a change of leadership, and lets the calls that depend on it know.
+    fn settle(&mut self) {
+        let Some(leadership) = self.health_handler().announce_leadership() else { return };
+        self.calls.on_leader_changed(self.cx.now());
+        if leadership.leader == self.cx.raft_id() {
+            return;
+        }
+        if leadership.leader != 0 {
+            self.health_handler().on_other_leader(leadership.leader);
+        }
+        if !self.changes.is_empty() {
+            let deposed = self.diagnosis().deposed();
+            self.changes.give_up(&mut self.cx, &deposed);
+        }
+    }
+
+    /// Puts the replica out of service for good.
+    fn fail(&mut self, error: Error) {
+        if !self.phase.is_stopped() {
+            tracing::error!(group = self.cx.group_id(), "a replica is out of service: {error}");
+            self.stop(&error, error.clone());
+            self.cx.outbox.emit(GroupEvent::Failed);
+        }
+    }
+
+    /// Ends the pending calls with `error`, and answers later ones with `failure`.
+    fn stop(&mut self, error: &Error, failure: Error) {
+        if !self.phase.is_stopped() {
+            self.phase.enter(Phase::Stopped(failure));
+            self.fail_calls(error);
+            self.settle();
+        }
+    }
+
+    /// Voting and acknowledging need only the log, so a failed state machine costs no vote.
+    fn on_machine_failed(&mut self, error: Error) -> Result<()> {
+        let can_vote = self.phase.consensus().is_some() && !self.machine.is_recording_snapshot();
+        if !can_vote || is_on(Bug::StopVotingWithTheMachine) {
+            return Err(error);
+        }
+        if self.machine.has_failed() {
+            return Ok(());
+        }
+        let (error, group) = (self.machine.fail(&mut self.cx, error), self.cx.group_id());
+        tracing::error!(group, "a replica is out of service, and only votes: {error}");
+        if !self.phase.is_removed() {
+            self.fail_calls(&error);
+            self.cx.outbox.emit(GroupEvent::Failed);
+        }
+        Ok(())
+    }
+
+    fn on_removed(&mut self, removal: Removal) {
+        if removal::remove(&mut self.cx, &mut self.phase, &self.members, removal) {
+            let error = Removal::error();
+            tracing::warn!(group = self.cx.group_id(), "{error}");
+            self.fail_calls(&error);
+            self.cx.outbox.emit(GroupEvent::Failed);
+        }
+    }
+
+    fn fail_calls(&mut self, error: &Error) {
+        self.calls.fail_all(&mut self.cx.outbox, error);
+        // A leader that has removed itself still waits for the confirmation of that change.
+        self.changes.fail_all(&mut self.cx, error, self.phase.is_removed());
+        self.health_handler().fail_transfer(error);
+        for call in self.snapshots.take_calls() {
+            self.cx.outbox.fail(call, Error { outcome: Outcome::Unknown, ..error.clone() });
+        }
+    }
+}
+
+/// What each part may borrow of the others. Those that return `None` need consensus.
+impl<C> Replica<C> {
+    fn change_handler(&mut self) -> Option<ChangeHandler<'_, C>> {
+        let own_report = self.diagnosis().own_report();
+        let Replica { cx, phase, members, changes, .. } = self;
+        Some(ChangeHandler { cx, consensus: phase.consensus_mut()?, members, changes, own_report })
+    }
+
+    fn snapshot_handler(&mut self) -> Option<SnapshotHandler<'_, C>> {
+        let Replica { cx, phase, members, machine, snapshots, .. } = self;
+        Some(SnapshotHandler { cx, consensus: phase.consensus_mut()?, members, machine, snapshots })
+    }
+
+    fn call_handler(&mut self) -> Option<CallHandler<'_, C>> {
+        let Replica { cx, phase, members, machine, calls, .. } = self;
+        Some(CallHandler { cx, consensus: phase.consensus_mut()?, members, machine, calls })
+    }
+
+    fn health_handler(&mut self) -> HealthHandler<'_, C> {
+        let Replica { cx, phase, members, changes, machine, snapshots, calls, health, .. } = self;
+        HealthHandler { cx, phase, members, changes, machine, snapshots, calls, health }
+    }
+
+    fn diagnosis(&self) -> Diagnosis<'_, C> {
+        let Replica { cx, phase, members, changes, machine, snapshots, calls, health, .. } = self;
+        Diagnosis { cx, phase, members, changes, machine, snapshots, calls, health }
+    }
+
+    fn with_changes(&mut self, work: impl FnOnce(&mut ChangeHandler<'_, C>)) {
+        if let Some(mut handler) = self.change_handler() {
+            work(&mut handler);
+        }
+    }
+
+    fn with_snapshots(&mut self, work: impl FnOnce(&mut SnapshotHandler<'_, C>)) {
+        if let Some(mut handler) = self.snapshot_handler() {
+            work(&mut handler);
+        }
+    }
+
+    fn with_calls(&mut self, work: impl FnOnce(&mut CallHandler<'_, C>)) {
+        if let Some(mut handler) = self.call_handler() {
+            work(&mut handler);
+        }
+    }
+
+    /// For work that sends or completes something, based on the reports of all members.
+    fn with_reports(
+        &mut self,
+        work: impl FnOnce(&mut Context<C>, &mut Changes<C>, &Reports<'_>, Option<&Removal>),
+    ) {
+        let own_report = self.diagnosis().own_report();
+        let Some(consensus) = self.phase.consensus() else { return };
+        let reports = Roster::new(&self.cx, consensus, &self.members).with_own_report(own_report);
+        work(&mut self.cx, &mut self.changes, &reports, self.phase.removal());
+    }
+}

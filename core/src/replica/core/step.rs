@@ -1,0 +1,617 @@
+//! What a replica does for each event: which part gets it, and which others hear of the result.
+
+use bytes::Bytes;
+use raft::eraftpb::{Entry, Message, MessageType};
+
+use super::Replica;
+use crate::deliberate::{is_on, Bug};
+use crate::log::Admission;
+use crate::replica::calls::overload;
+use crate::replica::data::conf_change::ConfChange;
+use crate::replica::data::event::Event;
+use crate::replica::data::membership::Membership;
+use crate::replica::data::report::Ailment;
+use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
+use crate::replica::machine::{skipping, Opened};
+use crate::replica::members::removal::{self, Removal};
+use crate::replica::members::{formation, Phase, Roster, Sender};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT};
+use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage};
+
+/// How much of the text in a peer's refusal is kept.
+const REFUSAL_CHARS_MAX: usize = 512;
+
+impl<C> Replica<C> {
+    /// An error puts the replica out of service.
+    pub(super) fn handle(&mut self, event: Event<C>) -> Result<()> {
+        match event {
+            Event::Tick { jitter } => self.tick(jitter),
+            Event::Message { peer, envelope } => self.on_message(peer, envelope)?,
+
+            // Calls.
+            Event::Propose { proposals, timeout_ticks } => {
+                match self.diagnosis().check_in_service() {
+                    Ok(()) => self.calls.propose(
+                        &self.cx,
+                        proposals,
+                        self.cx.clock.deadline(timeout_ticks),
+                    ),
+                    Err(error) => {
+                        proposals
+                            .into_iter()
+                            .for_each(|(_, call)| self.cx.outbox.fail(call, error.clone()));
+                    }
+                }
+            }
+            Event::ReadIndex { completion, timeout_ticks } => {
+                if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
+                    self.calls.read(call, self.cx.clock.deadline(timeout_ticks));
+                }
+            }
+            Event::WaitForRoom { completion, timeout_ticks, wanted } => {
+                if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
+                    self.calls.wait_for_room(call, self.cx.clock.deadline(timeout_ticks), wanted);
+                }
+            }
+            Event::ChangeMembership { change, completion, timeout_ticks } => {
+                if let Some(call) = self.admit(completion, self.diagnosis().check_leading()) {
+                    self.with_changes(|changes| changes.request(change, call, timeout_ticks));
+                }
+            }
+            Event::CancelChanges { is_cancelled } => {
+                self.changes.cancel(&mut self.cx, is_cancelled)
+            }
+            Event::SkipEntry { index, completion } => self.skip_entry(index, completion),
+            Event::TransferLeadership { to, completion, timeout_ticks } => {
+                self.health_handler().request_transfer(to, completion, timeout_ticks);
+            }
+            Event::TakeSnapshot { completion } => self.request_snapshot(completion),
+            Event::HandOver => self.health_handler().on_stopping(),
+            Event::Stop { error } => {
+                let failure = self.phase.is_removed().then(Removal::error);
+                self.stop(&error, failure.unwrap_or(error.clone()));
+            }
+
+            // The log.
+            Event::Persisted { number } => self.on_persisted(number),
+            Event::EntriesRead { low, entries } => self.on_entries_read(low, entries)?,
+            Event::Space { admission, of_refused, is_scarce } => {
+                self.cx.outbox.on_space(admission, of_refused, is_scarce, self.cx.clock.now());
+            }
+            Event::StorageFailed { error } => return Err(error),
+
+            // The state machine.
+            Event::MachineOpened { applied_index } => self.on_machine_opened(applied_index)?,
+            Event::Applied { results } => self.on_applied(results)?,
+            Event::MachineSynced { index } => {
+                self.machine.on_synced(index);
+                self.with_snapshots(|snapshots| snapshots.compact());
+            }
+            Event::MachineFailed { error } => self.on_machine_failed(error)?,
+            Event::Restored { snapshot } => self.on_restored(snapshot)?,
+            Event::RestoreDelayed { error } => self.machine.on_restore_delayed(&error),
+            Event::StateLost { error, is_begun } => self.on_state_lost(error, is_begun)?,
+            Event::StateHashed { result } => {
+                self.machine.comparisons_mut().on_hashed(&mut self.cx, &self.members, result);
+            }
+
+            // Snapshots.
+            Event::SnapshotTaken { result } => {
+                if let Some(taken) = self.snapshots.on_taken(&mut self.cx, result) {
+                    self.with_snapshots(|snapshots| snapshots.on_taken(taken));
+                }
+            }
+            Event::SnapshotReceived { from, peer, term, snapshot } => {
+                self.on_snapshot_received(peer, from, term, snapshot)?;
+            }
+            Event::SnapshotSent { to, succeeded } => {
+                self.with_snapshots(|snapshots| snapshots.on_sent(to, succeeded));
+            }
+            Event::SnapshotDamaged { snapshot } => {
+                self.with_snapshots(|snapshots| snapshots.on_damaged(snapshot));
+            }
+            Event::SnapshotDoesNotFit { index, error } => {
+                self.snapshots.on_does_not_fit(index, &error)
+            }
+            Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
+            Event::BackupFetched { result } => self.on_backup_fetched(result)?,
+
+            // Connections.
+            Event::Unreachable { node_id } => self.on_unreachable(node_id),
+            Event::ConnectionLost { node_id } => self.on_connection_lost(node_id),
+            Event::DialFailures { failures } => self.members.peers_mut().on_dial_failures(failures),
+            Event::NotSent { envelope } => self.calls.on_not_sent(self.cx.now(), &envelope),
+            Event::NodeReturned { peer, address } => {
+                self.with_changes(|changes| changes.on_node_returned(peer, address));
+            }
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self, jitter: u64) {
+        self.cx.clock.tick(jitter);
+        self.expire_calls();
+        self.health_handler().note_leader();
+        let (removal, has_calls) = (self.phase.removal(), !self.changes.is_empty());
+        if self
+            .diagnosis()
+            .roster()
+            .is_some_and(|r| removal::is_time_to_ask(&r, removal, has_calls))
+        {
+            self.with_reports(|cx, _, reports, _| removal::ask_all(cx, reports));
+        }
+        self.machine.comparisons_mut().ask_for_hashes(&mut self.cx, &self.members);
+        self.with_snapshots(|snapshots| snapshots.tick());
+        self.health_handler().check();
+        self.members.peers_mut().note_leadership(self.cx.now(), self.phase.leads());
+        if self.cx.clock.is_election_tick() {
+            if !self.phase.is_removed() {
+                self.with_changes(|changes| changes.introduce_self());
+            }
+            self.with_changes(|changes| changes.replace_absent_members());
+            self.calls.sample();
+        }
+        let (may_campaign, is_removed) = (self.diagnosis().may_campaign(), self.phase.is_removed());
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        self.members.peers_mut().sample_commit_index(&self.cx.clock, consensus);
+        if !is_removed {
+            let roster = Roster::new(&self.cx, consensus, &self.members);
+            self.machine.ask_for_state(&mut self.cx, &roster);
+        }
+        consensus.tick(may_campaign);
+    }
+
+    fn expire_calls(&mut self) {
+        if self.calls.are_late(self.cx.now()) {
+            let why = self.diagnosis().describe_delay();
+            self.calls.expire(&mut self.cx, &why);
+        }
+        if self.calls.are_waiters_late(self.cx.now()) {
+            let overload = overload(&self.cx, &self.machine).filter(|_| self.phase.leads());
+            let why = overload.map_or_else(|| self.diagnosis().describe_delay(), |it| it.message);
+            self.calls.expire_waiters(&mut self.cx, &why);
+        }
+        if !self.changes.is_empty() {
+            let activity = self.snapshots.activity();
+            self.with_changes(|changes| changes.expire(&activity));
+        }
+        self.health_handler().expire_transfer();
+        for call in self.snapshots.take_expired_calls(&self.cx, self.machine.is_restoring()) {
+            let why = self.diagnosis().describe_delay();
+            let message = format!("no snapshot could be begun in time: {why}");
+            self.cx.outbox.fail(call, Error::rejected(Code::Timeout, message));
+        }
+    }
+
+    /// Returns the call if it has passed the check, and else fails it.
+    fn admit(&mut self, call: C, checked: Result<()>) -> Option<C> {
+        let Err(error) = checked else { return Some(call) };
+        self.cx.outbox.fail(call, error);
+        None
+    }
+
+    fn request_snapshot(&mut self, call: C) {
+        let diagnosis = self.diagnosis();
+        let checked = diagnosis.check_in_service().and_then(|()| match self.phase.is_running() {
+            true => Ok(()),
+            false => Err(Error::rejected(Code::Forming, diagnosis.describe_delay())),
+        });
+        if let Some(call) = self.admit(call, checked) {
+            self.snapshots.request(call);
+        }
+    }
+
+    /// This replica may lead, and so propose a skip, although its own state machine has failed.
+    fn skip_entry(&mut self, index: Index, call: C) {
+        if self.members.membership().skipped.contains(&index) {
+            return self
+                .cx
+                .outbox
+                .complete(call, Ok(Completion { index, ..Completion::default() }));
+        }
+        let checked = match self.diagnosis().reports() {
+            Some(reports) if reports.leads() => (self.changes.check_idle(reports.membership()))
+                .and_then(|()| skipping::check_skippable(&self.cx.meta, &reports, index)),
+            reports => {
+                let message = "only the leader of the group can do this";
+                let leader = reports.and_then(|reports| reports.leader());
+                Err(Error::rejected(Code::NotLeader, message).with_leader(leader))
+            }
+        };
+        let Some(call) = self.admit(call, checked) else { return };
+        let entry = ConfChange::skip(self.members.membership(), index);
+        self.with_changes(|changes| {
+            // A leader without a state machine may be offering its place to another member.
+            changes.consensus.abort_transfer();
+            changes.propose_entry(&entry, call);
+        });
+    }
+
+    fn on_persisted(&mut self, number: u64) {
+        self.cx.outbox.on_persisted(number);
+        if let Phase::Forming(forming) = &mut self.phase {
+            forming.on_persisted(&self.cx.outbox);
+        }
+        self.machine.on_persisted(&mut self.cx.outbox);
+        self.release_readies();
+    }
+
+    fn on_entries_read(&mut self, low: Index, entries: Result<Vec<Entry>>) -> Result<()> {
+        let compacted = self.phase.consensus().map_or(0, |raft| raft.log().compacted_index());
+        let (entries, count) =
+            self.machine.on_entries_read(&self.cx.outbox, compacted, low, entries)?;
+        self.submit(&entries[..count]);
+        if let Some(consensus) = self.phase.consensus_mut() {
+            consensus.on_entries_read(low, entries);
+        }
+        Ok(())
+    }
+
+    fn on_machine_opened(&mut self, applied: Index) -> Result<()> {
+        let consensus = self.phase.consensus_mut();
+        match self.machine.on_opened(&mut self.cx, consensus, &self.members, applied)? {
+            Opened::Waiting => {}
+            Opened::Restoring { index } => self.snapshots.on_restoring(index),
+            Opened::Resumed { snapshot_wanted } => self.on_state_ready(snapshot_wanted),
+        }
+        Ok(())
+    }
+
+    fn on_state_ready(&mut self, snapshot_wanted: Option<Index>) {
+        self.snapshots.want(snapshot_wanted);
+        // In a quiet group, no entry follows that would complete a waiting read.
+        self.calls.complete_reads(&mut self.cx.outbox, self.machine.applied());
+    }
+
+    fn on_applied(&mut self, results: Vec<Bytes>) -> Result<()> {
+        if let Some(batch) = self.machine.on_applied(&results)? {
+            self.calls.on_applied(&mut self.cx.outbox, &batch, results, self.machine.applied());
+            self.finish_internal_batches();
+        }
+        Ok(())
+    }
+
+    fn on_restored(&mut self, snapshot: Uuid) -> Result<()> {
+        match self.machine.on_restored(&mut self.cx, snapshot) {
+            Ok(None) => {}
+            Ok(Some((meta, snapshot_wanted))) => {
+                self.with_snapshots(|snapshots| snapshots.on_restored(&meta));
+                self.on_state_ready(snapshot_wanted);
+            }
+            Err(error) => self.lose_state(error)?,
+        }
+        Ok(())
+    }
+
+    fn on_state_lost(&mut self, error: Error, is_begun: bool) -> Result<()> {
+        let is_untouched = !self.machine.is_open() && !is_begun;
+        self.on_machine_opened(0)?;
+        if !is_untouched || self.machine.loss().is_some() {
+            return self.lose_state(error);
+        }
+        let what = "the state is built again from the log, since its snapshot is lost";
+        tracing::warn!(group = self.cx.group_id(), "{what}: {error}");
+        Ok(())
+    }
+
+    pub(super) fn lose_state(&mut self, error: Error) -> Result<()> {
+        let (consensus, membership) = (self.phase.consensus_mut(), self.members.membership());
+        self.machine.lose_state(&self.cx, consensus, membership, error)
+    }
+
+    fn on_backup_fetched(&mut self, result: Result<InitialState>) -> Result<()> {
+        match result {
+            _ if !self.awaits_backup() => {}
+            Ok(initial_state) => {
+                self.cx.options.initial_state = Some(initial_state);
+                self.phase.enter(formation::start(&mut self.cx).into());
+            }
+            // No other node can take back the only initial member.
+            Err(error) if self.cx.options.group.initial_members.len() == 1 => return Err(error),
+            Err(error) => {
+                tracing::error!(group = self.cx.group_id(), "{error}");
+                self.phase.enter(Phase::Fetching(Some(error)));
+            }
+        }
+        Ok(())
+    }
+
+    fn on_unreachable(&mut self, node_id: NodeId) {
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        for member in self.members.membership().of_node(node_id) {
+            consensus.report_unreachable(member.raft_id);
+        }
+    }
+
+    fn on_connection_lost(&mut self, node_id: NodeId) {
+        self.members.on_disconnected(&self.cx, node_id);
+        self.on_unreachable(node_id);
+        self.with_calls(|calls| calls.on_disconnected(node_id));
+        self.health_handler().hand_over_if_needed();
+    }
+}
+
+/// Messages of peers. One counts only if its formation, both raft ids and both incarnations are
+/// right: see "Identity" in `docs/protocol.md`.
+impl<C> Replica<C> {
+    fn on_message(&mut self, peer: PeerIdentity, envelope: Envelope) -> Result<()> {
+        let Envelope { group_id, formation, from, to, to_incarnation, ref body } = envelope;
+        let has_started = self.phase.consensus().is_some();
+        let is_rival = has_started && formation != self.cx.meta.formation;
+        let is_stale = to_incarnation != self.cx.options.incarnation;
+        match body {
+            _ if self.phase.is_stopped() => {}
+            _ if group_id != self.cx.group_id() || peer.node_id == self.cx.node_id() => {
+                self.cx.drop_message("it is of another group or of this node itself");
+            }
+            _ if from >= NUMBER_LIMIT || to >= NUMBER_LIMIT => {
+                self.cx.drop_message("its raft ids are out of range");
+            }
+            PeerMessage::Formation { .. } => self.on_formation(peer, &envelope),
+            _ if is_rival && !matches!(body, PeerMessage::Refused { .. }) => {
+                self.health_handler().on_rival(peer, &envelope)?;
+            }
+            _ if is_stale && !is_on(Bug::IgnoreTheIncarnation) => {
+                self.cx.drop_message("it is addressed to another incarnation of this node");
+            }
+            PeerMessage::Refused { code, message } => {
+                self.on_refused(peer, &envelope, *code, message)?
+            }
+            _ if has_started || self.start_for(peer, &envelope)? => {
+                self.on_member_message(peer, envelope)?
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn on_formation(&mut self, peer: PeerIdentity, envelope: &Envelope) {
+        let PeerMessage::Formation { incarnation, answer_wanted, .. } = envelope.body else {
+            return;
+        };
+        let (cx, from) = (&mut self.cx, envelope.from);
+        if incarnation != peer.incarnation || from == 0 || from == cx.raft_id() {
+            return cx.drop_message("a formation message contradicts its connection");
+        }
+        match &mut self.phase {
+            Phase::Waiting => formation::answer_while_waiting(cx, peer, from),
+            Phase::Forming(forming) => forming.on_message(cx, peer, envelope),
+            Phase::Running(consensus) => {
+                let roster = Roster::new(cx, consensus, &self.members);
+                formation::answer_when_formed(cx, &roster, peer, from, answer_wanted);
+            }
+            Phase::Fetching(_) | Phase::Removed(..) | Phase::Stopped(_) => {}
+        }
+    }
+
+    fn on_refused(
+        &mut self,
+        peer: PeerIdentity,
+        envelope: &Envelope,
+        code: Code,
+        reason: &str,
+    ) -> Result<()> {
+        if !self.members.believes_refusal(&self.cx, self.phase.consensus(), peer, envelope) {
+            self.cx.drop_message("a refusal by someone who is not a member");
+            return Ok(());
+        }
+        let (from, reason) =
+            (envelope.from, reason.chars().take(REFUSAL_CHARS_MAX).collect::<String>());
+        match (&mut self.phase, code) {
+            (Phase::Forming(forming), Code::InitialMembersConflict) => {
+                forming.on_refused(&self.cx, peer, &reason)
+            }
+            (Phase::Running(_), Code::WrongIdentity) => {
+                self.health_handler().on_recovered_without(peer.node_id)?
+            }
+            (Phase::Running(_), Code::GroupExists) => {
+                self.health_handler().warn_of_rival(&reason, Some(from))
+            }
+            (Phase::Running(_), Code::GroupNotFound) => {
+                self.with_changes(|changes| changes.on_member_forgotten(from))
+            }
+            (Phase::Removed(_, Removal::Confirmed), Code::Removed) => {}
+            (Phase::Running(_) | Phase::Removed(..), Code::Removed) => {
+                let removal = self.phase.removal().cloned().unwrap_or_default();
+                self.on_removed(removal.confirmed_by(
+                    self.members.membership(),
+                    self.cx.raft_id(),
+                    from,
+                ));
+            }
+            (Phase::Removed(..), Code::UnknownMember) => self.on_removed(Removal::Confirmed),
+            _ => self.cx.drop_message("a refusal that makes no sense"),
+        }
+        Ok(())
+    }
+
+    /// Starts consensus if a message shows that the group has formed, or has added this node.
+    /// Returns whether it does.
+    fn start_for(&mut self, peer: PeerIdentity, envelope: &Envelope) -> Result<bool> {
+        if let Phase::Forming(forming) = &mut self.phase {
+            if forming.on_formed_peer(&self.cx, envelope.formation) {
+                return self.finish_forming().map(|()| true);
+            }
+        }
+        let is_added = formation::join(&mut self.cx, peer, envelope)?;
+        if is_added {
+            self.start(|starter| starter.join())?;
+        }
+        Ok(is_added)
+    }
+
+    fn on_member_message(&mut self, peer: PeerIdentity, envelope: Envelope) -> Result<()> {
+        let Envelope { from, to, .. } = envelope;
+        if to > self.cx.raft_id() && formation::names_a_member(&envelope) {
+            self.on_message_for_newer_member(peer, from, to)?;
+        }
+        if to != self.cx.raft_id() {
+            self.cx.drop_message("it is addressed to another member of the group");
+        } else if self.knows_sender(peer, from) {
+            self.on_body(from, envelope.body);
+        }
+        Ok(())
+    }
+
+    /// A leader or a candidate addresses this node under a newer raft id, so it was removed and
+    /// added again. The message alone is no proof of the removal: a running replica asks first.
+    fn on_message_for_newer_member(
+        &mut self,
+        peer: PeerIdentity,
+        from: RaftId,
+        to: RaftId,
+    ) -> Result<()> {
+        if self.phase.is_running() && self.knows_sender(peer, from) {
+            self.with_reports(|cx, _, reports, _| removal::ask(cx, reports, from));
+        } else if self.phase.is_removed() && self.can_restart() && self.knows_sender(peer, from) {
+            self.machine.on_rejoined();
+            let applied = self.machine.applying();
+            removal::rejoin(&mut self.cx, &mut self.phase, &self.members, to, applied)?;
+            self.campaign_if_alone();
+        }
+        Ok(())
+    }
+
+    fn knows_sender(&mut self, peer: PeerIdentity, from: RaftId) -> bool {
+        let Some(consensus) = self.phase.consensus() else { return false };
+        let sender = self.members.identify(&mut self.cx, consensus, peer, from);
+        if sender == Sender::Removed {
+            self.with_reports(|cx, _, reports, own| removal::confirm(cx, reports, own, peer, from));
+        }
+        sender == Sender::Known
+    }
+
+    fn on_body(&mut self, from: RaftId, body: PeerMessage) {
+        use PeerMessage::*;
+        // These change or reveal the state. Their sender repeats them, or asks another member, so a
+        // replica that lags need not take them from a sender that it does not know.
+        let is_for_members = matches!(
+            body,
+            Propose { .. }
+                | Read { .. }
+                | StateWanted { .. }
+                | StateHash { .. }
+                | Introduction { .. }
+        );
+        if is_for_members
+            && self.members.membership().get(from).is_none()
+            && !is_on(Bug::ServeAnyRaftId)
+        {
+            return self.cx.drop_message("its sender is no member, as far as this replica knows");
+        }
+        match body {
+            Raft(message) => self.on_raft_message(from, message),
+            Propose { term, proposals } => {
+                self.with_calls(|calls| calls.on_forwarded(from, term, proposals))
+            }
+            ProposeRefused { boot, sequences, code } => {
+                self.with_calls(|calls| calls.on_refused(from, boot, &sequences, code));
+            }
+            Read { boot, sequence } => self.with_calls(|calls| calls.on_read(from, boot, sequence)),
+            ReadIndex { boot, sequence, index } => {
+                self.with_calls(|calls| calls.on_read_index(boot, sequence, index));
+            }
+            ReadRefused { boot, sequence, .. } => {
+                self.with_calls(|calls| calls.on_read_refused(boot, sequence))
+            }
+            StateWanted { index } => {
+                let has_state = !self.diagnosis().ailment().is_some_and(Ailment::lacks_state);
+                let is_stuck = self.diagnosis().machine_stuck_since().is_some();
+                self.with_snapshots(|it| it.on_state_wanted(from, index, has_state, is_stuck));
+            }
+            NoState => self.machine.on_no_state(&self.cx, from),
+            Introduction { text, machine_version } => {
+                self.with_changes(|changes| changes.on_introduction(from, &text, machine_version));
+            }
+            StateHash { index, hash, answer_wanted } => {
+                let comparisons = self.machine.comparisons_mut();
+                comparisons.on_hash(&mut self.cx, &self.members, from, index, hash);
+                if answer_wanted {
+                    comparisons.send_hash(&mut self.cx, &self.members, from, index, false);
+                }
+            }
+            Formation { .. } | Refused { .. } => {}
+        }
+    }
+
+    fn on_raft_message(&mut self, from: RaftId, message: Message) {
+        let Some(consensus) = self.phase.consensus() else { return };
+        if let Err(reason) = consensus.validate(from, &message) {
+            return self.cx.drop_message(reason);
+        }
+        if let Some(index) = consensus.conflict_with_committed(&message) {
+            self.health_handler().on_conflict(from, index);
+            return self.cx.drop_message("it conflicts with a committed entry");
+        }
+        let (peers, clock) = (self.members.peers_mut(), &self.cx.clock);
+        let is_redundant =
+            peers.is_redundant(clock, consensus, &message) && !is_on(Bug::HeedEveryAnswer);
+        if let Some(report) = peers.on_message(clock, consensus.term(), &message) {
+            self.with_snapshots(|snapshots| snapshots.drop_released_log(report.released_index));
+        }
+        // raft-rs cannot undo an append. The leader sends it again until the log has room.
+        let lacks_room =
+            !message.entries.is_empty() && self.cx.outbox.space().admission != Admission::Admitted;
+        let is_unfit = message.get_msg_type() == MessageType::MsgTimeoutNow
+            && !self.diagnosis().may_campaign();
+        match self.phase.consensus_mut() {
+            Some(consensus) if !is_redundant && !lacks_room && !is_unfit => consensus.step(message),
+            _ => {}
+        }
+    }
+
+    /// A snapshot is complete in the store. A removed replica takes it too: a leader that is still
+    /// in the joint configuration may need its acknowledgements.
+    fn on_snapshot_received(
+        &mut self,
+        peer: PeerIdentity,
+        from: RaftId,
+        term: Term,
+        snapshot: SnapshotMeta,
+    ) -> Result<()> {
+        if self.machine.is_restoring() {
+            // If the earlier snapshot waits for the next start, the leader would send this one
+            // again and again.
+            return self
+                .diagnosis()
+                .failure()
+                .filter(|_| self.machine.has_failed())
+                .map_or(Ok(()), Err);
+        }
+        if self.knows_sender(peer, from) {
+            self.take_snapshot(from, term, snapshot)
+                .unwrap_or_else(|why| self.cx.drop_message(why));
+        }
+        Ok(())
+    }
+
+    /// The error is the reason why the snapshot is dropped.
+    fn take_snapshot(
+        &mut self,
+        from: RaftId,
+        term: Term,
+        snapshot: SnapshotMeta,
+    ) -> std::result::Result<(), &'static str> {
+        let Some(consensus) = self.phase.consensus_mut() else { return Ok(()) };
+        consensus.validate_snapshot(term, &snapshot)?;
+        let membership = Membership::from_bytes(&snapshot.membership);
+        let membership = membership.map_err(|_| "a snapshot's membership is damaged")?;
+        let is_named = membership.get(self.cx.raft_id()).is_some();
+        // A state for the state machine alone may be from before this replica was added.
+        let is_offer = self.machine.can_resume_from(consensus, &snapshot);
+        if is_offer && (is_named || !is_on(Bug::RefuseStateFromBeforeItJoined)) {
+            self.machine.on_offer(snapshot);
+            self.accept_offered_state();
+        } else if is_named {
+            consensus.offer_snapshot(from, term, &snapshot);
+        } else if consensus.log().last_log_index() == 0
+            && membership.next_raft_id <= self.cx.raft_id()
+        {
+            self.snapshots.set_first(snapshot);
+        } else {
+            return Err("a snapshot's membership is not this replica's");
+        }
+        Ok(())
+    }
+}

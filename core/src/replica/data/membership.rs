@@ -1,0 +1,322 @@
+//! The members of a group: for each raft id the node, its incarnation, address and role. Also the counter
+//! that new raft ids come from.
+//!
+//! Every configuration entry carries the complete membership that holds once it is in force, so a
+//! replica never has to compute one from a chain of changes.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use prost::Message as _;
+use raft::eraftpb::ConfState;
+
+use crate::diagnostics::printable::printable;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
+use crate::types::message::PeerIdentity;
+use crate::types::status::Member as PublicMember;
+use crate::types::status::MemberRole;
+
+/// The most members that a group can have. Each costs a connection and a copy of the log.
+pub const MEMBERS_MAX: usize = 64;
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Membership {
+    /// The raft id of the next new member. Ids are never used again: a lower one that
+    /// belongs to no member is dead.
+    #[prost(uint64, tag = "1")]
+    pub next_raft_id: u64,
+    /// Ascending by raft id.
+    #[prost(message, repeated, tag = "2")]
+    pub members: Vec<Member>,
+    /// Only in a snapshot of an on-disk machine: the last entry before the snapshot that the machine
+    /// has seen. Later ones up to the snapshot's index are the library's own, so a machine that has
+    /// this entry lacks nothing.
+    #[prost(uint64, optional, tag = "3")]
+    pub last_user_index: Option<Index>,
+    /// The feature level that every member supports, and that the group's log may use: see
+    /// [`crate::types::ids::FEATURE_LEVEL`].
+    #[prost(uint32, tag = "4")]
+    pub feature_level: u32,
+    /// Entries that no state machine applies: see `machine/skipping.rs`.
+    #[prost(uint64, repeated, tag = "5")]
+    pub skipped: Vec<Index>,
+    /// The versions of the state machine that came into force, oldest first. Before the first one it is 0.
+    #[prost(message, repeated, tag = "6")]
+    pub machine_versions: Vec<MachineVersion>,
+}
+
+/// The entries behind `since` have this version.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub struct MachineVersion {
+    #[prost(uint64, tag = "1")]
+    pub since: Index,
+    #[prost(uint64, tag = "2")]
+    pub version: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Member {
+    #[prost(uint64, tag = "1")]
+    pub raft_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub node_id: u64,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub incarnation: Bytes,
+    #[prost(string, tag = "4")]
+    pub address: String,
+    /// Its role in the configuration, or in the new half of a joint one.
+    #[prost(enumeration = "ConfiguredRole", tag = "5")]
+    pub role: i32,
+    /// Whether it votes in the old half of a joint configuration.
+    #[prost(bool, tag = "6")]
+    pub outgoing: bool,
+    /// Its `member_text`.
+    #[prost(string, tag = "7")]
+    pub text: String,
+    /// Its `machine_version`.
+    #[prost(uint64, tag = "8")]
+    pub machine_version: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+pub enum ConfiguredRole {
+    /// Only in the old half of a joint configuration.
+    Leaving = 0,
+    Voter = 1,
+    Learner = 2,
+}
+
+impl Member {
+    pub fn identity(&self) -> PeerIdentity {
+        PeerIdentity { node_id: self.node_id, incarnation: self.incarnation() }
+    }
+
+    pub fn incarnation(&self) -> Uuid {
+        Uuid::from_slice(&self.incarnation).unwrap_or(Uuid::NIL)
+    }
+
+    fn public_role(&self) -> MemberRole {
+        match self.role() {
+            ConfiguredRole::Voter => MemberRole::Voter,
+            ConfiguredRole::Learner if !self.outgoing => MemberRole::Learner,
+            _ => MemberRole::Outgoing,
+        }
+    }
+}
+
+impl Membership {
+    pub fn to_bytes(&self) -> Bytes {
+        self.encode_to_vec().into()
+    }
+
+    /// Reads and checks a membership. A wrong one, from a peer or the disk, could make raft-rs panic.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Membership> {
+        let mut membership = Membership::decode(bytes)
+            .map_err(|error| invalid(format!("it cannot be decoded: {error}")))?;
+        membership.check()?;
+        // Addresses go into errors and log lines. One that this changes could not be dialed anyway.
+        for member in &mut membership.members {
+            member.address = printable(&member.address, ADDRESS_BYTES_MAX);
+        }
+        Ok(membership)
+    }
+
+    /// The version of the state machine in force at an entry.
+    pub fn machine_version_at(&self, index: Index) -> u64 {
+        let before = self.machine_versions.iter().rev().find(|change| change.since < index);
+        before.map_or(0, |change| change.version)
+    }
+
+    /// The version in force at the end of the log.
+    pub fn machine_version(&self) -> u64 {
+        self.machine_versions.last().map_or(0, |change| change.version)
+    }
+
+    /// The newest version that all members understand, as they last told.
+    pub fn common_machine_version(&self) -> u64 {
+        self.members.iter().map(|member| member.machine_version).min().unwrap_or(0)
+    }
+
+    /// Refuses a group whose state machine has a higher version than `own`: this program would apply its entries in another way.
+    pub fn check_machine_version(&self, own: u64) -> Result<()> {
+        let version = self.machine_version();
+        if version <= own {
+            return Ok(());
+        }
+        let message = format!(
+            "the state machine of the group has version {version}, and this program understands {own} (`machine_version`): \
+             install the newer program on this node"
+        );
+        Err(Error::rejected(Code::OpenFailed, message))
+    }
+
+    /// Refuses a group with a higher feature level than `own`: its log may contain what this
+    /// node does not understand.
+    pub fn check_level(&self, own: u32) -> Result<()> {
+        if self.feature_level <= own {
+            return Ok(());
+        }
+        let message = format!(
+            "this node is too old for the group: its members use feature level {}, and this version of libraft has {own}; \
+             start the node with a newer one",
+            self.feature_level
+        );
+        Err(Error::rejected(Code::NewerFormat, message))
+    }
+
+    fn check(&self) -> Result<()> {
+        if self.members.len() > MEMBERS_MAX {
+            return Err(invalid(format!("it has more than {MEMBERS_MAX} members")));
+        }
+        let ids = self.members.iter().map(|member| member.raft_id);
+        let ascends = ids.clone().zip(ids.skip(1)).all(|(left, right)| left < right);
+        if !ascends || self.next_raft_id >= NUMBER_LIMIT {
+            return Err(invalid("its raft ids do not ascend or are out of range".to_string()));
+        }
+        for member in &self.members {
+            let id = member.raft_id;
+            if id == 0 || id >= self.next_raft_id || member.node_id == 0 {
+                return Err(invalid(format!(
+                    "the ids of the member with raft id {id} are out of range"
+                )));
+            }
+            if Uuid::from_slice(&member.incarnation).is_none() {
+                return Err(invalid(format!(
+                    "the incarnation of the member with raft id {id} has a wrong length"
+                )));
+            }
+            if member.address.len() > ADDRESS_BYTES_MAX
+                || ConfiguredRole::try_from(member.role).is_err()
+            {
+                return Err(invalid(format!(
+                    "address or role of the member with raft id {id} are out of range"
+                )));
+            }
+            if member.role() == ConfiguredRole::Leaving && !member.outgoing {
+                return Err(invalid(format!("the member with raft id {id} has no role")));
+            }
+        }
+        if self.voters().next().is_none() {
+            return Err(invalid("it has no voter".to_string()));
+        }
+        if self.last_user_index.is_some_and(|index| index >= NUMBER_LIMIT) {
+            return Err(invalid("the index shown last is out of range".to_string()));
+        }
+        Ok(())
+    }
+
+    pub fn get(&self, raft_id: RaftId) -> Option<&Member> {
+        let position = self.members.binary_search_by_key(&raft_id, |member| member.raft_id);
+        position.ok().map(|position| &self.members[position])
+    }
+
+    pub fn voters(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.role() == ConfiguredRole::Voter)
+    }
+
+    pub fn is_voter(&self, raft_id: RaftId) -> bool {
+        self.get(raft_id).is_some_and(|member| member.role() == ConfiguredRole::Voter)
+    }
+
+    /// Whether `is_counted` is true for a majority of the voters.
+    pub fn is_majority(&self, is_counted: impl Fn(RaftId) -> bool) -> bool {
+        let counted = self.voters().filter(|voter| is_counted(voter.raft_id)).count();
+        counted > self.voters().count() / 2
+    }
+
+    pub fn raft_ids(&self) -> impl Iterator<Item = RaftId> + '_ {
+        self.members.iter().map(|member| member.raft_id)
+    }
+
+    pub fn is_joint(&self) -> bool {
+        self.members.iter().any(|member| member.outgoing)
+    }
+
+    /// Whether the two halves of this joint configuration have different voters.
+    pub fn changes_voters(&self) -> bool {
+        self.members
+            .iter()
+            .any(|member| member.outgoing != (member.role() == ConfiguredRole::Voter))
+    }
+
+    /// Whether the id belonged to a member that was removed.
+    pub fn is_dead(&self, raft_id: RaftId) -> bool {
+        raft_id < self.next_raft_id && self.get(raft_id).is_none()
+    }
+
+    /// The replicas of a node, oldest first. A node that was wiped and added again has two until
+    /// the old one is removed.
+    pub fn of_node(&self, node_id: NodeId) -> impl DoubleEndedIterator<Item = &Member> {
+        self.members.iter().filter(move |member| member.node_id == node_id)
+    }
+
+    /// The membership that follows when this joint one is left.
+    pub fn after_joint(&self) -> Membership {
+        let mut next = self.clone();
+        next.members.retain(|member| member.role() != ConfiguredRole::Leaving);
+        next.members.iter_mut().for_each(|member| member.outgoing = false);
+        next
+    }
+
+    /// The configuration in the type that raft-rs uses.
+    pub fn conf_state(&self) -> ConfState {
+        let ids = |wanted: fn(&Member) -> bool| -> Vec<u64> {
+            let wanted = self.members.iter().filter(|member| wanted(member));
+            wanted.map(|member| member.raft_id).collect()
+        };
+        ConfState {
+            voters: ids(|member| member.role() == ConfiguredRole::Voter),
+            voters_outgoing: ids(|member| member.outgoing),
+            learners: ids(|member| member.role() == ConfiguredRole::Learner && !member.outgoing),
+            learners_next: ids(|member| {
+                member.role() == ConfiguredRole::Learner && member.outgoing
+            }),
+            auto_leave: false,
+            ..ConfState::default()
+        }
+    }
+
+    pub fn to_public(&self) -> Vec<PublicMember> {
+        let member = |member: &Member| PublicMember {
+            raft_id: member.raft_id,
+            node_id: member.node_id,
+            incarnation: member.incarnation(),
+            address: member.address.clone(),
+            role: member.public_role(),
+            match_index: 0,
+            applied_index: 0,
+            last_contact_ms: 0,
+            sent_snapshot_bytes: 0,
+            sent_snapshot_total_bytes: 0,
+            different_at_index: 0,
+            text: member.text.clone(),
+            machine_version: member.machine_version,
+            feature_level: 0,
+            problem: String::new(),
+        };
+        self.members.iter().map(member).collect()
+    }
+
+    /// The nodes that a member must connect to. A node with two members appears twice, the newer one first.
+    pub fn peers(&self, own_node_id: NodeId) -> Vec<(PeerIdentity, String)> {
+        let others = self.members.iter().rev().filter(|member| member.node_id != own_node_id);
+        let mut peers: Vec<_> = others.map(|m| (m.identity(), m.address.clone())).collect();
+        peers.sort_by_key(|(peer, _)| peer.node_id);
+        peers
+    }
+}
+
+/// Whether two configurations have the same members in the same roles.
+pub fn same_configuration(left: &ConfState, right: &ConfState) -> bool {
+    let set = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
+    set(&left.voters) == set(&right.voters)
+        && set(&left.learners) == set(&right.learners)
+        && set(&left.voters_outgoing) == set(&right.voters_outgoing)
+        && set(&left.learners_next) == set(&right.learners_next)
+        && left.auto_leave == right.auto_leave
+}
+
+fn invalid(what: String) -> Error {
+    Error::rejected(Code::Corrupted, format!("a membership is refused: {what}"))
+}

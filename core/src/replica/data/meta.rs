@@ -1,0 +1,339 @@
+//! What a replica remembers about itself: its raft id, the incarnation of its data directory, and how the
+//! group was formed. This is one record in the log, written whenever it changes.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::Message as _;
+use sha2::{Digest, Sha256};
+
+use super::snapshot::InitialState;
+use crate::options::InitialMember;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct MetaRecord {
+    #[prost(uint64, tag = "1")]
+    raft_id: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    incarnation: Bytes,
+    /// Empty until the group is formed.
+    #[prost(bytes = "bytes", tag = "3")]
+    formation: Bytes,
+    /// The node ids of the initial members, ascending: initial member i has raft id i + 1. Empty if
+    /// the node joined later.
+    #[prost(uint64, repeated, tag = "4")]
+    initial_nodes: Vec<u64>,
+    #[prost(message, repeated, tag = "5")]
+    stored: Vec<StoredIncarnation>,
+    #[prost(bytes = "bytes", tag = "6")]
+    members: Bytes,
+    #[prost(uint64, optional, tag = "7")]
+    last_user_index: Option<u64>,
+    #[prost(bytes = "bytes", repeated, tag = "8")]
+    former_formations: Vec<Bytes>,
+    #[prost(uint64, tag = "9")]
+    state_since: u64,
+    #[prost(uint64, tag = "10")]
+    failed_through: u64,
+    #[prost(uint64, tag = "11")]
+    skipped_index: u64,
+    #[prost(uint64, tag = "12")]
+    repaired_index: u64,
+    #[prost(message, repeated, tag = "13")]
+    forgotten: Vec<ForgottenMember>,
+    #[prost(string, tag = "14")]
+    stop_reason: String,
+    #[prost(bool, tag = "15")]
+    is_contested: bool,
+    #[prost(bool, tag = "16")]
+    expects_empty_machine: bool,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct ForgottenMember {
+    #[prost(uint64, tag = "1")]
+    raft_id: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    formation: Bytes,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct StoredIncarnation {
+    #[prost(uint64, tag = "1")]
+    raft_id: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    incarnation: Bytes,
+    #[prost(uint64, tag = "3")]
+    machine_version: u64,
+}
+
+/// See the module.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Meta {
+    /// 0 while the replica waits to be added.
+    pub raft_id: RaftId,
+    pub incarnation: Uuid,
+    /// Nil until the group is formed.
+    pub formation: Uuid,
+    pub initial_nodes: Vec<NodeId>,
+    /// The incarnations of the initial members, as far as they are known.
+    pub stored: BTreeMap<RaftId, Uuid>,
+    /// The `machine_version` with which each of them began to form the group, unless that is 0.
+    pub versions: BTreeMap<RaftId, u64>,
+    /// The digest of the initial members' list; nil if the node joined later.
+    pub members: Uuid,
+    /// For an on-disk machine, the last entry before the newest snapshot that the machine has seen. If it
+    /// has this entry when it opens, it lacks nothing that was compacted. `None` if the newest snapshot
+    /// is of a machine in memory.
+    pub last_user_index: Option<Index>,
+    /// The ids that the group had before it was recovered from the loss of its majority. Oldest first.
+    pub former_formations: Vec<Uuid>,
+    /// If not 0, the state machine or a stored snapshot may have the effect of the entry at `skipped_index`, which the group skips
+    /// since this index.
+    pub state_since: Index,
+    pub skipped_index: Index,
+    /// The last entry of the batch at which `apply` failed. Up to here, entries go to the machine one by one, so that the next
+    /// error names the right one.
+    pub failed_through: Index,
+    /// Where the group was last recovered, or decided to skip an entry. No member is sent an older snapshot: it would replay the log
+    /// without knowing of that.
+    pub repaired_index: Index,
+    /// For each formation that this node has forgotten, the highest raft id that it had there: see `members/tombstone.rs`.
+    pub forgotten: BTreeMap<Uuid, RaftId>,
+    /// Why the replica must not run, as text for people; empty if it may. See `health/rivals.rs`.
+    pub stop_reason: String,
+    /// This formation had a leader when it last met another one, which may still exist.
+    pub is_contested: bool,
+    /// No on-disk state machine has been opened with this log yet. So any state that one has is of another history.
+    pub expects_empty_machine: bool,
+}
+
+impl Meta {
+    /// Of a replica that is no member yet.
+    pub fn new(incarnation: Uuid) -> Meta {
+        Meta { incarnation, ..Meta::default() }
+    }
+
+    pub fn may_hold_skipped(&self, index: Index) -> bool {
+        (self.skipped_index..self.state_since).contains(&index)
+    }
+
+    /// Whether the node has forgotten the group, and was not added again since.
+    pub fn is_tombstone(&self) -> bool {
+        self.raft_id == 0 && !self.forgotten.is_empty()
+    }
+
+    /// The `machine_version` with which an initial member began to form the group.
+    pub fn version_of(&self, raft_id: RaftId) -> u64 {
+        self.versions.get(&raft_id).copied().unwrap_or(0)
+    }
+
+    /// Notes the `machine_version` of an initial member. Returns whether that is news.
+    pub fn set_version(&mut self, raft_id: RaftId, version: u64) -> bool {
+        let before = match version {
+            0 => self.versions.remove(&raft_id),
+            _ => self.versions.insert(raft_id, version),
+        };
+        before.unwrap_or(0) != version
+    }
+
+    /// The version of the state machine that the group begins with: the newest that all initial members understand.
+    pub fn initial_version(&self) -> u64 {
+        self.stored.keys().map(|raft_id| self.version_of(*raft_id)).min().unwrap_or(0)
+    }
+
+    pub fn to_bytes(&self) -> Bytes {
+        let uuid = |uuid: &Uuid| Bytes::copy_from_slice(&uuid.0);
+        let or_empty = |id: &Uuid| if id.is_nil() { Bytes::new() } else { uuid(id) };
+        let stored = self.stored.iter().map(|(raft_id, incarnation)| StoredIncarnation {
+            raft_id: *raft_id,
+            incarnation: uuid(incarnation),
+            machine_version: self.version_of(*raft_id),
+        });
+        let forgotten = self.forgotten.iter().map(|(formation, raft_id)| ForgottenMember {
+            raft_id: *raft_id,
+            formation: uuid(formation),
+        });
+        let record = MetaRecord {
+            raft_id: self.raft_id,
+            incarnation: uuid(&self.incarnation),
+            formation: or_empty(&self.formation),
+            initial_nodes: self.initial_nodes.clone(),
+            stored: stored.collect(),
+            members: or_empty(&self.members),
+            last_user_index: self.last_user_index,
+            former_formations: self.former_formations.iter().map(uuid).collect(),
+            state_since: self.state_since,
+            failed_through: self.failed_through,
+            skipped_index: self.skipped_index,
+            repaired_index: self.repaired_index,
+            forgotten: forgotten.collect(),
+            stop_reason: self.stop_reason.clone(),
+            is_contested: self.is_contested,
+            expects_empty_machine: self.expects_empty_machine,
+        };
+        record.encode_to_vec().into()
+    }
+
+    pub fn from_bytes(bytes: &[u8]) -> Result<Meta> {
+        let damaged = || {
+            Error::rejected(Code::Corrupted, "the log's record of who this replica is is damaged")
+        };
+        let record = MetaRecord::decode(bytes).map_err(|_| damaged())?;
+        let uuid = |bytes: &Bytes| Uuid::from_slice(bytes).ok_or_else(damaged);
+        let or_nil = |bytes: &Bytes| if bytes.is_empty() { Ok(Uuid::NIL) } else { uuid(bytes) };
+        let mut stored = BTreeMap::new();
+        for one in &record.stored {
+            stored.insert(one.raft_id, uuid(&one.incarnation)?);
+        }
+        let versions = record.stored.iter().map(|one| (one.raft_id, one.machine_version));
+        let versions = versions.filter(|(_, version)| *version != 0).collect();
+        let former = record.former_formations.iter().map(uuid).collect::<Result<Vec<Uuid>>>()?;
+        let forgotten = record.forgotten.iter().map(|one| Ok((uuid(&one.formation)?, one.raft_id)));
+        let forgotten = forgotten.collect::<Result<BTreeMap<Uuid, RaftId>>>()?;
+        if record.raft_id == 0 && forgotten.is_empty() {
+            return Err(damaged());
+        }
+        Ok(Meta {
+            raft_id: record.raft_id,
+            incarnation: uuid(&record.incarnation)?,
+            formation: or_nil(&record.formation)?,
+            initial_nodes: record.initial_nodes,
+            stored,
+            versions,
+            members: or_nil(&record.members)?,
+            last_user_index: record.last_user_index,
+            former_formations: former,
+            state_since: record.state_since,
+            failed_through: record.failed_through,
+            skipped_index: record.skipped_index,
+            repaired_index: record.repaired_index.max(record.state_since),
+            forgotten,
+            stop_reason: record.stop_reason,
+            is_contested: record.is_contested,
+            expects_empty_machine: record.expects_empty_machine,
+        })
+    }
+}
+
+/// Identifies a list of initial members, and the state that they begin with. All of them must have been started with the same.
+pub fn members_digest(
+    group_id: GroupId,
+    sorted: &[InitialMember],
+    initial_state: Option<&InitialState>,
+) -> Uuid {
+    let mut hash = Sha256::new();
+    hash.update(b"libraft initial members");
+    hash.update(group_id.to_be_bytes());
+    for member in sorted {
+        hash.update(member.node_id.to_be_bytes());
+        hash.update((member.address.len() as u64).to_be_bytes());
+        hash.update(member.address.as_bytes());
+    }
+    let mut digest = uuid_of(hash);
+    if let Some(InitialState { snapshot, index, term, machine_version, .. }) = initial_state {
+        let mut hash = Sha256::new();
+        hash.update(b"libraft initial state");
+        hash.update(snapshot.0);
+        hash.update(index.to_be_bytes());
+        hash.update(term.to_be_bytes());
+        if *machine_version != 0 {
+            // A build that would drop the version must not form the group with this one.
+            hash.update(machine_version.to_be_bytes());
+        }
+        digest.0[8..].copy_from_slice(&hash.finalize()[..8]);
+    }
+    digest
+}
+
+/// Whether two digests are of the same list of members. The states that the members begin with may differ.
+pub fn have_same_members(left: Uuid, right: Uuid) -> bool {
+    left.0[..8] == right.0[..8]
+}
+
+/// Identifies a group that has formed, by its initial members, the incarnations of their data directories, and the version of the
+/// state machine that it begins with. So replicas of one formation begin with the same membership.
+pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>, version: u64) -> Uuid {
+    let mut hash = Sha256::new();
+    hash.update(b"libraft formation");
+    hash.update(digest.0);
+    for (raft_id, incarnation) in incarnations {
+        hash.update(raft_id.to_be_bytes());
+        hash.update(incarnation.0);
+    }
+    if version != 0 {
+        hash.update(version.to_be_bytes());
+    }
+    uuid_of(hash)
+}
+
+/// The id of a group that was recovered on one node, whose log ends here.
+pub fn recovered_formation_id(before: Uuid, incarnation: Uuid, end: (Index, Term)) -> Uuid {
+    let mut hash = Sha256::new();
+    hash.update(b"libraft recovered formation");
+    hash.update(before.0);
+    hash.update(incarnation.0);
+    hash.update(end.0.to_be_bytes());
+    hash.update(end.1.to_be_bytes());
+    uuid_of(hash)
+}
+
+/// The id of a snapshot. No two snapshots have the same one, even if different replicas take them.
+pub fn snapshot_id(formation: Uuid, raft_id: RaftId, boot: u64, counter: u64) -> Uuid {
+    let mut hash = Sha256::new();
+    hash.update(b"libraft snapshot");
+    hash.update(formation.0);
+    hash.update(raft_id.to_be_bytes());
+    hash.update(boot.to_be_bytes());
+    hash.update(counter.to_be_bytes());
+    uuid_of(hash)
+}
+
+/// The id of a node's copy of a backup. The backup may have the id of a snapshot that a running group is about to send to this node.
+pub fn restored_snapshot_id(backup: Uuid) -> Uuid {
+    let mut hash = Sha256::new();
+    hash.update(b"libraft restored snapshot");
+    hash.update(backup.0);
+    uuid_of(hash)
+}
+
+/// The first half of a hash, marked as a UUID of version 8.
+fn uuid_of(hash: Sha256) -> Uuid {
+    let mut bytes = [0; 16];
+    bytes.copy_from_slice(&hash.finalize()[..16]);
+    Uuid(uuid::Builder::from_custom_bytes(bytes).into_uuid().into_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_reads_back_who_it_is() {
+        let meta = Meta {
+            raft_id: 2,
+            incarnation: Uuid([7; 16]),
+            formation: Uuid::NIL,
+            initial_nodes: vec![10, 20],
+            stored: BTreeMap::from([(1, Uuid([8; 16])), (2, Uuid([7; 16]))]),
+            versions: BTreeMap::from([(2, 5)]),
+            members: Uuid([6; 16]),
+            last_user_index: Some(99),
+            former_formations: vec![Uuid([5; 16])],
+            state_since: 70,
+            skipped_index: 60,
+            repaired_index: 71,
+            failed_through: 71,
+            forgotten: BTreeMap::from([(Uuid([4; 16]), 3)]),
+            stop_reason: "why".to_string(),
+            is_contested: true,
+            expects_empty_machine: true,
+        };
+        assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);
+        let formed = Meta { formation: Uuid([9; 16]), ..meta };
+        assert_eq!(Meta::from_bytes(&formed.to_bytes()).unwrap(), formed);
+        assert_eq!(Meta::from_bytes(&formed.to_bytes()[3..]).unwrap_err().code, Code::Corrupted);
+    }
+}

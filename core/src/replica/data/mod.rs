@@ -1,0 +1,13 @@
+//! Plain data that all parts of a replica share: its input and output, and what it stores and
+//! sends. Nothing here depends on a part.
+
+pub mod clock;
+pub mod conf_change;
+pub mod effect;
+pub mod entry;
+pub mod event;
+pub mod membership;
+pub mod meta;
+pub mod options;
+pub mod report;
+pub mod snapshot;

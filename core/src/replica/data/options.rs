@@ -1,0 +1,32 @@
+//! What a replica is opened with.
+
+use super::snapshot::{InitialState, SnapshotMeta};
+use crate::machine::MachineKind;
+use crate::options::{GroupOptions, NodeOptions};
+use crate::types::ids::Uuid;
+
+/// The options of a replica.
+#[derive(Clone, Debug)]
+pub struct ReplicaOptions {
+    pub group: GroupOptions,
+    /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
+    pub node: NodeOptions,
+    /// Identifies the data directory. A directory that was emptied gets a new incarnation.
+    pub incarnation: Uuid,
+    /// How often the data directory was opened.
+    pub boot_counter: u64,
+    /// The feature level of this version: see [`crate::types::ids::FEATURE_LEVEL`].
+    pub feature_level: u32,
+    pub machine_kind: MachineKind,
+    /// The newest snapshot of the group in this node's store, if it holds a state.
+    pub stored_snapshot: Option<SnapshotMeta>,
+    /// The backup with which a new group begins, once it is in the snapshot store. See
+    /// [`Replica::awaits_backup`](crate::replica::Replica::awaits_backup).
+    pub initial_state: Option<InitialState>,
+    /// The first sequence number for ids. It must be above every number that this replica used
+    /// earlier in this boot; 1 if there was none. See
+    /// [`Replica::next_sequence`](crate::replica::Replica::next_sequence).
+    pub first_sequence: u64,
+    /// A random number, from which the first election timeout is drawn.
+    pub jitter: u64,
+}

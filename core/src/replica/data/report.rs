@@ -1,0 +1,227 @@
+//! What members and their leader tell each other about their health. It travels in fields of heartbeats and their responses
+//! that Raft does not use there, so a member with an older libraft ignores it, and sends zeros.
+
+use raft::eraftpb::Message;
+
+use crate::types::ids::{Index, RaftId, NUMBER_LIMIT};
+
+/// Why a member should not lead. If there are several reasons, it reports the first. The numbers are those on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ailment {
+    MachineFailed = 1,
+    /// It waits for the state of another member.
+    LostState = 2,
+    Restoring = 3,
+    Opening = 4,
+    /// Its group stops, or its node closes.
+    Stopping = 5,
+    LogFull = 6,
+    DiskHangs = 7,
+    /// Its log takes no entries until a checkpoint is done.
+    LogBehind = 8,
+    MachineStuck = 9,
+    StateDiffers = 10,
+    /// Its state machine lacks entries that were committed a while ago.
+    Lags = 11,
+    SnapshotsFail = 12,
+    /// The storage does not return the snapshot that it is to restore.
+    RestoreDelayed = 13,
+    /// A reason that only a newer libraft knows.
+    Other = 14,
+}
+
+impl Ailment {
+    fn from_number(number: u64) -> Option<Ailment> {
+        use Ailment::*;
+        let known = [
+            MachineFailed,
+            LostState,
+            Restoring,
+            Opening,
+            Stopping,
+            LogFull,
+            DiskHangs,
+            LogBehind,
+            MachineStuck,
+            StateDiffers,
+            Lags,
+            SnapshotsFail,
+            RestoreDelayed,
+        ];
+        let found = known.into_iter().find(|ailment| *ailment as u64 == number);
+        found.or((number != 0).then_some(Other))
+    }
+
+    /// Whether the member's state machine has no state that it could serve or send.
+    pub fn lacks_state(self) -> bool {
+        use Ailment::*;
+        matches!(self, MachineFailed | LostState | RestoreDelayed | Restoring | Opening)
+    }
+
+    /// Whether the member could serve as the leader all the same, if there is no better one.
+    pub fn is_mild(self) -> bool {
+        matches!(self, Ailment::StateDiffers | Ailment::Lags | Ailment::SnapshotsFail)
+    }
+
+    /// The words that follow "node 3".
+    pub fn words(self) -> &'static str {
+        match self {
+            Ailment::MachineFailed => "has a failed state machine",
+            Ailment::LostState => "has lost its state, and waits for a snapshot",
+            Ailment::Restoring => "restores its state from a snapshot",
+            Ailment::Opening => "is still opening its state machine",
+            Ailment::Stopping => "is stopping",
+            Ailment::LogFull => "has a full disk",
+            Ailment::DiskHangs => "has a disk that does not answer",
+            Ailment::LogBehind => "takes no entries until its log is checkpointed",
+            Ailment::MachineStuck => "has a state machine that applies nothing",
+            Ailment::StateDiffers => "has another state than the other members",
+            Ailment::Lags => "is behind",
+            Ailment::SnapshotsFail => "cannot save snapshots",
+            Ailment::RestoreDelayed => "cannot read the snapshot that it is to restore",
+            Ailment::Other => "reports a problem that this version of libraft does not know",
+        }
+    }
+}
+
+const AILMENT_BITS: u32 = 8;
+/// The highest of them.
+const IS_OUT: u64 = 1 << (AILMENT_BITS - 1);
+
+/// Raft ids, one bit for each remainder of 53. In a group with an old and a very new member, it may contain one too many.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MemberSet(u64);
+
+impl MemberSet {
+    pub fn of(raft_ids: impl Iterator<Item = RaftId>) -> MemberSet {
+        MemberSet(raft_ids.fold(0, |bits, raft_id| bits | 1 << (raft_id % 53)))
+    }
+
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub fn contains(self, raft_id: RaftId) -> bool {
+        self.0 & MemberSet::of([raft_id].into_iter()).0 != 0
+    }
+}
+
+/// What a member reports about itself in each heartbeat response.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MemberReport {
+    /// Its state machine has applied everything up to here.
+    pub applied_index: Index,
+    /// Its log takes no entries now: the disk is full, or far behind.
+    pub refuses_entries: bool,
+    pub priority: i64,
+    /// The feature level that it supports: see [`crate::types::ids::FEATURE_LEVEL`].
+    pub feature_level: u32,
+    /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
+    pub failed_index: Index,
+    pub ailment: Option<Ailment>,
+    /// It stops, or its disk hangs. Another ailment may hide that.
+    pub is_out: bool,
+    /// The voters that it cannot connect to.
+    pub unreachable: MemberSet,
+    /// Every configuration entry up to here is in force on it, also after a power cut.
+    pub configured_index: Index,
+    /// The `machine_version` of its program; `None` if its libraft is too old to report it.
+    pub machine_version: Option<u64>,
+}
+
+impl MemberReport {
+    pub fn write(self, answer: &mut Message) {
+        answer.index = self.applied_index;
+        answer.reject = self.refuses_entries;
+        answer.priority = self.priority;
+        answer.log_term = u64::from(self.feature_level);
+        answer.reject_hint = self.failed_index;
+        answer.commit_term = self.ailment.map_or(0, |ailment| ailment as u64)
+            | (u64::from(self.is_out) * IS_OUT)
+            | self.unreachable.0 << AILMENT_BITS;
+        answer.commit = self.configured_index;
+        answer.request_snapshot =
+            self.machine_version.map_or(0, |version| version.min(NUMBER_LIMIT - 2) + 1);
+    }
+
+    pub fn read(answer: &Message) -> MemberReport {
+        MemberReport {
+            applied_index: answer.index,
+            refuses_entries: answer.reject,
+            priority: answer.priority,
+            feature_level: u32::try_from(answer.log_term).unwrap_or(0),
+            failed_index: answer.reject_hint,
+            ailment: Ailment::from_number(answer.commit_term % IS_OUT),
+            is_out: answer.commit_term & IS_OUT != 0,
+            unreachable: MemberSet(answer.commit_term >> AILMENT_BITS),
+            configured_index: answer.commit,
+            machine_version: answer.request_snapshot.checked_sub(1),
+        }
+    }
+}
+
+/// What a leader tells a member in each heartbeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LeaderReport {
+    pub feature_level: u32,
+    /// The leader's commit index. The one that Raft sends ends with the member's log.
+    pub commit_index: Index,
+    pub failures_tolerated: u64,
+    /// The group goes on if the member stops.
+    pub can_stop: bool,
+    /// Nothing of the member has arrived for an election timeout.
+    pub is_unheard: bool,
+    /// The leader commits nothing, or takes no proposals, and has found no successor.
+    pub is_stalled: bool,
+    /// The member's state machine has failed, and a majority has gone on without it.
+    pub is_left_behind: bool,
+    /// A majority of the voters has the membership as of `commit_index` on disk: see `members/roster.rs`.
+    pub is_confirmed: bool,
+    /// The voter that is to campaign when the leader has given up its vote; 0 if there is none.
+    pub successor: RaftId,
+    /// A member whose state machine has failed may compact its log up to here: see `machine/released_log.rs`.
+    pub released_index: Index,
+    /// The working voters that cannot connect to the member, or it to them: see `health/links.rs`.
+    pub unlinked: MemberSet,
+}
+
+const CAN_STOP: u64 = 1;
+const IS_UNHEARD: u64 = 2;
+const IS_STALLED: u64 = 4;
+const IS_LEFT_BEHIND: u64 = 8;
+const IS_CONFIRMED: u64 = 16;
+const FLAG_BITS: u32 = 8;
+
+impl LeaderReport {
+    pub fn write(self, heartbeat: &mut Message) {
+        let flag = |is_set: bool, bit: u64| u64::from(is_set) * bit;
+        heartbeat.log_term = u64::from(self.feature_level);
+        heartbeat.index = self.commit_index;
+        heartbeat.reject_hint = self.failures_tolerated;
+        heartbeat.commit_term = flag(self.can_stop, CAN_STOP)
+            | flag(self.is_unheard, IS_UNHEARD)
+            | flag(self.is_stalled, IS_STALLED)
+            | flag(self.is_left_behind, IS_LEFT_BEHIND)
+            | flag(self.is_confirmed, IS_CONFIRMED)
+            | self.unlinked.0 << FLAG_BITS;
+        heartbeat.priority = i64::try_from(self.successor).unwrap_or(0);
+        heartbeat.request_snapshot = self.released_index;
+    }
+
+    pub fn read(heartbeat: &Message) -> LeaderReport {
+        let has = |bit: u64| heartbeat.commit_term & bit != 0;
+        LeaderReport {
+            feature_level: u32::try_from(heartbeat.log_term).unwrap_or(0),
+            commit_index: heartbeat.index.max(heartbeat.commit),
+            failures_tolerated: heartbeat.reject_hint,
+            can_stop: has(CAN_STOP),
+            is_unheard: has(IS_UNHEARD),
+            is_stalled: has(IS_STALLED),
+            is_left_behind: has(IS_LEFT_BEHIND),
+            is_confirmed: has(IS_CONFIRMED),
+            successor: u64::try_from(heartbeat.priority).unwrap_or(0),
+            released_index: heartbeat.request_snapshot,
+            unlinked: MemberSet(heartbeat.commit_term >> FLAG_BITS),
+        }
+    }
+}

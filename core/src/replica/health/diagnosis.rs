@@ -1,0 +1,223 @@
+//! Whether a replica serves and is fit to lead, and what it reports to the other members.
+
+use super::quorum::Quorum;
+use super::Health;
+use crate::replica::calls::Calls;
+use crate::replica::context::Context;
+use crate::replica::data::clock::Tick;
+use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::data::report::{LeaderReport, MemberReport, MemberSet};
+use crate::replica::machine::{released_log, Machine};
+use crate::replica::members::removal::Removal;
+use crate::replica::members::{Changes, Members, Phase, Reports, Roster};
+use crate::replica::snapshots::Snapshots;
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::ids::{Index, RaftId};
+
+/// A replica in trouble campaigns only after this many election timeouts without a leader. No other
+/// member has won by then, and this one may have the only complete log.
+const LAST_RESORT_ELECTIONS: u64 = 3;
+
+/// A read-only view of all parts.
+pub struct Diagnosis<'a, C> {
+    pub cx: &'a Context<C>,
+    pub phase: &'a Phase,
+    pub members: &'a Members,
+    pub changes: &'a Changes<C>,
+    pub machine: &'a Machine,
+    pub snapshots: &'a Snapshots<C>,
+    pub calls: &'a Calls<C>,
+    pub health: &'a Health<C>,
+}
+
+impl<'a, C> Diagnosis<'a, C> {
+    /// `None` unless the replica takes part in consensus. The same holds for the next two.
+    pub fn roster(&self) -> Option<Roster<'a>> {
+        Some(Roster::new(self.cx, self.phase.consensus()?, self.members))
+    }
+
+    pub fn reports(&self) -> Option<Reports<'a>> {
+        Some(self.roster()?.with_own_report(self.own_report()))
+    }
+
+    pub(super) fn quorum(&self) -> Option<Quorum<'a>> {
+        let is_own_log_usable =
+            !self.cx.outbox.space().refuses_entries() && self.disk_hangs_since().is_none();
+        Some(Quorum { roster: self.roster()?, is_own_log_usable })
+    }
+
+    pub fn is_out_of_service(&self) -> bool {
+        self.phase.is_stopped() || self.phase.is_removed() || self.machine.has_failed()
+    }
+
+    /// Why the replica is out of service, if it is.
+    pub fn failure(&self) -> Option<Error> {
+        match self.phase {
+            Phase::Stopped(error) => Some(error.clone()),
+            Phase::Removed(..) => Some(Removal::error()),
+            _ => self.machine.failure().cloned(),
+        }
+    }
+
+    /// Fails with the error for new calls, if the replica is out of service.
+    pub fn check_in_service(&self) -> Result<()> {
+        self.failure().map_or(Ok(()), |error| Err(Error { outcome: Outcome::Rejected, ..error }))
+    }
+
+    /// Fails with the error for calls that only a leader in service takes.
+    pub fn check_leading(&self) -> Result<()> {
+        self.check_in_service()?;
+        let leader = self.roster().and_then(|roster| roster.leader());
+        let (code, why) = match (self.roster(), &leader) {
+            (Some(roster), _) if roster.leads() => return Ok(()),
+            (Some(_), Some(leader)) => {
+                (Code::NotLeader, format!("node {} leads it", leader.node_id))
+            }
+            (Some(roster), None) => (Code::NoLeader, self.describe_missing_leader(&roster)),
+            (None, _) => (Code::Forming, self.describe_delay()),
+        };
+        let message = format!("only the leader of the group can do this, but {why}");
+        Err(Error::rejected(code, message).with_leader(leader))
+    }
+
+    /// The error for what this replica was to do as the leader, which it no longer is.
+    pub fn deposed(&self) -> Error {
+        self.check_leading().err().unwrap_or(Error::rejected(Code::NotLeader, "leadership moved"))
+    }
+
+    pub(super) fn machine_has_work(&self) -> bool {
+        !self.machine.is_open() || self.machine.applied() < self.machine.applying()
+    }
+
+    /// Since when the state machine has applied nothing although it has work. This and the next two
+    /// are `None` until the trouble has lasted for an election timeout.
+    pub fn machine_stuck_since(&self) -> Option<Tick> {
+        let symptoms = &self.health.symptoms;
+        let is_stuck = self.machine_has_work() && self.machine.applied() == symptoms.applied;
+        self.lasting(symptoms.machine_stuck_since.filter(|_| is_stuck))
+    }
+
+    pub(super) fn log_refuses_since(&self) -> Option<Tick> {
+        self.lasting(self.cx.outbox.space().refuses_since)
+    }
+
+    pub(super) fn disk_hangs_since(&self) -> Option<Tick> {
+        self.lasting(self.phase.consensus()?.waits_since(&self.cx.outbox))
+    }
+
+    fn lasting(&self, since: Option<Tick>) -> Option<Tick> {
+        since.filter(|since| self.cx.clock.has_lasted(*since))
+    }
+
+    /// Whether this leader has been unable to commit for an election timeout.
+    pub(super) fn is_stalled(&self, roster: &Roster<'_>) -> bool {
+        let symptoms = &self.health.symptoms;
+        roster.consensus.commit_index() == symptoms.commit_index
+            && self.lasting(symptoms.stalled_since).is_some()
+    }
+
+    /// Whether the state machine lacks entries that a healthy member has by now.
+    pub(super) fn lags(&self, roster: &Roster<'_>) -> bool {
+        let consensus = roster.consensus;
+        let expected = roster.peers().past_commit_index().unwrap_or(consensus.commit_index());
+        self.machine.applied() < expected
+            || roster.own_member().is_none()
+            || consensus.leads() && !consensus.has_committed_in_term()
+    }
+
+    /// Whether this replica may start an election.
+    pub fn may_campaign(&self) -> bool {
+        let Some(consensus) = self.phase.consensus() else { return false };
+        let has_left =
+            |removal: &Removal| removal.is_certain(self.members.membership(), self.cx.raft_id());
+        // A single voter wins at once, so its log must be durable. While the disk hangs, a replica
+        // could not even vote for itself.
+        let is_able = !self.phase.removal().is_some_and(has_left)
+            && !self.machine.is_recording_snapshot()
+            && (!consensus.has_single_voter() || consensus.is_durable())
+            && self.disk_hangs_since().is_none();
+        let is_unwell = self.is_out_of_service()
+            || self.health.handover.is_stopping()
+            || self.log_refuses_since().is_some()
+            || self.machine_stuck_since().is_some()
+            || self.machine.loss().is_some();
+        let (clock, led_at) = (self.cx.clock, self.health.symptoms.led_at);
+        is_able && (!is_unwell || clock.since(led_at) >= clock.elections(LAST_RESORT_ELECTIONS))
+    }
+
+    /// The entry that this replica offers to skip: see [`Machine::failed_entry`].
+    pub fn failed_entry(&self) -> Option<Index> {
+        let failed = self.machine.failed_entry(self.cx, self.snapshots.last_index());
+        failed.filter(|_| self.phase.is_running())
+    }
+
+    /// What this replica reports about itself in heartbeat responses.
+    pub fn own_report(&self) -> MemberReport {
+        let (options, outbox) = (&self.cx.options, &self.cx.outbox);
+        let is_cut_off =
+            |voter: &&Member| self.members.peers().dial_failure(voter.node_id).is_some();
+        // Raft ids may share a bit, so a learner that is down must not be in the set.
+        let unreachable = self.members.membership().voters().filter(is_cut_off);
+        MemberReport {
+            applied_index: self.machine.applied(),
+            refuses_entries: outbox.space().refuses_entries(),
+            priority: options.group.priority,
+            feature_level: options.feature_level,
+            failed_index: self.failed_entry().unwrap_or(0),
+            ailment: self.ailment(),
+            is_out: self.health.handover.is_stopping() || self.disk_hangs_since().is_some(),
+            unreachable: MemberSet::of(unreachable.map(|voter| voter.raft_id)),
+            configured_index: if self.members.is_durable(outbox) {
+                self.machine.applying()
+            } else {
+                0
+            },
+            machine_version: Some(options.group.machine_version),
+        }
+    }
+
+    /// What this leader tells a member in its heartbeats.
+    pub fn report_for(&self, member: RaftId) -> LeaderReport {
+        let Some((reports, quorum)) = self.reports().zip(self.quorum()) else {
+            return LeaderReport::default();
+        };
+        let is_confirmed = reports.is_membership_confirmed(self.phase.removal());
+        let has_led_for_long = self.lasting(reports.peers().leads_since()).is_some();
+        LeaderReport {
+            feature_level: self.cx.options.feature_level,
+            commit_index: reports.known_commit_index(),
+            failures_tolerated: quorum.failures_tolerated(),
+            can_stop: is_confirmed && quorum.survives_without(&reports, member),
+            is_unheard: has_led_for_long && !reports.answers(member),
+            is_stalled: self.is_stalled(&reports),
+            is_confirmed,
+            is_left_behind: released_log::is_left_behind(&self.cx.meta, &reports, member),
+            successor: self.health.handover.successor_of_leaving_leader(&reports).unwrap_or(0),
+            released_index: released_log::released_index(&self.cx.meta, &reports, member),
+            unlinked: quorum.unlinked_from(member),
+        }
+    }
+
+    /// Whether the group keeps working if this replica stops.
+    pub(super) fn can_stop(&self) -> bool {
+        let Some((reports, quorum)) = self.reports().zip(self.quorum()) else { return true };
+        if let Some(removal) = self.phase.removal() {
+            return *removal == Removal::Confirmed;
+        }
+        if reports.leads() {
+            // Until a change is confirmed, members count the voters differently.
+            return reports.is_membership_confirmed(None)
+                && quorum.survives_without(&reports, reports.own_id);
+        }
+        // Any other learner may be a voter in a joint configuration that others are still in.
+        let Some(own) = reports.own_member() else { return true };
+        let is_learner = own.role() == ConfiguredRole::Learner && !own.outgoing;
+        reports.leader_report().is_some_and(|report| report.can_stop)
+            && (is_learner || reports.peers().has_heartbeat_after_loss())
+    }
+
+    /// What this leader knows to be wrong with a member, as the words that follow "node 3".
+    pub(super) fn problem_of(&self, member: RaftId) -> Option<String> {
+        self.quorum()?.problem_of(&self.reports()?, member)
+    }
+}

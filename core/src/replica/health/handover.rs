@@ -1,0 +1,360 @@
+//! Leadership transfer: on request, to a voter with a higher priority, and from a leader that
+//! cannot serve.
+//!
+//! Heartbeats need neither the disk nor the state machine. Without a transfer, a leader whose disk
+//! hangs would lead for ever, and its group would stop with it. If no other voter is healthy, the
+//! leader stays: an election would not help.
+//!
+//! A group takes no proposals during a transfer, so leadership is offered only to a member that
+//! reports that it can lead. If that does not take over all the same, the others get their turn,
+//! and the pause before the next offer to it doubles.
+//!
+//! A leader that removes or demotes itself cannot transfer anything: raft-rs ignores the request
+//! until the change is applied, and afterwards it comes from no voter. So it names a voter in its
+//! heartbeats, which campaigns when it applies the change.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::HealthHandler;
+use crate::deliberate::{is_on, Bug};
+use crate::replica::data::clock::Tick;
+use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::members::Roster;
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::ids::{Index, NodeId, RaftId, Term};
+use crate::types::message::Completion;
+
+/// The longest pause between two offers to a member, in election timeouts: of a leader that cannot
+/// serve, and of one that can.
+const URGENT_PAUSE_ELECTIONS_MAX: u64 = 4;
+const PAUSE_ELECTIONS_MAX: u64 = 256;
+
+pub struct Handover<C> {
+    /// The group is about to stop on this node.
+    is_stopping: bool,
+    requested: Option<Requested<C>>,
+    /// The members to which leadership was offered, and which were not seen to lead since.
+    offers: BTreeMap<RaftId, Offers>,
+    /// The member that got the last offer.
+    offered_to: Option<RaftId>,
+    /// The term in which this leader has told the members that it gives up its vote.
+    leaving_in: Term,
+    /// A term without a leader. This replica campaigns as soon as it may, unless that term is over.
+    leaderless_term: Option<Term>,
+}
+
+/// A transfer that a caller has asked for.
+struct Requested<C> {
+    to: NodeId,
+    call: C,
+    deadline: Tick,
+    /// The member, until it can take over. The group takes proposals meanwhile.
+    waits_for: Option<RaftId>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Offers {
+    count: u32,
+    last_at: Tick,
+}
+
+/// Why a leader transfers leadership by itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reason {
+    /// It stops, or gives up its vote.
+    Leaving,
+    DiskHangs {
+        since: Tick,
+    },
+    LogFull,
+    /// Its state machine is stuck at `applied`, or has no state.
+    Machine {
+        applied: Index,
+        has_state: bool,
+    },
+    /// Members that lag, or are new, would get no snapshot, or one of a state that differs.
+    Snapshots,
+    /// Another voter has a priority above this one.
+    Outranked {
+        priority: i64,
+    },
+}
+
+impl<C> Handover<C> {
+    pub fn new() -> Handover<C> {
+        Handover {
+            is_stopping: false,
+            requested: None,
+            offers: BTreeMap::new(),
+            offered_to: None,
+            leaving_in: 0,
+            leaderless_term: None,
+        }
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.is_stopping
+    }
+
+    /// Whether the last offer is open. It is until this replica knows the new leader, or loses the
+    /// connection to the successor.
+    pub fn is_under_way(&self, roster: &Roster<'_>) -> bool {
+        let is_open = |to| self.offers.contains_key(&to) && roster.peers().is_connected(to);
+        self.offered_to.is_some_and(is_open)
+            && match roster.leads() {
+                true => roster.consensus.transferee().is_some(),
+                false => roster.consensus.leader() == 0,
+            }
+    }
+
+    /// The voter that is to follow this leader, if the change in progress takes its vote.
+    pub fn successor_of_leaving_leader(&self, roster: &Roster<'_>) -> Option<RaftId> {
+        roster.own_member().filter(|own| own.role() != ConfiguredRole::Voter)?;
+        self.successor(roster, Reason::Leaving)
+    }
+
+    /// The best voter that can take over, and does not share the `reason`. One that has ignored
+    /// fewer offers comes first, then one that is known to be well, then the highest priority, and
+    /// then the longest log.
+    fn successor(&self, roster: &Roster<'_>, reason: Reason) -> Option<RaftId> {
+        let rank = |&Member { raft_id: id, .. }: &Member| {
+            let peer = roster.peers().get(id).filter(|_| roster.can_take_over(id))?;
+            let is_blind = || is_on(Bug::OfferLeadershipBlindly);
+            let report = roster.report_of_peer(id);
+            let is_well = report.is_some_and(|report| report.ailment.is_none() || is_blind());
+            let suits = match reason {
+                Reason::Leaving | Reason::LogFull => true,
+                Reason::DiskHangs { since } => peer.acknowledged_at >= Some(since),
+                Reason::Machine { applied, has_state } => {
+                    !has_state && is_well || peer.reported.applied_index > applied
+                }
+                Reason::Snapshots => is_well,
+                Reason::Outranked { priority } => is_well && peer.reported.priority > priority,
+            };
+            let offers = self.offers.get(&id).filter(|_| !is_blind());
+            let is_due = offers.is_none_or(|offers| {
+                roster.clock.since(offers.last_at)
+                    >= roster.clock.elections(offers.pause_elections(reason))
+            });
+            let ignored = Reverse(offers.map_or(0, |offers| offers.count));
+            let matched = roster.consensus.matched(id)?;
+            (suits && is_due).then_some((ignored, is_well, peer.reported.priority, matched, id))
+        };
+        let others = roster.membership().voters().filter(|voter| voter.raft_id != roster.own_id);
+        others.filter_map(rank).max().map(|(.., raft_id)| raft_id)
+    }
+}
+
+impl Offers {
+    fn pause_elections(&self, reason: Reason) -> u64 {
+        2u64.saturating_pow(self.count).min(match reason {
+            Reason::Leaving => 0,
+            Reason::Outranked { .. } => PAUSE_ELECTIONS_MAX,
+            _ => URGENT_PAUSE_ELECTIONS_MAX,
+        })
+    }
+}
+
+/// Transfers that the replica decides on.
+impl<C> HealthHandler<'_, C> {
+    /// The group is about to stop on this node.
+    pub fn on_stopping(&mut self) {
+        self.health.handover.is_stopping = true;
+        self.hand_over_if_needed();
+    }
+
+    /// Begins a transfer if there is a reason for one, and ends one that cannot succeed.
+    pub fn hand_over_if_needed(&mut self) {
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        let is_open = |to| to != consensus.leader() && self.members.membership().get(to).is_some();
+        self.health.handover.offers.retain(|to, _| is_open(*to));
+        if !consensus.leads() {
+            return;
+        }
+        if let Some(to) = consensus.transferee() {
+            if Roster::new(self.cx, consensus, self.members).can_take_over(to) {
+                return;
+            }
+            consensus.abort_transfer();
+        }
+        let Some((reason, roster)) = self.reason().zip(self.diagnosis().roster()) else { return };
+        let Some(successor) = self.health.handover.successor(&roster, reason) else { return };
+        if reason != Reason::Leaving && is_on(Bug::KeepASickLeader) {
+            return;
+        }
+        self.log_transfer(successor, reason);
+        let handover = &mut self.health.handover;
+        let offers = handover.offers.entry(successor).or_default();
+        *offers = Offers { count: offers.count.saturating_add(1), last_at: self.cx.now() };
+        handover.offered_to = Some(successor);
+        self.phase.consensus_mut().into_iter().for_each(|raft| raft.transfer_to(successor));
+    }
+
+    fn reason(&self) -> Option<Reason> {
+        let (diagnosis, machine) = (self.diagnosis(), self.machine);
+        let has_state = !machine.has_failed() && machine.loss().is_none();
+        // A disk that has just become full makes snapshots fail too. It gets time to recover.
+        let cannot_save =
+            self.snapshots.warning().is_some() && !self.cx.outbox.space().refuses_entries();
+        let priority = self.cx.options.group.priority;
+        if self.health.handover.is_stopping || self.phase.is_removed() {
+            Some(Reason::Leaving)
+        } else if let Some(since) = diagnosis.disk_hangs_since() {
+            Some(Reason::DiskHangs { since })
+        } else if diagnosis.log_refuses_since().is_some() {
+            Some(Reason::LogFull)
+        } else if !has_state || diagnosis.machine_stuck_since().is_some() {
+            Some(Reason::Machine { applied: machine.applied(), has_state })
+        } else if cannot_save || machine.comparisons().is_outvoted(self.cx.raft_id()) {
+            Some(Reason::Snapshots)
+        } else {
+            let is_outranked =
+                self.members.peers().any_reports(|report| report.priority > priority);
+            is_outranked.then_some(Reason::Outranked { priority })
+        }
+    }
+
+    fn log_transfer(&self, successor: RaftId, reason: Reason) {
+        let (group, node) = (self.cx.group_id(), self.members.node_of(successor));
+        let what = "another node takes the leadership over";
+        match (reason, self.diagnosis().failure().or_else(|| self.diagnosis().warning())) {
+            (Reason::Leaving, _) => {}
+            (Reason::Outranked { .. }, _) | (_, None) => {
+                tracing::info!(group, node, "{what}: it has a higher priority");
+            }
+            (_, Some(why)) => tracing::warn!(group, node, "{what}: {why}"),
+        }
+    }
+
+    /// Campaigns as soon as this replica may, unless `term` is over by then.
+    pub fn take_over_in(&mut self, term: Term) {
+        self.health.handover.leaderless_term = Some(term);
+    }
+
+    /// The leader of `term` has changed the membership. If that took its own vote, the voter that
+    /// it has named takes its place.
+    pub fn on_membership_changed(&mut self, term: Term) {
+        let Some(roster) = self.diagnosis().roster() else { return };
+        let (membership, leader) = (roster.membership(), roster.consensus.leader());
+        let named = roster.peers().leader_report_in(term).map(|report| report.successor);
+        let lowest = membership.voters().map(|voter| voter.raft_id).min();
+        let successor = named.filter(|named| membership.is_voter(*named)).or(lowest);
+        if leader != 0 && !membership.is_voter(leader) && successor == Some(roster.own_id) {
+            self.take_over_in(term);
+        }
+    }
+
+    /// Takes the next step of each kind of transfer that is due. Called in every drain.
+    pub fn drive_transfers(&mut self) {
+        let leaderless_term = self.health.handover.leaderless_term;
+        let takes_over_in = leaderless_term.filter(|_| self.diagnosis().may_campaign());
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        let handover = &mut self.health.handover;
+        if let Some(term) = takes_over_in {
+            handover.leaderless_term = None;
+            consensus.take_over(term);
+        }
+        if !consensus.leads() {
+            return;
+        }
+        let roster = Roster::new(self.cx, consensus, self.members);
+        let is_leaving = roster.membership().is_joint()
+            && handover.successor_of_leaving_leader(&roster).is_some();
+        let requested = handover.requested.as_mut();
+        let target = requested.and_then(|it| it.waits_for.take_if(|to| roster.can_take_over(*to)));
+        // The next regular heartbeats would name the successor too late.
+        let term = consensus.term();
+        if is_leaving && std::mem::replace(&mut handover.leaving_in, term) != term {
+            consensus.ping();
+        }
+        if let Some(target) = target {
+            consensus.transfer_to(target);
+        }
+    }
+}
+
+/// Transfers that a caller asks for.
+impl<C> HealthHandler<'_, C> {
+    pub fn request_transfer(&mut self, to: NodeId, call: C, timeout_ticks: u64) {
+        match self.diagnosis().check_leading().and_then(|()| self.transfer_target(to)) {
+            Err(error) => self.cx.outbox.fail(call, error),
+            Ok(target) if target == self.cx.raft_id() => {
+                self.cx.outbox.complete(call, Ok(Completion::default()));
+            }
+            Ok(target) => {
+                let (deadline, waits_for) = (self.cx.clock.deadline(timeout_ticks), Some(target));
+                self.health.handover.requested = Some(Requested { to, call, deadline, waits_for });
+            }
+        }
+    }
+
+    fn transfer_target(&self, to: NodeId) -> Result<RaftId> {
+        if self.health.handover.requested.is_some() {
+            let message = "another transfer of leadership is in progress; wait for its end";
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        // A node that is being taken back has two members.
+        let answers = |id| self.diagnosis().roster().is_some_and(|roster| roster.answers(id));
+        let rank = |m: &&Member| (m.role() == ConfiguredRole::Voter, answers(m.raft_id));
+        let member = self.members.membership().of_node(to).max_by_key(rank).ok_or_else(|| {
+            Error::rejected(Code::UnknownMember, format!("node {to} is not a member of the group"))
+        })?;
+        if member.role() != ConfiguredRole::Voter {
+            let message = format!("node {to} is not a voter and cannot lead");
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
+        Ok(member.raft_id)
+    }
+
+    /// Another member has become the leader.
+    pub fn on_other_leader(&mut self, leader: RaftId) {
+        let Some(Requested { to, call, waits_for, .. }) = self.health.handover.requested.take()
+        else {
+            return;
+        };
+        let result = if self.members.node_of(leader) == Some(to) {
+            Ok(Completion::default())
+        } else if waits_for.is_some() {
+            Err(self.diagnosis().deposed())
+        } else {
+            let message = format!("another node than {to} took over");
+            let leader = self.diagnosis().roster().and_then(|roster| roster.leader());
+            Err(Error::unknown(Code::NotLeader, message).with_leader(leader))
+        };
+        self.cx.outbox.complete(call, result);
+    }
+
+    /// Called at every tick.
+    pub fn expire_transfer(&mut self) {
+        // raft-rs gives up a transfer after an election timeout.
+        let is_given_up =
+            self.phase.consensus().is_some_and(|raft| raft.leads() && raft.transferee().is_none());
+        let is_over = |requested: &mut Requested<C>| {
+            requested.deadline <= self.cx.now() || is_given_up && requested.waits_for.is_none()
+        };
+        let Some(Requested { to, call, waits_for, .. }) =
+            self.health.handover.requested.take_if(is_over)
+        else {
+            return;
+        };
+        let error = match waits_for {
+            Some(target) => {
+                let problem =
+                    self.diagnosis().problem_of(target).unwrap_or("is behind".to_string());
+                Error::rejected(Code::Timeout, format!("node {to} cannot lead now: it {problem}"))
+            }
+            None => {
+                let message = format!("node {to} did not take over in time; it still may");
+                Error::unknown(Code::Timeout, message)
+            }
+        };
+        self.cx.outbox.fail(call, error);
+    }
+
+    pub fn fail_transfer(&mut self, error: &Error) {
+        if let Some(Requested { call, .. }) = self.health.handover.requested.take() {
+            self.cx.outbox.fail(call, Error { outcome: Outcome::Unknown, ..error.clone() });
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Voters that reach the leader, but not each other.
+//!
+//! The group does not need those connections until it loses its leader, so nothing else would show
+//! that they are missing. Members report whom they cannot dial. Only the leader can tell a broken
+//! link from a member that is down.
+
+use super::quorum::Quorum;
+use crate::replica::data::membership::Member;
+use crate::replica::data::report::MemberSet;
+use crate::replica::members::Roster;
+use crate::types::ids::RaftId;
+
+const ADVICE: &str = "if a node has moved, `raftctl set-address` tells the others";
+
+impl Quorum<'_> {
+    /// Whether two members can connect to each other, as far as they have told this leader.
+    pub fn are_linked(&self, one: RaftId, other: RaftId) -> bool {
+        !self.cannot_dial(one, other) && !self.cannot_dial(other, one)
+    }
+
+    fn cannot_dial(&self, from: RaftId, to: RaftId) -> bool {
+        let peer = self.roster.peers().get(from).filter(|_| to != self.roster.own_id && to != from);
+        peer.is_some_and(|peer| peer.reported.unreachable.contains(to))
+    }
+
+    fn has_dial_reports(&self) -> bool {
+        self.roster.peers().any_reports(|report| !report.unreachable.is_empty())
+    }
+
+    /// The voters besides this leader that store entries.
+    fn working_followers(&self) -> impl Iterator<Item = &Member> {
+        let works = |id| id != self.roster.own_id && self.stores_entries(id);
+        self.roster.membership().voters().filter(move |voter| works(voter.raft_id))
+    }
+
+    /// The working voters with which a voter has no link.
+    pub fn unlinked_from(&self, voter: RaftId) -> MemberSet {
+        if !self.has_dial_reports() || !self.roster.membership().is_voter(voter) {
+            return MemberSet::default();
+        }
+        let others = self.working_followers().map(|other| other.raft_id);
+        MemberSet::of(others.filter(|other| !self.are_linked(voter, *other)))
+    }
+
+    /// Of `spare` failures, how many leave a voter that can be elected, if the leader is among them.
+    pub fn failures_with_election(&self, spare: u64) -> u64 {
+        if !self.has_dial_reports() {
+            return spare;
+        }
+        let followers: Vec<RaftId> = self.working_followers().map(|voter| voter.raft_id).collect();
+        let votes_for = |candidate: &RaftId| {
+            followers.iter().filter(|voter| self.are_linked(**voter, *candidate)).count() as u64
+        };
+        let votes: Vec<u64> = followers.iter().map(votes_for).collect();
+        let majority = self.roster.membership().voters().count() as u64 / 2 + 1;
+        // Each failure besides the leader's may take a candidate, and a vote from each other one.
+        let is_tolerated = |failures: &u64| {
+            let candidates = votes.iter().filter(|votes| **votes >= majority + failures - 1);
+            candidates.count() as u64 >= *failures
+        };
+        (1..=spare).take_while(is_tolerated).count() as u64
+    }
+
+    /// The working voters that a voter cannot dial, as the words that follow "node 3".
+    pub fn link_problem_of(&self, voter: RaftId) -> Option<String> {
+        let missed = self.working_followers().filter(|to| self.cannot_dial(voter, to.raft_id));
+        let missed: Vec<String> =
+            missed.map(|to| format!("node {} at {}", to.node_id, to.address)).collect();
+        (!missed.is_empty() && self.roster.membership().is_voter(voter))
+            .then(|| format!("cannot connect to {} ({ADVICE})", missed.join(" and ")))
+    }
+}
+
+/// Whether the leader has named missing links of this replica since it started, or for an election
+/// timeout. The link to a voter that has just restarted takes a moment.
+pub fn are_missing(roster: &Roster<'_>) -> bool {
+    roster.leader_report().is_some_and(|report| !report.unlinked.is_empty())
+        && roster.peers().linked_at().is_none_or(|at| roster.clock.has_lasted(at))
+}
+
+/// `actual` is the address that this node advertises.
+pub fn describe_missing(roster: &Roster<'_>, actual: &str) -> String {
+    let unlinked = roster.leader_report().map(|report| report.unlinked).unwrap_or_default();
+    let listed = roster.own_member().map_or("", |own| &own.address);
+    let describe = |Member { node_id, address, .. }: &Member| {
+        let Some(why) = roster.peers().dial_failure(*node_id) else {
+            return format!("node {node_id} cannot connect to this node at {listed}");
+        };
+        format!("this node cannot connect to node {node_id} at {address} ({why})")
+    };
+    let voters = roster.membership().voters().filter(|voter| unlinked.contains(voter.raft_id));
+    let mut causes: Vec<String> = voters.map(describe).collect();
+    if !actual.is_empty() && actual != listed {
+        causes.push(format!("this node is at {actual}, but listed at {listed}"));
+    }
+    causes.push(ADVICE.to_string());
+    format!("an election may fail: {}", causes.join("; "))
+}

@@ -1,0 +1,182 @@
+//! Whether the replica can serve, what it tells others about that, and what it does if it cannot.
+//!
+//! [`Diagnosis`] derives every problem, report and status from the other parts whenever it is
+//! asked, so no problem hides another or outlasts its cause. [`Health`] keeps only what needs a
+//! history: since when a symptom has lasted, and what was announced last.
+
+mod diagnosis;
+mod handover;
+mod links;
+mod problems;
+mod quorum;
+mod rivals;
+mod status;
+
+pub use self::diagnosis::Diagnosis;
+use self::handover::Handover;
+pub use self::problems::{Condition, ConditionKey};
+use self::rivals::Rivals;
+use super::calls::{overload, Calls};
+use super::consensus::Leadership;
+use super::context::Context;
+use super::data::clock::Tick;
+use super::machine::Machine;
+use super::members::{Changes, Members, Phase};
+use super::snapshots::Snapshots;
+use crate::types::error::Code;
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, NodeId};
+use crate::types::status::Role;
+
+pub struct Health<C> {
+    symptoms: Symptoms,
+    announced: Announced,
+    handover: Handover<C>,
+    rivals: Rivals,
+}
+
+/// What was observed at the last tick.
+#[derive(Default)]
+struct Symptoms {
+    applied: Index,
+    /// Since when the state machine has had work, and has applied nothing.
+    machine_stuck_since: Option<Tick>,
+    commit_index: Index,
+    /// Since when this leader has lacked a majority, or has committed none of its entries.
+    stalled_since: Option<Tick>,
+    /// When a leader was last heard; 0 if never.
+    led_at: Tick,
+}
+
+/// What the listener and the log were told last.
+#[derive(Default)]
+struct Announced {
+    leadership: Leadership,
+    warning: Option<Code>,
+    /// The last leader in the log, even if it is lost by now.
+    leader: Option<NodeId>,
+    /// When a leader was last heard, if its loss was logged.
+    leaderless_since: Option<Tick>,
+}
+
+impl<C> Health<C> {
+    pub fn new() -> Health<C> {
+        Health {
+            symptoms: Symptoms::default(),
+            announced: Announced::default(),
+            handover: Handover::new(),
+            rivals: Rivals::default(),
+        }
+    }
+}
+
+/// Exists for one step, and borrows what that needs.
+pub struct HealthHandler<'a, C> {
+    pub cx: &'a mut Context<C>,
+    pub phase: &'a mut Phase,
+    pub members: &'a Members,
+    pub changes: &'a Changes<C>,
+    pub machine: &'a Machine,
+    pub snapshots: &'a Snapshots<C>,
+    pub calls: &'a Calls<C>,
+    pub health: &'a mut Health<C>,
+}
+
+impl<C> HealthHandler<'_, C> {
+    fn diagnosis(&self) -> Diagnosis<'_, C> {
+        let HealthHandler { cx, phase, members, changes, machine, snapshots, calls, health } = self;
+        Diagnosis { cx, phase, members, changes, machine, snapshots, calls, health }
+    }
+
+    fn hears_leader(&self) -> bool {
+        self.diagnosis().roster().is_some_and(|roster| roster.hears_leader())
+    }
+
+    /// Called at every tick.
+    pub fn check(&mut self) {
+        self.check_machine();
+        if self.hears_leader() {
+            self.health.symptoms.led_at = self.cx.now();
+        }
+        self.check_commits();
+        self.log_leadership();
+        let warning = self.diagnosis().warning().map(|warning| warning.code);
+        if std::mem::replace(&mut self.health.announced.warning, warning) != warning {
+            self.cx.outbox.emit(GroupEvent::Warning);
+        }
+        self.hand_over_if_needed();
+    }
+
+    fn check_machine(&mut self) {
+        let (applied, has_work) = (self.machine.applied(), self.diagnosis().machine_has_work());
+        let symptoms = &mut self.health.symptoms;
+        let has_moved = std::mem::replace(&mut symptoms.applied, applied) != applied;
+        let since = symptoms.machine_stuck_since.filter(|_| !has_moved).unwrap_or(self.cx.now());
+        symptoms.machine_stuck_since = has_work.then_some(since);
+    }
+
+    fn check_commits(&mut self) {
+        let Some(quorum) = self.diagnosis().quorum() else { return };
+        let (consensus, symptoms) = (quorum.roster.consensus, &self.health.symptoms);
+        let commit_index = consensus.commit_index();
+        let is_stalled = consensus.leads()
+            && commit_index == symptoms.commit_index
+            && (commit_index < consensus.last_index()
+                || quorum.spare_voters(None).is_none()
+                || overload(self.cx, self.machine).is_some());
+        let stalled_since = is_stalled.then_some(symptoms.stalled_since.unwrap_or(self.cx.now()));
+        let symptoms = &mut self.health.symptoms;
+        (symptoms.commit_index, symptoms.stalled_since) = (commit_index, stalled_since);
+    }
+
+    fn log_leadership(&mut self) {
+        let Some(roster) = self.diagnosis().roster() else { return };
+        let (group, clock) = (self.cx.group_id(), self.cx.clock);
+        let Some(node) = roster.leader().map(|leader| leader.node_id) else {
+            // An election takes up to two election timeouts.
+            let led_at = self.health.symptoms.led_at;
+            let is_logged = self.health.announced.leaderless_since.is_some();
+            if clock.since(led_at) > clock.elections(2) && !is_logged {
+                tracing::warn!(group, "{}", self.diagnosis().describe_missing_leader(&roster));
+                self.health.announced.leaderless_since = Some(led_at);
+            }
+            return;
+        };
+        let announced = &mut self.health.announced;
+        let is_new = announced.leader.replace(node) != Some(node);
+        if let Some(since) = announced.leaderless_since.take() {
+            let seconds = clock.seconds(clock.since(since));
+            tracing::info!(group, node, "the group has a leader again, after {seconds:.1} s");
+        } else if is_new && node == self.cx.node_id() {
+            tracing::info!(group, node, "this node leads the group");
+        } else if is_new {
+            tracing::info!(group, node, "the group has a new leader");
+        }
+    }
+
+    /// Tells the listener of a new role, leader or term. Returns the leadership if one of the last
+    /// two has changed. Called after every step and drain.
+    pub fn announce_leadership(&mut self) -> Option<Leadership> {
+        let before = self.health.announced.leadership;
+        let actual = self.phase.consensus_mut().map(|raft| raft.settle(&mut self.cx.clock));
+        // A replica may have learned of a newer term just before it went out of service.
+        let term = actual.map_or(before.term, |actual| actual.term);
+        let now = match actual {
+            _ if self.diagnosis().is_out_of_service() => {
+                Leadership { role: Role::Stopped, term, leader: 0 }
+            }
+            Some(actual) => actual,
+            None => Leadership { role: Role::Forming, term, leader: 0 },
+        };
+        self.health.announced.leadership = now;
+        let has_new_leader = (now.leader, now.term) != (before.leader, before.term);
+        if has_new_leader {
+            let node_id = self.members.node_of(now.leader);
+            self.cx.outbox.emit(GroupEvent::Leader { node_id, term });
+        }
+        if now.role != before.role {
+            self.cx.outbox.emit(GroupEvent::Role { role: now.role, term });
+        }
+        has_new_leader.then_some(now)
+    }
+}

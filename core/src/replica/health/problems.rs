@@ -1,0 +1,426 @@
+//! What is wrong with a replica. The status, the metrics, `health` in every language and the errors
+//! of calls that time out all come from here.
+
+use super::diagnosis::Diagnosis;
+use super::links;
+use crate::log::Admission;
+use crate::replica::calls::{overload, WAIT_SAMPLES};
+use crate::replica::data::clock::Tick;
+use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::data::report::Ailment;
+use crate::replica::members::{Phase, Roster};
+use crate::types::error::{Code, Error};
+
+/// One thing that keeps a replica from serving.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Problem {
+    OutOfService,
+    Refused,
+    BackupUnavailable,
+    LostState,
+    SecondGroup,
+    RestoreDelayed,
+    LogFull,
+    DiskHangs,
+    LogBehind,
+    MachineStuck,
+    StateDiffers,
+    SnapshotDoesNotFit,
+    SnapshotsFail,
+    Stopping,
+    NotAdded,
+    Fetching,
+    Forming,
+    NoLeader,
+    Stalled,
+    Unheard,
+    Unlinked,
+    Restoring,
+    Opening,
+    Lags,
+    Returning,
+    ProposalsWait,
+}
+
+/// Lasting trouble of the replica itself, causes before their effects. The first one is the
+/// `warning` of its status.
+const WARNINGS: [Problem; 12] = [
+    Problem::Refused,
+    Problem::BackupUnavailable,
+    Problem::LostState,
+    Problem::SecondGroup,
+    Problem::RestoreDelayed,
+    Problem::LogFull,
+    Problem::DiskHangs,
+    Problem::LogBehind,
+    Problem::MachineStuck,
+    Problem::StateDiffers,
+    Problem::SnapshotDoesNotFit,
+    Problem::SnapshotsFail,
+];
+
+/// What a healthy replica goes through, and what other members cause.
+const NOT_READY: [Problem; 13] = [
+    Problem::Stopping,
+    Problem::NotAdded,
+    Problem::Fetching,
+    Problem::Forming,
+    Problem::NoLeader,
+    Problem::Stalled,
+    Problem::Unheard,
+    Problem::Unlinked,
+    Problem::Restoring,
+    Problem::Opening,
+    Problem::Lags,
+    Problem::Returning,
+    Problem::ProposalsWait,
+];
+
+/// The health of a replica, and that of its group as far as the replica knows it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Condition {
+    /// Sentences for people; none if the replica is healthy.
+    pub problems: Vec<String>,
+    pub can_stop: bool,
+    pub failures_tolerated: u64,
+    pub pending_change: String,
+}
+
+/// Changes when the [`Condition`] does in more than the numbers in its sentences. It costs no
+/// allocation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ConditionKey {
+    /// One bit for each problem.
+    problems: u32,
+    is_released: bool,
+    connections_lost: u64,
+    changes: usize,
+}
+
+impl ConditionKey {
+    pub fn has_problems(self) -> bool {
+        self.problems != 0
+    }
+}
+
+impl<C> Diagnosis<'_, C> {
+    pub fn condition(&self) -> Condition {
+        Condition {
+            problems: self.problems().map(|problem| self.describe(problem).message).collect(),
+            can_stop: self.can_stop(),
+            failures_tolerated: self.quorum().map_or(0, |quorum| quorum.failures_tolerated()),
+            pending_change: self
+                .reports()
+                .map(|all| self.changes.describe(&all))
+                .unwrap_or_default(),
+        }
+    }
+
+    pub fn condition_key(&self) -> ConditionKey {
+        let leader_report = self.roster().and_then(|roster| roster.leader_report());
+        ConditionKey {
+            problems: self.problems().fold(0, |bits, problem| bits | 1 << problem as u32),
+            is_released: leader_report.is_some_and(|report| report.can_stop),
+            connections_lost: self.members.peers().connections_lost(),
+            changes: self.changes.count(),
+        }
+    }
+
+    /// The first lasting problem of this replica.
+    pub(super) fn warning(&self) -> Option<Error> {
+        WARNINGS.into_iter().find(|problem| self.has(*problem)).map(|found| self.describe(found))
+    }
+
+    /// The first reason why this replica should not lead.
+    pub fn ailment(&self) -> Option<Ailment> {
+        let ailments = [
+            (self.machine.has_failed(), Ailment::MachineFailed),
+            (self.machine.loss().is_some(), Ailment::LostState),
+            (self.has(Problem::RestoreDelayed), Ailment::RestoreDelayed),
+            (self.is_restoring(), Ailment::Restoring),
+            (!self.machine.is_open(), Ailment::Opening),
+            (self.health.handover.is_stopping(), Ailment::Stopping),
+            (self.has(Problem::LogFull), Ailment::LogFull),
+            (self.has(Problem::DiskHangs), Ailment::DiskHangs),
+            (self.has(Problem::LogBehind), Ailment::LogBehind),
+            (self.has(Problem::MachineStuck), Ailment::MachineStuck),
+            (self.has(Problem::StateDiffers), Ailment::StateDiffers),
+            (self.roster().is_some_and(|roster| self.lags(&roster)), Ailment::Lags),
+            (self.has(Problem::SnapshotsFail), Ailment::SnapshotsFail),
+        ];
+        ailments.into_iter().find_map(|(has, ailment)| has.then_some(ailment))
+    }
+
+    /// What calls are waiting for, as text for people.
+    pub fn describe_delay(&self) -> String {
+        use Problem::{ProposalsWait, Returning, SnapshotsFail, StateDiffers, Unlinked};
+        let harmless = [StateDiffers, SnapshotsFail, Unlinked, Returning, ProposalsWait];
+        let causes = self.problems().filter(|problem| !harmless.contains(problem));
+        let causes: Vec<String> = causes.map(|problem| self.describe(problem).message).collect();
+        match self.roster().filter(|_| causes.is_empty()) {
+            Some(roster) => self.describe_wait(&roster),
+            None => causes.join("; "),
+        }
+    }
+
+    fn problems(&self) -> impl Iterator<Item = Problem> + '_ {
+        let all = [Problem::OutOfService].into_iter().chain(WARNINGS).chain(NOT_READY);
+        all.filter(|problem| self.has(*problem))
+    }
+
+    fn has(&self, problem: Problem) -> bool {
+        match (problem, self.phase) {
+            (Problem::OutOfService, _) => self.is_out_of_service(),
+            (_, Phase::Running(consensus)) => {
+                self.has_while_running(problem, &Roster::new(self.cx, consensus, self.members))
+            }
+            (Problem::Refused, Phase::Forming(forming)) => forming.refusal().is_some(),
+            (Problem::NotAdded, Phase::Waiting)
+            | (Problem::BackupUnavailable, Phase::Fetching(Some(_)))
+            | (Problem::Fetching, Phase::Fetching(None))
+            | (Problem::Forming, Phase::Forming(_)) => true,
+            _ => false,
+        }
+    }
+
+    #[inline]
+    fn has_while_running(&self, problem: Problem, roster: &Roster<'_>) -> bool {
+        let machine = self.machine;
+        let refuses = || self.log_refuses_since().is_some();
+        let is_full = || self.cx.outbox.space().of_refused == Admission::Full && refuses();
+        let hangs = || self.disk_hangs_since().is_some();
+        let is_stuck = || self.machine_stuck_since().is_some();
+        match problem {
+            Problem::SecondGroup => self.health.rivals.warning(self.cx.now()).is_some(),
+            // Entries also wait for a disk that is full, which needs another repair.
+            Problem::LogFull => is_full(),
+            Problem::DiskHangs => hangs() && !is_full(),
+            Problem::LogBehind => refuses() && !is_full() && !hangs(),
+            // The failure explains the rest.
+            _ if machine.has_failed() => false,
+            Problem::LostState => machine.loss().is_some(),
+            Problem::RestoreDelayed => machine.restore_delay().is_some(),
+            Problem::MachineStuck => {
+                is_stuck() && machine.loss().is_none() && machine.restore_delay().is_none()
+            }
+            Problem::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
+            Problem::SnapshotDoesNotFit => self.snapshots.refusal(machine.applied()).is_some(),
+            Problem::SnapshotsFail => self.snapshots.warning().is_some(),
+            Problem::Stopping => self.health.handover.is_stopping(),
+            Problem::NoLeader => !roster.hears_leader(),
+            Problem::Stalled if roster.leads() => self.is_stalled(roster),
+            Problem::Stalled => roster.leader_report().is_some_and(|report| report.is_stalled),
+            Problem::Unheard => roster.leader_report().is_some_and(|report| report.is_unheard),
+            Problem::Unlinked => links::are_missing(roster),
+            Problem::Restoring => self.is_restoring() && !is_stuck(),
+            Problem::Opening => !machine.is_open() && !is_stuck(),
+            Problem::Lags => machine.has_state() && self.lags(roster) && !is_stuck(),
+            Problem::ProposalsWait => {
+                self.calls.have_waited_for_long()
+                    && roster.hears_leader()
+                    && !self.has(Problem::Stalled)
+            }
+            // The member that this node was before its directory was emptied is still listed.
+            Problem::Returning => {
+                roster.membership().of_node(self.cx.node_id()).any(|m| m.raft_id < roster.own_id)
+            }
+            Problem::OutOfService
+            | Problem::Refused
+            | Problem::BackupUnavailable
+            | Problem::NotAdded
+            | Problem::Fetching
+            | Problem::Forming => false,
+        }
+    }
+
+    fn is_restoring(&self) -> bool {
+        self.machine.is_restoring() || self.snapshots.first().is_some()
+    }
+
+    /// Only for a problem that the replica has.
+    fn describe(&self, problem: Problem) -> Error {
+        let forming = |message: String| Some(Error::rejected(Code::Forming, message));
+        let described = match (problem, self.phase) {
+            (Problem::OutOfService, _) => self.check_in_service().err(),
+            (Problem::Refused, Phase::Forming(state)) => state.refusal().cloned(),
+            (_, Phase::Forming(state)) => forming(state.describe(self.cx, self.members)),
+            (_, Phase::Waiting) => forming(self.describe_waiting()),
+            (_, Phase::Fetching(Some(error))) => Some(error.clone()),
+            (_, Phase::Fetching(None)) => {
+                forming("this node is copying the backup that `restore_from` names".to_string())
+            }
+            _ => self.roster().and_then(|roster| self.describe_while_running(problem, &roster)),
+        };
+        described.unwrap_or_else(|| Error::rejected(Code::Internal, format!("{problem:?}")))
+    }
+
+    fn describe_while_running(&self, problem: Problem, roster: &Roster<'_>) -> Option<Error> {
+        let said = |code, message: &str| Some(Error::rejected(code, message));
+        let (cx, machine) = (self.cx, self.machine);
+        match problem {
+            Problem::LostState => machine.loss().cloned(),
+            Problem::SecondGroup => self.health.rivals.warning(cx.now()).cloned(),
+            Problem::RestoreDelayed => machine.restore_delay().cloned(),
+            Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.refusal(),
+            Problem::DiskHangs => {
+                let seconds = self.seconds_since(self.disk_hangs_since()?);
+                let message = format!("the disk of this node has not answered for {seconds:.1} s");
+                said(Code::Timeout, &message)
+            }
+            Problem::MachineStuck => said(Code::Busy, &self.describe_stuck_machine()?),
+            Problem::StateDiffers => machine.comparisons().warning(roster.own_id),
+            Problem::SnapshotDoesNotFit => self.snapshots.refusal(machine.applied()).cloned(),
+            Problem::SnapshotsFail => self.snapshots.warning().cloned(),
+            Problem::Stopping => said(Code::Stopped, "the group is stopping on this node"),
+            Problem::NoLeader => said(Code::NoLeader, &self.describe_missing_leader(roster)),
+            Problem::Stalled => said(Code::Busy, &self.describe_stall(roster)),
+            Problem::Unheard => {
+                let cause =
+                    roster.leader().map(|to| roster.peers().describe_dial_failure(to.node_id));
+                let message = "the messages of this node do not reach the leader";
+                said(Code::Unreachable, &format!("{message}{}", cause.unwrap_or_default()))
+            }
+            Problem::Unlinked => {
+                let address = &cx.options.node.advertised_address;
+                said(Code::Unreachable, &links::describe_missing(roster, address))
+            }
+            Problem::Restoring => {
+                said(Code::Busy, "the state machine of this node is being restored from a snapshot")
+            }
+            Problem::Opening => said(Code::Busy, "the state machine of this node is still opening"),
+            Problem::Lags => said(Code::Busy, &self.describe_lag(roster)),
+            Problem::ProposalsWait => {
+                let seconds = cx.clock.seconds(cx.clock.elections(WAIT_SAMPLES as u64));
+                let cause = self.describe_wait(roster);
+                let message =
+                    format!("proposals have waited for more than {seconds:.1} s: {cause}");
+                said(Code::Busy, &message)
+            }
+            Problem::Returning => said(
+                Code::MembershipBusy,
+                "this node was emptied, and has not taken the place of its earlier member yet",
+            ),
+            _ => None,
+        }
+    }
+
+    fn seconds_since(&self, then: Tick) -> f64 {
+        self.cx.clock.seconds(self.cx.clock.since(then))
+    }
+
+    fn describe_waiting(&self) -> String {
+        let why = if self.cx.meta.is_tombstone() {
+            ": the group was forgotten here (`raftctl forget-group`), so `initial_members` and \
+             `restore_from` are ignored. If no member has the group any more, only new data \
+             directories can restore it: back up the other groups first"
+        } else if self.cx.options.group.initial_members.is_empty() {
+            ""
+        } else {
+            ": `initial_members` does not name it"
+        };
+        format!("this node waits to be added to the group by its leader{why}")
+    }
+
+    fn describe_stuck_machine(&self) -> Option<String> {
+        let what = match () {
+            () if self.is_restoring() => "has been restoring a snapshot",
+            () if self.machine.is_open() => "has applied nothing",
+            () => "has been opening",
+        };
+        let seconds = self.seconds_since(self.machine_stuck_since()?);
+        Some(format!("the state machine of this node {what} for {seconds:.1} s"))
+    }
+
+    /// What calls are waiting for, if it is no problem of its own yet.
+    fn describe_wait(&self, roster: &Roster<'_>) -> String {
+        match roster.leader() {
+            _ if self.machine.applied() < roster.known_commit_index() => self.describe_lag(roster),
+            _ if roster.consensus.transferee().is_some() => {
+                "leadership is being transferred".to_string()
+            }
+            Some(leader) if !roster.leads() => {
+                format!("node {} leads the group, and has not answered yet", leader.node_id)
+            }
+            _ => self.describe_stall(roster),
+        }
+    }
+
+    fn describe_lag(&self, roster: &Roster<'_>) -> String {
+        let (applied, committed) = (self.machine.applied(), roster.known_commit_index());
+        match roster.own_member() {
+            _ if applied < committed => format!(
+                "this node is behind: it has applied the log up to index {applied} of {committed}"
+            ),
+            None => "this node was added, and waits for the state of the group".to_string(),
+            Some(_) => "the leader is new, and has committed nothing yet".to_string(),
+        }
+    }
+
+    pub(super) fn describe_missing_leader(&self, roster: &Roster<'_>) -> String {
+        // Only a replica that asks for votes expects to hear from every voter.
+        let is_asking = roster.consensus.is_voter() && roster.consensus.leader() == 0;
+        let is_missed = |member: &&Member| {
+            let is_expected = is_asking
+                || Some(member.node_id) == self.health.announced.leader
+                || roster.peers().dial_failure(member.node_id).is_some();
+            member.role() != ConfiguredRole::Learner
+                && !roster.answers(member.raft_id)
+                && is_expected
+        };
+        let missed = roster.membership().members.iter().filter(is_missed);
+        let mut causes: Vec<String> =
+            missed.map(|member| roster.describe_silence(member)).collect();
+        causes.extend(self.describe_move(roster));
+        if self.cx.meta.is_contested {
+            causes.push("the group has run twice, and the other formation may still serve".into());
+        }
+        match causes.is_empty() {
+            true => "the group has no leader that this node knows".to_string(),
+            false => format!("the group has no leader: {}", causes.join("; ")),
+        }
+    }
+
+    /// Why no member may find this node: it is not where the membership says.
+    fn describe_move(&self, roster: &Roster<'_>) -> Option<String> {
+        let (listed, actual) =
+            (&roster.own_member()?.address, &self.cx.options.node.advertised_address);
+        let is_alone =
+            roster.membership().raft_ids().all(|id| id == roster.own_id || !roster.answers(id));
+        (is_alone && listed != actual && !actual.is_empty()).then(|| {
+            format!(
+                "this node has moved from {listed} to {actual}: give it the present addresses of \
+                 the others in `initial_members`"
+            )
+        })
+    }
+
+    /// Why nothing is committed.
+    fn describe_stall(&self, roster: &Roster<'_>) -> String {
+        let consensus = roster.consensus;
+        let Some(quorum) = self.quorum().filter(|_| roster.leads()) else {
+            let node = self.members.node_of(consensus.leader()).unwrap_or(0);
+            return format!(
+                "node {node} leads the group, but commits no proposals: its health says why"
+            );
+        };
+        let next = consensus.commit_index() + 1;
+        let cause = |&Member { raft_id, node_id, .. }: &Member| {
+            let lacks_next =
+                next <= consensus.last_index() && consensus.matched(raft_id) < Some(next);
+            let problem = self.problem_of(raft_id);
+            let problem = problem.filter(|_| lacks_next || !quorum.stores_entries(raft_id));
+            let problem = problem.or(lacks_next.then(|| format!("has not stored entry {next}")));
+            Some(format!("node {node_id} {}", problem?))
+        };
+        let members = roster.membership().members.iter();
+        let voters =
+            members.filter(|member| member.role() == ConfiguredRole::Voter || member.outgoing);
+        let mut causes: Vec<String> = voters.filter_map(cause).collect();
+        causes.extend(overload(self.cx, self.machine).map(|overload| overload.message));
+        if causes.is_empty() {
+            return "this node leads the group, and a majority has not answered yet".to_string();
+        }
+        let effect = if self.is_stalled(roster) { "commits nothing: " } else { "" };
+        format!("this node leads the group, but {effect}{}", causes.join("; "))
+    }
+}

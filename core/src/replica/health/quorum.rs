@@ -1,0 +1,87 @@
+//! How many voters help a leader to commit, and how many of them the group can lose.
+
+use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::data::report::Ailment;
+use crate::replica::members::{Reports, Roster};
+use crate::types::ids::RaftId;
+
+pub struct Quorum<'a> {
+    pub roster: Roster<'a>,
+    /// This replica's log takes entries, and its disk answers.
+    pub is_own_log_usable: bool,
+}
+
+impl Quorum<'_> {
+    /// Whether a member helps to commit. One that answers may still have a disk that is full or
+    /// hangs, or wait for a snapshot.
+    pub fn stores_entries(&self, member: RaftId) -> bool {
+        let (roster, peers) = (&self.roster, self.roster.peers());
+        let takes_entries = match member == roster.own_id {
+            true => self.is_own_log_usable,
+            false => peers.get(member).is_some_and(|peer| {
+                !peer.is_disconnected && !peer.reported.refuses_entries && !peer.reported.is_out
+            }),
+        };
+        let keeps_up =
+            roster.consensus.matched(member) >= Some(peers.sampled_commit_index().max(1));
+        roster.answers(member) && takes_entries && keeps_up
+    }
+
+    /// How many voters other than `without` store entries, beyond the majority that is needed.
+    /// `None` if they are no majority.
+    pub fn spare_voters(&self, without: Option<RaftId>) -> Option<u64> {
+        let membership = self.roster.membership();
+        let spare_among = |votes: fn(&Member) -> bool| {
+            let voters = membership.members.iter().filter(|member| votes(member));
+            let stores = |voter: &&Member| {
+                Some(voter.raft_id) != without && self.stores_entries(voter.raft_id)
+            };
+            voters.clone().filter(stores).count().checked_sub(voters.count() / 2 + 1)
+        };
+        let mut spare = spare_among(|member| member.role() == ConfiguredRole::Voter)?;
+        if membership.is_joint() {
+            spare = spare.min(spare_among(|member| member.outgoing)?);
+        }
+        Some(spare as u64)
+    }
+
+    /// How many more voters may fail before the group stops committing. 0 if there is no leader.
+    pub fn failures_tolerated(&self) -> u64 {
+        match self.roster.leads() {
+            true => self.failures_with_election(self.spare_voters(None).unwrap_or(0)),
+            false => self.roster.leader_report().map_or(0, |report| report.failures_tolerated),
+        }
+    }
+
+    /// Whether the other voters are a majority that stores entries, and one of them can lead and be
+    /// elected. For that, it and its electors must be linked.
+    pub fn survives_without(&self, reports: &Reports<'_>, member: RaftId) -> bool {
+        let membership = reports.membership();
+        let remains = |voter| voter != member && self.stores_entries(voter);
+        let can_lead = |candidate| {
+            remains(candidate)
+                && reports.ailment_of(candidate).is_none_or(Ailment::is_mild)
+                && membership
+                    .is_majority(|voter| remains(voter) && self.are_linked(voter, candidate))
+        };
+        !membership.is_voter(member)
+            || self.spare_voters(Some(member)).is_some()
+                && membership.voters().any(|voter| can_lead(voter.raft_id))
+    }
+
+    /// What this leader knows to be wrong with a member, as the words that follow "node 3".
+    pub fn problem_of(&self, reports: &Reports<'_>, member: RaftId) -> Option<String> {
+        let (node_id, peers) = (reports.membership().get(member)?.node_id, reports.peers());
+        if !reports.answers(member) || peers.get(member).is_some_and(|peer| peer.is_disconnected) {
+            return Some(format!("does not answer{}", peers.describe_dial_failure(node_id)));
+        }
+        let refuses = || reports.report_of(member).is_some_and(|report| report.refuses_entries);
+        let words = match reports.ailment_of(member) {
+            Some(ailment) => ailment.words(),
+            None if refuses() => "takes no entries",
+            None if !self.stores_entries(member) => Ailment::Lags.words(),
+            None => return None,
+        };
+        Some(words.to_string())
+    }
+}

@@ -1,0 +1,68 @@
+//! The status of a replica and of its members, as programs see it.
+
+use super::diagnosis::Diagnosis;
+use crate::types::status::{GroupStatus, Member};
+
+impl<C> Diagnosis<'_, C> {
+    pub fn status(&self) -> GroupStatus {
+        let (membership, leadership) =
+            (self.members.membership(), self.health.announced.leadership);
+        let (pending_proposals, pending_bytes) = self.calls.pending();
+        let mut status = GroupStatus {
+            group_id: self.cx.group_id(),
+            raft_id: self.cx.raft_id(),
+            formation: self.cx.meta.formation,
+            role: leadership.role,
+            term: leadership.term,
+            applied_index: self.machine.applied(),
+            snapshot_index: self.snapshots.last_index(),
+            pending_proposals,
+            pending_bytes,
+            compared_index: self.machine.comparisons().equal_index(),
+            machine_version: membership.machine_version(),
+            feature_level: membership.feature_level.into(),
+            failure: self.failure(),
+            warning: self.warning(),
+            ..GroupStatus::default()
+        };
+        if let Some(roster) = self.roster() {
+            status.leader = roster.leader();
+            status.first_index = roster.consensus.log().compacted_index() + 1;
+            status.last_index = roster.consensus.last_index();
+            status.commit_index = roster.consensus.commit_index();
+        }
+        status
+    }
+
+    /// Fills in whether each member's state differs. A leader also fills in how far each is, and
+    /// what is wrong with it; on other replicas those fields are cleared.
+    pub fn fill_in_progress(&self, members: &mut [Member]) {
+        let leading = self.phase.leads().then(|| self.reports().zip(self.quorum())).flatten();
+        for member in members {
+            let id = member.raft_id;
+            member.different_at_index = self.machine.comparisons().different_at(id);
+            let Some((reports, quorum)) = &leading else {
+                (member.match_index, member.applied_index, member.last_contact_ms) = (0, 0, 0);
+                (member.feature_level, member.problem) = (0, String::new());
+                continue;
+            };
+            let (report, clock) = (reports.last_report_of(id), reports.clock);
+            (member.applied_index, member.feature_level) =
+                (report.applied_index, report.feature_level.into());
+            let problem = quorum.problem_of(reports, id).or_else(|| quorum.link_problem_of(id));
+            member.problem = problem.unwrap_or_default();
+            (member.match_index, member.last_contact_ms) = match id == reports.own_id {
+                true => (reports.consensus.last_index(), 0),
+                false => (
+                    reports.consensus.matched(id).unwrap_or(0),
+                    clock.milliseconds(clock.since(reports.peers().heard_at(id))),
+                ),
+            };
+        }
+    }
+
+    /// Whether a transfer that this replica has begun by itself is under way.
+    pub fn is_handing_over(&self) -> bool {
+        self.roster().is_some_and(|roster| self.health.handover.is_under_way(&roster))
+    }
+}

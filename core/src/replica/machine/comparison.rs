@@ -1,0 +1,339 @@
+//! Compares the states of the members, if the program asks for that.
+//!
+//! 1. The leader appends an entry. Its index is where the states are compared.
+//! 2. Each member hashes its state at that index, and sends the hash to all others.
+//! 3. Each member compares the hashes, and asks for those that are missing. So the comparison
+//!    survives a change of the leader.
+
+use std::collections::BTreeMap;
+
+use crate::replica::context::Context;
+use crate::replica::data::effect::MachineWork;
+use crate::replica::data::event::StateHash;
+use crate::replica::members::{Members, Reports};
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, RaftId};
+use crate::types::message::PeerMessage;
+
+/// Of how many comparisons the hashes are kept: members may be a little apart.
+const KEPT_MAX: usize = 4;
+/// A member whose state machine cannot be compared never tells its hash. So each attempt to get a missing hash waits twice as long
+/// as the one before, up to this many intervals.
+const RETRY_INTERVALS_MAX: u64 = 64;
+
+#[derive(Debug, Default)]
+pub struct Comparisons {
+    /// The leader begins no comparison before this tick.
+    not_before: u64,
+    /// The last entry of a comparison.
+    last_index: Index,
+    /// Entries up to here were in the log when this replica started. They are applied again, and compared no more.
+    replayed: Index,
+    /// The machine hashes its state at this index, since this tick.
+    hashing: Option<(Index, u64)>,
+    hashes: BTreeMap<Index, BTreeMap<RaftId, StateHash>>,
+    /// How often the leader has repeated the comparison only because a hash was missing.
+    repetitions: u32,
+    /// When to ask for the hashes that have not come.
+    ask_at: Option<u64>,
+    /// How often this replica has asked for those of the last comparison.
+    requests: u32,
+    /// What the last comparison has said about each member.
+    verdicts: BTreeMap<RaftId, Verdict>,
+    /// Where all members had the same state last.
+    equal_index: Index,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Verdict {
+    index: Index,
+    /// Its state was another one than that of most members.
+    differs: bool,
+}
+
+impl Comparisons {
+    /// The log ends at `last_index`.
+    pub fn start(&mut self, last_index: Index) {
+        self.replayed = last_index;
+    }
+
+    pub fn equal_index(&self) -> Index {
+        self.equal_index
+    }
+
+    /// The index at which a member was found to have another state; 0 if it was not.
+    pub fn different_at(&self, member: RaftId) -> Index {
+        self.verdicts
+            .get(&member)
+            .filter(|verdict| verdict.differs)
+            .map_or(0, |verdict| verdict.index)
+    }
+
+    /// Whether the state of a member differs, and that of some other member does not.
+    pub fn is_outvoted(&self, member: RaftId) -> bool {
+        let index = self.different_at(member);
+        index > 0
+            && self.verdicts.values().any(|verdict| verdict.index >= index && !verdict.differs)
+    }
+
+    pub fn has_found_difference(&self) -> bool {
+        self.verdicts.values().any(|verdict| verdict.differs)
+    }
+
+    /// The warning of the replica `own`, if its state differs.
+    pub fn warning(&self, own: RaftId) -> Option<Error> {
+        let index = Some(self.different_at(own)).filter(|index| *index > 0)?;
+        let message = format!(
+            "at index {index}, the state machine of this node had another state than those of \
+             other members; its `apply` may depend on more than the entries"
+        );
+        Some(Error::rejected(Code::Corrupted, message))
+    }
+
+    /// Whether the interval between two comparisons is over.
+    pub fn may_begin<C>(&self, cx: &Context<C>) -> bool {
+        interval_ticks(cx).is_some() && cx.now() >= self.not_before
+    }
+
+    /// Decides whether this leader appends the entry for a comparison now. `last_user_index` is the
+    /// last entry that its state machine was given.
+    pub fn begin<C>(
+        &mut self,
+        cx: &Context<C>,
+        reports: &Reports<'_>,
+        last_user_index: Index,
+    ) -> bool {
+        let Some(interval) = interval_ticks(cx).filter(|_| self.hashing.is_none()) else {
+            return false;
+        };
+        // After a start nothing is known, although there may be no further write.
+        let is_first = self.last_index == 0 && reports.own.applied_index > 0;
+        let has_news = is_first || last_user_index > self.last_index;
+        if !has_news && !self.repeats(reports, interval) {
+            return false;
+        }
+        self.repetitions = if has_news { 0 } else { self.repetitions + 1 };
+        // If the entry is lost, the next one follows after the interval.
+        self.not_before = cx.now() + interval;
+        true
+    }
+
+    /// Whether to compare again although nothing was written. A member that lagged, or whose
+    /// message was lost, has not sent its hash. One that has restarted no longer knows that its
+    /// state differs.
+    fn repeats(&mut self, reports: &Reports<'_>, interval: u64) -> bool {
+        let has_forgotten = |id| {
+            self.different_at(id) > 0
+                && reports.report_of(id).is_some_and(|report| report.ailment.is_none())
+        };
+        let is_settled = |id| self.has_told(id, self.last_index) && !has_forgotten(id);
+        if self.last_index == 0 || reports.membership().raft_ids().all(is_settled) {
+            return false;
+        }
+        if !reports.membership().raft_ids().all(|id| reports.is_in_step(id)) {
+            // When it is back, it may answer.
+            self.repetitions = 0;
+            return false;
+        }
+        reports.clock.now() >= self.not_before + retry_ticks(interval, self.repetitions) - interval
+    }
+
+    /// The state machine was handed all entries up to `index`, which asks for a comparison.
+    pub(super) fn on_submitted<C>(&mut self, cx: &mut Context<C>, index: Index) {
+        let Some(interval) = interval_ticks(cx) else { return };
+        self.last_index = index;
+        self.not_before = self.not_before.max(cx.now() + interval);
+        if index > self.replayed && self.hashing.is_none() {
+            self.hashing = Some((index, cx.now()));
+            cx.outbox.submit(MachineWork::HashState { index });
+        }
+    }
+
+    pub fn on_hashed<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        members: &Members,
+        hash: Result<StateHash>,
+    ) {
+        let Some((index, since)) = self.hashing.take() else { return };
+        // A state machine in memory stands still meanwhile, for at most a tenth of the time.
+        self.not_before = self.not_before.max(cx.now() + 9 * cx.clock.since(since));
+        let hash = match hash {
+            Ok(hash) => hash,
+            Err(error) => {
+                return tracing::warn!(
+                    group = cx.group_id(),
+                    index,
+                    "the state was not compared: {error}"
+                );
+            }
+        };
+        self.on_hash(cx, members, cx.raft_id(), index, hash);
+        members
+            .membership()
+            .raft_ids()
+            .for_each(|to| self.send_hash(cx, members, to, index, false));
+        self.ask_at = Some(cx.now() + interval_ticks(cx).unwrap_or(0).div_ceil(2));
+        self.requests = 0;
+    }
+
+    /// Sends another member the hash of this replica's state at `index`, if that is known.
+    pub fn send_hash<C>(
+        &self,
+        cx: &mut Context<C>,
+        members: &Members,
+        to: RaftId,
+        index: Index,
+        answer_wanted: bool,
+    ) {
+        let own = self.hashes.get(&index).and_then(|hashes| hashes.get(&cx.raft_id()));
+        if let Some(&hash) = own.filter(|_| to != cx.raft_id()) {
+            members.send(cx, to, PeerMessage::StateHash { index, hash, answer_wanted });
+        }
+    }
+
+    /// Asks for missing hashes, since messages may be lost and a quiet group makes no other
+    /// comparison. Called at every tick.
+    pub fn ask_for_hashes<C>(&mut self, cx: &mut Context<C>, members: &Members) {
+        if self.ask_at.take_if(|at| *at <= cx.now()).is_none() {
+            return;
+        }
+        let wait_ticks = retry_ticks(interval_ticks(cx).unwrap_or(0), self.requests);
+        for member in members.membership().raft_ids() {
+            if !self.has_told(member, self.last_index) {
+                self.send_hash(cx, members, member, self.last_index, true);
+                self.ask_at = Some(cx.now() + wait_ticks);
+            }
+        }
+        self.requests += 1;
+    }
+
+    pub fn on_hash<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        members: &Members,
+        from: RaftId,
+        index: Index,
+        hash: StateHash,
+    ) {
+        if interval_ticks(cx).is_none() {
+            return;
+        }
+        self.note(from, index, hash);
+        let raft_ids: Vec<RaftId> = members.membership().raft_ids().collect();
+        for index in self.hashes.keys().copied().collect::<Vec<Index>>() {
+            for node_id in
+                self.compare(index, &raft_ids).into_iter().filter_map(|id| members.node_of(id))
+            {
+                let (group, message) =
+                    (cx.group_id(), "the state machines of the members have different states");
+                tracing::error!(group, index, node = node_id, "{message}");
+                cx.outbox.emit(GroupEvent::StateDiffers { node_id, index });
+            }
+        }
+    }
+
+    fn has_told(&self, member: RaftId, index: Index) -> bool {
+        self.hashes.get(&index).is_some_and(|hashes| hashes.contains_key(&member))
+    }
+
+    fn note(&mut self, member: RaftId, index: Index, hash: StateHash) {
+        self.hashes.entry(index).or_default().insert(member, hash);
+        while self.hashes.len() > KEPT_MAX {
+            self.hashes.pop_first();
+        }
+    }
+
+    /// Compares what is known for an index. Returns the members whose state is another one, which was not known before.
+    fn compare(&mut self, index: Index, members: &[RaftId]) -> Vec<RaftId> {
+        let is_last = self.hashes.last_key_value().is_some_and(|(last, _)| *last == index);
+        let Some(hashes) = self.hashes.get(&index) else { return Vec::new() };
+        let told: Vec<(RaftId, StateHash)> = members
+            .iter()
+            .filter_map(|member| hashes.get(member).map(|hash| (*member, *hash)))
+            .collect();
+        let count = |hash: &StateHash| told.iter().filter(|(_, other)| other == hash).count();
+        let usual = told.iter().map(|(_, hash)| *hash).find(|hash| 2 * count(hash) > members.len());
+        let is_complete = told.len() == members.len();
+        if usual.is_some_and(|usual| count(&usual) == members.len()) {
+            self.equal_index = self.equal_index.max(index);
+        }
+        let are_equal = told.windows(2).all(|pair| pair[0].1 == pair[1].1);
+        if usual.is_none() && (are_equal || is_last && !is_complete) {
+            // Nobody knows who is right before the others have told theirs.
+            return Vec::new();
+        }
+        self.verdicts.retain(|member, _| members.contains(member));
+        let mut found = Vec::new();
+        for (member, hash) in told {
+            let known = self.verdicts.get(&member).copied().unwrap_or_default();
+            // Without a majority, each of them may be the one that is wrong.
+            let differs = usual != Some(hash);
+            if known.index <= index {
+                self.verdicts.insert(member, Verdict { index, differs });
+                if differs && !known.differs {
+                    found.push(member);
+                }
+            }
+        }
+        found
+    }
+}
+
+/// How long to wait for a missing hash, after this many attempts.
+fn retry_ticks(interval: u64, attempts: u32) -> u64 {
+    interval * 2_u64.saturating_pow(attempts).min(RETRY_INTERVALS_MAX)
+}
+
+/// `None` if the program asks for no comparisons.
+fn interval_ticks<C>(cx: &Context<C>) -> Option<u64> {
+    let interval_ms = cx.options.group.state_comparison_interval_ms;
+    (interval_ms > 0).then(|| cx.clock.ticks(interval_ms))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn told(hashes: &[(Index, RaftId, u8)], members: &[RaftId]) -> (Comparisons, Vec<RaftId>) {
+        let (mut comparisons, mut found) = (Comparisons::default(), Vec::new());
+        for (index, member, hash) in hashes {
+            comparisons.note(*member, *index, [*hash; 32]);
+            let indexes: Vec<Index> = comparisons.hashes.keys().copied().collect();
+            indexes.iter().for_each(|index| found.extend(comparisons.compare(*index, members)));
+        }
+        (comparisons, found)
+    }
+
+    #[test]
+    fn the_member_whose_state_differs_from_that_of_most_is_named_once() {
+        let (comparisons, found) =
+            told(&[(5, 1, 7), (5, 2, 8), (5, 3, 7), (9, 2, 8), (9, 1, 7), (9, 3, 7)], &[1, 2, 3]);
+        assert_eq!(found, [2]);
+        assert_eq!(comparisons.different_at(2), 9);
+        assert_eq!(comparisons.equal_index(), 0);
+    }
+
+    #[test]
+    fn without_a_majority_all_are_named_once_nobody_else_can_be_waited_for() {
+        assert_eq!(told(&[(5, 1, 7), (5, 2, 8)], &[1, 2]).1, [1, 2]);
+        assert_eq!(told(&[(5, 1, 7), (5, 2, 8)], &[1, 2, 3]).1, []);
+        assert_eq!(told(&[(5, 1, 7), (5, 2, 8), (9, 1, 7)], &[1, 2, 3]).1, [1, 2]);
+    }
+
+    #[test]
+    fn a_member_that_differs_is_not_forgotten_because_only_it_has_told_its_hash() {
+        let (comparisons, found) =
+            told(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 3, 8), (13, 1, 7)], &[1, 2, 3]);
+        assert_eq!((found, comparisons.different_at(3)), (vec![3], 5));
+    }
+
+    #[test]
+    fn a_member_that_got_its_state_again_is_named_no_more() {
+        let (comparisons, _) =
+            told(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 1, 6), (9, 2, 6), (9, 3, 6)], &[1, 2, 3]);
+        assert_eq!(comparisons.different_at(3), 0);
+        assert_eq!(comparisons.equal_index(), 9);
+    }
+}

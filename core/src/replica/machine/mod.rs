@@ -1,0 +1,307 @@
+//! The program's state machine, as the replica sees it: whether it works, which entries it has, and
+//! how it gets a state that it lacks.
+//!
+//! Two enums describe it, [`Status`] and [`Restore`], because a snapshot may arrive while the state
+//! machine opens, or after it has failed.
+
+mod comparison;
+mod queue;
+pub mod released_log;
+mod restore;
+mod search;
+pub mod skipping;
+mod state;
+
+use bytes::Bytes;
+use raft::eraftpb::Entry;
+
+pub use self::comparison::Comparisons;
+use self::queue::ApplyQueue;
+pub use self::queue::Batch;
+use self::restore::Restore;
+use self::search::StateSearch;
+pub use self::state::Opened;
+use super::consensus::Consensus;
+use super::context::Context;
+use super::data::effect::MachineWork;
+use super::data::entry::asks_for_comparison;
+use super::data::membership::Membership;
+use super::outbox::{Outbox, Ticket};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, Uuid};
+
+/// A batch for the state machine ends before it exceeds one of these, but has at least one entry.
+const BATCH_BYTES_MAX: u64 = 1 << 20;
+const BATCH_ENTRIES_MAX: u64 = 4_096;
+
+#[derive(Default)]
+pub struct Machine {
+    status: Status,
+    restore: Restore,
+    /// Why the snapshot that the state machine is being restored from cannot be read at the moment.
+    restore_delay: Option<Error>,
+    /// The record of the last restore.
+    restored_with: Ticket,
+    search: StateSearch,
+    queue: ApplyQueue,
+    /// The state machine gets no entry until this record of the meta is durable.
+    gated_by: Ticket,
+    /// Its own state is durable up to here.
+    synced_index: Index,
+    comparisons: Comparisons,
+}
+
+enum Status {
+    /// It has not reported its applied index yet. On disk, that cannot be above `index_max`.
+    Opening {
+        index_max: Index,
+    },
+    Open,
+    /// It gets nothing more, but the replica still votes and acknowledges. With `is_given_up`, the
+    /// log may be compacted without a snapshot: see `released_log.rs`.
+    Failed {
+        error: Error,
+        is_given_up: bool,
+    },
+}
+
+impl Default for Status {
+    fn default() -> Status {
+        Status::Opening { index_max: 0 }
+    }
+}
+
+impl Status {
+    /// Makes every transition.
+    fn enter(&mut self, next: Status) {
+        use Status::*;
+        let is_legal = matches!((&*self, &next), (Opening { .. }, _) | (_, Failed { .. }));
+        debug_assert!(is_legal, "a state machine opens once, and its failure is final");
+        *self = next;
+    }
+}
+
+impl Machine {
+    /// The replica starts from a log that is committed up to `commit` and ends at `last_index`.
+    /// `interrupted` is a snapshot that was being restored when the node stopped.
+    pub fn resume<C>(
+        &mut self,
+        cx: &Context<C>,
+        (commit, last_index): (Index, Index),
+        interrupted: Option<(Uuid, Index)>,
+    ) {
+        // A state machine that the log has never seen was given no entries. At most it was
+        // restored, and that is repeated.
+        let restored_to = interrupted.map_or(0, |(_, index)| index);
+        let index_max = if cx.meta.expects_empty_machine { restored_to } else { last_index };
+        self.status.enter(Status::Opening { index_max });
+        self.queue = ApplyQueue::new(0, commit);
+        self.comparisons.start(last_index);
+        if let Some((snapshot, index)) = interrupted {
+            self.restore.enter(Restore::Interrupted { snapshot, index });
+        }
+    }
+
+    /// The group has just formed without a backup, and its log begins after `index`. The state
+    /// machine may be open already, and lacks nothing.
+    pub fn begin_group(&mut self, index: Index) {
+        self.queue = ApplyQueue::new(index, index);
+        self.on_synced(index);
+    }
+
+    pub fn is_open(&self) -> bool {
+        matches!(self.status, Status::Open)
+    }
+
+    pub fn failure(&self) -> Option<&Error> {
+        match &self.status {
+            Status::Failed { error, .. } => Some(error),
+            _ => None,
+        }
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.failure().is_some()
+    }
+
+    /// Whether it is open, and has the state that the entries handed to it lead to.
+    pub fn has_state(&self) -> bool {
+        self.is_open() && !self.restore.is_pending()
+    }
+
+    /// The state machine has applied everything up to here.
+    pub fn applied(&self) -> Index {
+        self.queue.applied()
+    }
+
+    /// Everything up to here was handed to it.
+    pub fn submitted(&self) -> Index {
+        self.queue.submitted()
+    }
+
+    /// raft-rs has handed out all committed entries up to here.
+    pub fn applying(&self) -> Index {
+        self.queue.applying()
+    }
+
+    /// The last entry that it was given. Later ones up to `submitted` are the library's own.
+    pub fn last_user_index(&self) -> Index {
+        self.queue.last_user_index()
+    }
+
+    pub fn unapplied_bytes(&self) -> u64 {
+        self.queue.unapplied_bytes()
+    }
+
+    pub fn synced_index(&self) -> Index {
+        self.synced_index
+    }
+
+    pub fn comparisons(&self) -> &Comparisons {
+        &self.comparisons
+    }
+
+    pub fn comparisons_mut(&mut self) -> &mut Comparisons {
+        &mut self.comparisons
+    }
+
+    pub fn on_synced(&mut self, index: Index) {
+        self.synced_index = self.synced_index.max(index);
+    }
+
+    pub fn on_committed(&mut self, entries: &[Entry]) {
+        self.queue.accept_committed(entries);
+    }
+
+    /// Takes the state machine out of service. Returns `error`, with the entries at which it failed.
+    pub fn fail<C>(&mut self, cx: &mut Context<C>, mut error: Error) -> Error {
+        if let Some((first, last)) =
+            self.queue.current().filter(|_| error.code == Code::ApplyFailed)
+        {
+            let what = match first == last {
+                true => format!("entry {first} could not be applied"),
+                false => format!(
+                    "one of the entries {first} to {last} could not be applied, and the next start \
+                     finds out which one"
+                ),
+            };
+            error.message = format!("{what}: {}", error.message);
+            cx.meta.failed_through = last;
+            cx.record_meta();
+        }
+        self.status.enter(Status::Failed { error: error.clone(), is_given_up: false });
+        error
+    }
+
+    /// The replica was removed, and has been added again.
+    pub fn on_rejoined(&mut self) {
+        if let Status::Failed { error, .. } = &mut self.status {
+            let message = "the state machine failed before this node was removed and added again: \
+                           start the group again";
+            *error = Error::rejected(Code::ApplyFailed, message);
+        }
+    }
+
+    /// The entries that the state machine can take next, as `[low, high)`.
+    fn wanted<C>(&self, outbox: &Outbox<C>) -> Option<(Index, Index)> {
+        self.queue.wanted().filter(|_| self.has_state() && outbox.is_durable(self.gated_by))
+    }
+
+    /// The next batch for [`Machine::submit`], if there is one in memory. Otherwise it is read.
+    pub fn next_batch<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        consensus: &Consensus,
+    ) -> Option<Vec<Entry>> {
+        let (low, high) = self.wanted(&cx.outbox)?;
+        let entries_max = if low <= cx.meta.failed_through { 1 } else { BATCH_ENTRIES_MAX };
+        let cached = consensus.log().cached(low, high.min(low + entries_max), BATCH_BYTES_MAX);
+        if let Err(high) = cached {
+            self.queue.on_read_begun(low);
+            cx.outbox.read(low, high, BATCH_BYTES_MAX);
+        }
+        cached.ok()
+    }
+
+    /// A read of the log has ended. Returns its entries, and how many of them are the next batch.
+    ///
+    /// **Errors**: if entries that are needed cannot be read.
+    pub fn on_entries_read<C>(
+        &mut self,
+        outbox: &Outbox<C>,
+        compacted_index: Index,
+        low: Index,
+        entries: Result<Vec<Entry>>,
+    ) -> Result<(Vec<Entry>, usize)> {
+        let is_next = self.queue.on_read_ended(low) && self.submitted() + 1 == low;
+        // The entries may have been compacted during the read, or replaced by entries that are not
+        // on the disk yet. If raft-rs still wants them, it asks again and sees the current log.
+        let is_stale =
+            |error: &Error| low <= compacted_index || error.code == Code::Internal && !is_next;
+        let entries = match entries {
+            Err(error) if is_stale(&error) => Vec::new(),
+            entries => entries?,
+        };
+        // If the state machine must wait by now, the entries are read again later.
+        if !is_next || self.wanted(outbox).is_none() {
+            return Ok((entries, 0));
+        }
+        if entries.is_empty() || !entries.iter().zip(low..).all(|(entry, at)| entry.index == at) {
+            let message = format!("the log did not return entry {low}, which is to be applied");
+            return Err(Error::unknown(Code::Internal, message));
+        }
+        let count = entries.iter().take_while(|entry| entry.index <= self.applying()).count();
+        Ok((entries, count))
+    }
+
+    /// Hands over a batch, in which only the last entry may ask for a comparison. `boot` is the one
+    /// in the ids of this replica's proposals. Returns the sequences of those that the group skips.
+    pub fn submit<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        membership: &Membership,
+        boot: u64,
+        entries: &[Entry],
+    ) -> Vec<u64> {
+        let (visible, skipped) = self.queue.submit(entries, cx.raft_id(), boot, membership);
+        if !visible.is_empty() {
+            cx.outbox.submit(MachineWork::Apply { entries: visible });
+        }
+        if let Some(last) = entries.last().filter(|last| asks_for_comparison(last)) {
+            self.comparisons.on_submitted(cx, last.index);
+        }
+        skipped
+    }
+
+    /// The state machine has applied its oldest batch. Returns that batch.
+    ///
+    /// **Errors**: `ApplyFailed` unless there is one result for each entry.
+    pub fn on_applied(&mut self, results: &[Bytes]) -> Result<Option<Batch>> {
+        let expected = self.queue.oldest().map(|batch| batch.entries.len());
+        if expected != Some(results.len()) {
+            let message = format!(
+                "apply returned {} results for {} entries; it must return one for each",
+                results.len(),
+                expected.unwrap_or(0)
+            );
+            return Err(Error::unknown(Code::ApplyFailed, message));
+        }
+        Ok(self.queue.finish_oldest())
+    }
+
+    /// Finishes the oldest batch, if it has only entries of the library itself.
+    pub fn finish_internal_batch(&mut self) -> Option<Batch> {
+        self.queue.oldest().filter(|batch| batch.entries.is_empty())?;
+        self.queue.finish_oldest()
+    }
+
+    /// The state machine applies what it was handed, it is handed what raft-rs has handed out, and
+    /// that is committed. Between two drains this may be false for a moment.
+    pub fn assert_order(&self, commit_index: Index) {
+        let order = [self.applied(), self.submitted(), self.applying(), commit_index];
+        debug_assert!(
+            order.is_sorted() || self.restore.is_pending() || self.is_state_given_up(),
+            "applied, submitted, applying, committed: {order:?}"
+        );
+    }
+}

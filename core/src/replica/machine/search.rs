@@ -1,0 +1,93 @@
+//! The search for a member that can send its state to one that has lost its own.
+//!
+//! The log of such a member is complete, so it keeps the log, votes, and acknowledges entries. It
+//! asks another member for a snapshot that ends within its own log, and its state machine continues
+//! from there. raft-rs would replace the log by the leader's snapshot instead, and acknowledge
+//! nothing before that has arrived: with one more member away, the group would stop.
+
+use crate::replica::context::Context;
+use crate::replica::data::clock::Tick;
+use crate::replica::data::snapshot::SnapshotMeta;
+use crate::replica::members::Roster;
+use crate::types::ids::{Index, RaftId};
+use crate::types::message::PeerMessage;
+
+/// A silent member may be sending. The next one is asked after this many election timeouts, and
+/// after twice as many the next time, so that a long transfer is not duplicated again and again.
+const PATIENCE_ELECTIONS: u64 = 5;
+
+#[derive(Debug, Default)]
+pub struct StateSearch {
+    /// The member that was asked last, and since when.
+    asked: RaftId,
+    asked_since: Tick,
+    /// That member has said that it has no state to give.
+    is_refused: bool,
+    /// How many members were given up because they were silent.
+    silent_count: u32,
+    ask_at: Tick,
+    /// A snapshot that has arrived, and waits until the log is known to be committed up to it.
+    offer: Option<SnapshotMeta>,
+}
+
+impl StateSearch {
+    pub fn offer(&self) -> Option<&SnapshotMeta> {
+        self.offer.as_ref()
+    }
+
+    pub fn on_offer(&mut self, state: SnapshotMeta) {
+        self.offer = Some(state);
+    }
+
+    pub fn take_offer(&mut self, commit_index: Index) -> Option<SnapshotMeta> {
+        self.offer.take_if(|offer| offer.index <= commit_index)
+    }
+
+    pub fn on_answered(&mut self) {
+        self.silent_count = 0;
+    }
+
+    /// The member that was asked has no state either. The next one is asked at the next tick.
+    pub fn on_refused(&mut self, now: Tick, from: RaftId) {
+        if self.asked == from {
+            (self.is_refused, self.ask_at) = (true, now + 1);
+        }
+    }
+
+    /// Asks once per election timeout.
+    pub fn ask<C>(&mut self, cx: &mut Context<C>, roster: &Roster<'_>) {
+        if self.offer.is_some() || cx.now() < self.ask_at {
+            return;
+        }
+        let Some(to) = self.choose(roster) else { return };
+        let index = roster.consensus.log().compacted_index().max(cx.meta.repaired_index);
+        self.ask_at = cx.now() + cx.clock.elections(1);
+        roster.members.send(cx, to, PeerMessage::StateWanted { index });
+    }
+
+    /// Stays with the same member as long as that answers, since a transfer may take long.
+    /// Followers do not hear from each other, so a silent one may be well.
+    fn choose(&mut self, roster: &Roster<'_>) -> Option<RaftId> {
+        let (asked, clock) = (self.asked, roster.clock);
+        let patience_ticks = clock.elections(PATIENCE_ELECTIONS << self.silent_count.min(10));
+        let others = roster.membership().members.iter().filter(|member| {
+            let is_reachable = roster.peers().dial_failure(member.node_id).is_none();
+            member.raft_id != roster.own_id && (is_reachable || roster.answers(member.raft_id))
+        });
+        let others: Vec<RaftId> = others.map(|member| member.raft_id).collect();
+        let may_send = others.contains(&asked) && !self.is_refused;
+        if may_send && (roster.answers(asked) || clock.since(self.asked_since) < patience_ticks) {
+            return Some(asked);
+        }
+        let in_turn = others.iter().filter(|id| **id > asked).chain(&others).copied();
+        let mut in_turn = in_turn.filter(|id| *id != asked || others.len() == 1);
+        let first = in_turn.clone().next();
+        let next = match self.is_refused {
+            true => first,
+            false => in_turn.find(|id| roster.answers(*id)).or(first.filter(|_| asked != 0)),
+        }?;
+        (self.asked, self.asked_since, self.is_refused) = (next, clock.now(), false);
+        self.silent_count += u32::from(may_send);
+        Some(next)
+    }
+}

@@ -1,0 +1,332 @@
+//! How the state machine gets its state: when it opens, from a snapshot of the leader, or from
+//! another member after it has lost its own.
+
+use super::restore::Restore;
+use super::{Machine, Status};
+use crate::deliberate::{is_on, Bug};
+use crate::log::Record;
+use crate::replica::consensus::Consensus;
+use crate::replica::context::Context;
+use crate::replica::data::effect::MachineWork;
+use crate::replica::data::membership::Membership;
+use crate::replica::data::snapshot::{SnapshotMeta, FORMATION_INDEX};
+use crate::replica::members::{Members, Roster};
+use crate::replica::outbox::{Outbox, Ticket};
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, RaftId, Term, Uuid};
+
+/// What an open state machine begins with.
+pub enum Opened {
+    /// No usable state yet.
+    Waiting,
+    /// The restore from the snapshot at `index` is repeated.
+    Restoring { index: Index },
+    /// Its own state. The store may hold an untrusted one until there is a snapshot at
+    /// `snapshot_wanted`.
+    Resumed { snapshot_wanted: Option<Index> },
+}
+
+impl Machine {
+    /// Whether the record of a snapshot is on its way to the disk.
+    pub fn is_recording_snapshot(&self) -> bool {
+        matches!(self.restore, Restore::Recording { .. })
+    }
+
+    /// Whether a snapshot is being recorded or restored.
+    pub fn is_restoring(&self) -> bool {
+        self.restore.snapshot().is_some()
+    }
+
+    /// Why it needs the state of another member, if it does.
+    pub fn loss(&self) -> Option<&Error> {
+        self.restore.loss()
+    }
+
+    pub fn restore_delay(&self) -> Option<&Error> {
+        self.restore_delay.as_ref()
+    }
+
+    /// A state of another member that waits until the log is committed up to it.
+    pub fn offered_snapshot(&self) -> Option<Uuid> {
+        self.search.offer().map(|offer| offer.snapshot)
+    }
+
+    /// Whether a new snapshot may replace the restored one in the store. Until the record of the
+    /// restore is durable, a restart could still need it.
+    pub fn is_restore_durable<C>(&self, outbox: &Outbox<C>) -> bool {
+        !self.is_restoring() && outbox.is_durable(self.restored_with)
+    }
+
+    /// The state machine is open, and has applied everything up to `applied`. Only the first report
+    /// counts.
+    ///
+    /// **Errors**: `MachineAhead`.
+    pub fn on_opened<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        consensus: Option<&mut Consensus>,
+        members: &Members,
+        applied: Index,
+    ) -> Result<Opened> {
+        self.restore_delay = None;
+        let Status::Opening { index_max } = self.status else { return Ok(Opened::Waiting) };
+        self.status.enter(Status::Open);
+        // The log may have grown past the index of a foreign state while that was being opened.
+        let is_bounded = cx.has_on_disk_machine() && !is_on(Bug::AdoptAForeignState);
+        let last_index = consensus.as_ref().map_or(0, |consensus| consensus.last_index());
+        check_not_ahead(cx, applied, if is_bounded { index_max } else { last_index })?;
+        if std::mem::take(&mut cx.meta.expects_empty_machine) && cx.raft_id() != 0 {
+            self.gated_by = cx.sync_meta();
+        }
+        // A snapshot that has arrived in the meantime replaces whatever the state machine has.
+        let Some(consensus) = consensus.filter(|_| !self.is_restoring()) else {
+            return Ok(Opened::Waiting);
+        };
+        // Whatever it has applied was committed.
+        consensus.raise_commit_index(applied);
+        let Restore::Interrupted { snapshot, index } = self.restore else {
+            return Ok(self.resume_from_own_state(cx, consensus, members.membership(), applied));
+        };
+        let term = consensus.log().term_of(index).unwrap_or(0);
+        let membership = members.membership_at(index).unwrap_or_default();
+        self.queue.resume_from(index);
+        let meta = SnapshotMeta { snapshot, index, term, membership };
+        self.restore.enter(Restore::Running { snapshot: meta, loss: None });
+        cx.outbox.submit(MachineWork::Restore { snapshot, index, term });
+        Ok(Opened::Restoring { index })
+    }
+
+    fn resume_from_own_state<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        consensus: &Consensus,
+        membership: &Membership,
+        reported: Index,
+    ) -> Opened {
+        let (compacted, commit) = (consensus.log().compacted_index(), consensus.commit_index());
+        // An on-disk state machine never sees the library's own entries, so it may lack nothing
+        // although its index is below the compacted one.
+        let lacks_nothing = cx.has_on_disk_machine()
+            && cx.meta.last_user_index.is_some_and(|last| reported >= last);
+        let applied =
+            reported.max(if lacks_nothing { compacted } else { commit.min(FORMATION_INDEX) });
+        let skips = u64::from(applied < commit && is_on(Bug::SkipAnEntryAfterARestart));
+        let repeats = u64::from(applied > compacted && is_on(Bug::ApplyTwiceAfterARestart));
+        self.queue.begin(applied + skips - repeats, reported);
+        self.on_synced(reported);
+        let Ok(snapshot_wanted) = self.check_skipped(cx, reported) else {
+            self.search_state(format!(
+                "the state machine has applied an entry that the group skips; {WAITS}"
+            ));
+            return Opened::Waiting;
+        };
+        if applied < compacted {
+            let outlook = match &membership.members[..] {
+                [only] if only.raft_id == cx.raft_id() => ALONE,
+                _ => WAITS,
+            };
+            self.search_state(format!(
+                "the state machine's state ends before the log begins; {outlook}"
+            ));
+        }
+        Opened::Resumed { snapshot_wanted }
+    }
+
+    fn search_state(&mut self, why: String) {
+        self.restore.enter(Restore::Searching { loss: Error::rejected(Code::RestoreFailed, why) });
+    }
+
+    /// The state is lost or wrong. Another member can send its own.
+    ///
+    /// **Errors**: `error`, if there is no other member.
+    pub fn lose_state<C>(
+        &mut self,
+        cx: &Context<C>,
+        consensus: Option<&mut Consensus>,
+        membership: &Membership,
+        error: Error,
+    ) -> Result<()> {
+        self.restore_delay = None;
+        if membership.raft_ids().all(|raft_id| raft_id == cx.raft_id()) {
+            let message = format!("{}; no other member has the state", error.message);
+            return Err(Error { message, ..error });
+        }
+        tracing::error!(
+            group = cx.group_id(),
+            "another member is asked for the state, since this node has lost it: {error}"
+        );
+        if let Some(consensus) = consensus {
+            consensus.log_mut().drop_snapshot();
+        }
+        self.search_state(format!("{WAITS}: {}", error.message));
+        Ok(())
+    }
+
+    pub fn on_restore_delayed(&mut self, error: &Error) {
+        let message = format!(
+            "the state machine waits for its snapshot, which cannot be read now: {}",
+            error.message
+        );
+        self.restore_delay = Some(Error::rejected(error.code, message));
+    }
+
+    /// Asks another member for its state, if that is needed. Called at every tick.
+    pub fn ask_for_state<C>(&mut self, cx: &mut Context<C>, roster: &Roster<'_>) {
+        if matches!(self.restore, Restore::Searching { .. }) {
+            self.search.ask(cx, roster);
+        }
+    }
+
+    pub fn on_no_state<C>(&mut self, cx: &Context<C>, from: RaftId) {
+        self.search.on_refused(cx.now(), from);
+    }
+
+    /// Whether the state machine needs a state, and the log continues this one.
+    pub fn can_resume_from(&self, consensus: &Consensus, state: &SnapshotMeta) -> bool {
+        let log = consensus.log();
+        let is_in_log = log.term_of(state.index) == Some(state.term)
+            || state.index < log.compacted_index() && is_on(Bug::GoOnFromAnOldState);
+        is_in_log && matches!(self.restore, Restore::Searching { .. })
+    }
+
+    /// Keeps a state for [`Machine::accept_offer`]. raft-rs does not see it.
+    pub fn on_offer(&mut self, state: SnapshotMeta) {
+        self.search.on_offer(state);
+    }
+
+    /// Begins to restore the offered state, once the log is committed up to it. Returns its term.
+    pub fn accept_offer<C>(&mut self, cx: &mut Context<C>, consensus: &Consensus) -> Option<Term> {
+        let offer = self.search.take_offer(consensus.commit_index())?;
+        // While the offer waited, a snapshot of the leader may have replaced the log.
+        if !self.can_resume_from(consensus, &offer) && !is_on(Bug::RestoreAnOldOffer) {
+            return None;
+        }
+        self.search.on_answered();
+        let SnapshotMeta { snapshot, index, term, .. } = offer;
+        if index < cx.meta.repaired_index {
+            // It may have the effect of an entry that the group skips. The member is asked again.
+            return None;
+        }
+        let membership = Membership::from_bytes(&offer.membership).ok();
+        cx.record_last_user_index(membership.and_then(|membership| membership.last_user_index));
+        let ticket = cx.outbox.record_synced(Record::Restoring { snapshot, index });
+        self.queue.resume_from(index);
+        self.record(offer, Some(ticket));
+        Some(term)
+    }
+
+    /// A snapshot replaces the log. `durable_with` is that of [`Restore::Recording`].
+    pub fn on_log_replaced(&mut self, snapshot: SnapshotMeta, durable_with: Option<Ticket>) {
+        self.queue.jump(snapshot.index);
+        self.record(snapshot, durable_with);
+    }
+
+    fn record(&mut self, snapshot: SnapshotMeta, durable_with: Option<Ticket>) {
+        let loss = self.restore.loss().cloned();
+        self.restore.enter(Restore::Recording { snapshot, durable_with, loss });
+    }
+
+    /// Records have become durable.
+    pub fn on_persisted<C>(&mut self, outbox: &mut Outbox<C>) {
+        if let Restore::Recording { snapshot, durable_with: Some(ticket), .. } = &self.restore {
+            if outbox.is_durable(*ticket) {
+                self.on_snapshot_recorded(outbox, snapshot.index);
+            }
+        }
+    }
+
+    /// The record of the snapshot at `index` is durable. Restores the state machine from it.
+    pub fn on_snapshot_recorded<C>(&mut self, outbox: &mut Outbox<C>, index: Index) {
+        let Restore::Recording { snapshot: meta, loss, .. } = &self.restore else { return };
+        if meta.index != index {
+            return;
+        }
+        let SnapshotMeta { snapshot, term, .. } = *meta;
+        self.restore.enter(Restore::Running { snapshot: meta.clone(), loss: loss.clone() });
+        if self.has_failed() {
+            return;
+        }
+        if is_on(Bug::RecordARestoreBeforeItIsDone) {
+            outbox.record_synced(Record::Restored { snapshot });
+        }
+        outbox.submit(MachineWork::Restore { snapshot, index, term });
+    }
+
+    /// The state machine was restored from `snapshot`. Returns it, unless another has replaced it,
+    /// and the index of a snapshot that is wanted as in [`Opened::Resumed`].
+    ///
+    /// **Errors**: `RestoreFailed` if that state must not be used: see [`Machine::lose_state`].
+    pub fn on_restored<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        snapshot: Uuid,
+    ) -> Result<Option<(SnapshotMeta, Option<Index>)>> {
+        let meta = match &self.restore {
+            Restore::Running { snapshot: meta, .. } if meta.snapshot == snapshot => meta.clone(),
+            _ => return Ok(None),
+        };
+        self.restore_delay = None;
+        self.restored_with = cx.outbox.record_synced(Record::Restored { snapshot });
+        let snapshot_wanted = self.check_skipped(cx, meta.index)?;
+        self.restore.enter(Restore::Idle);
+        self.on_synced(meta.index);
+        self.queue.on_restored(cx.meta.last_user_index.unwrap_or(0));
+        cx.outbox.emit(GroupEvent::SnapshotInstalled { index: meta.index });
+        Ok(Some((meta, snapshot_wanted)))
+    }
+
+    pub fn is_state_given_up(&self) -> bool {
+        matches!(self.status, Status::Failed { is_given_up: true, .. })
+    }
+
+    /// From now on, the next start of a failed state machine needs the state of another member.
+    pub fn give_up_state(&mut self) {
+        if let Status::Failed { is_given_up, .. } = &mut self.status {
+            *is_given_up = true;
+        }
+    }
+
+    /// Whether the log may be compacted up to `index` without a snapshot, and that frees anything
+    /// beyond the state that the next start would have. If so, that state is abandoned.
+    pub fn release_log(&mut self, index: Index) -> bool {
+        let restoring = match &self.restore {
+            Restore::Recording { .. } => return false,
+            Restore::Interrupted { index, .. } => Some(*index),
+            Restore::Running { snapshot, .. } => Some(snapshot.index),
+            Restore::Idle | Restore::Searching { .. } => None,
+        };
+        if !self.is_state_given_up() || index <= self.submitted().max(restoring.unwrap_or(0)) {
+            return false;
+        }
+        if restoring.is_some() {
+            let loss = self.restore.loss().cloned();
+            self.restore.enter(loss.map_or(Restore::Idle, |loss| Restore::Searching { loss }));
+        }
+        true
+    }
+}
+
+const WAITS: &str = "the replica waits for a snapshot of another member";
+const ALONE: &str = "this node has lost its state, and no other member has the state: put its \
+                     files back, recover another node, or restore a backup";
+
+fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {
+    if applied <= last_index {
+        return Ok(());
+    }
+    let group = cx.group_id();
+    let message = match last_index == 0 || cx.meta.expects_empty_machine {
+        true => format!(
+            "the state machine has applied up to index {applied}, but this node had no log of \
+             group {group}. If its data directory is not mounted, mount it. If that was emptied, \
+             or the group forgotten, move the files of the state machine away and start again"
+        ),
+        false => format!(
+            "the state machine has applied up to index {applied} and the log of group {group} ends \
+             at {last_index}: they do not belong together, or the log has lost entries. {}",
+            Error::REPLACE_NODE
+        ),
+    };
+    Err(Error::rejected(Code::MachineAhead, message))
+}

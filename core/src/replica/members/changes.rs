@@ -1,0 +1,447 @@
+//! Membership changes, from the request until a majority of the new voters knows of them.
+//!
+//! [`Changes`] holds them and follows the log. [`ChangeHandler`] decides when to propose them.
+
+use super::initial_members;
+use super::readiness::{Progress, Readiness, SnapshotActivity};
+use super::removal::Removal;
+use super::roster::{Reports, Roster};
+use super::Members;
+use crate::deliberate::{is_on, Bug};
+use crate::replica::consensus::Consensus;
+use crate::replica::context::Context;
+use crate::replica::data::clock::Tick;
+use crate::replica::data::conf_change::{name_members, plan, ConfChange, Plan};
+use crate::replica::data::membership::{ConfiguredRole, Membership};
+use crate::replica::data::report::MemberReport;
+use crate::types::change::{Change, ChangeKind};
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::ids::{Index, NodeId, Term};
+use crate::types::message::Completion;
+
+/// The timeout of a change that the leader has decided on itself, in election timeouts.
+const CHANGE_ELECTIONS: u64 = 10;
+
+const UNCONFIRMED: &str =
+    "the change is committed, but a majority of the new voters has not confirmed that yet";
+
+pub struct Changes<C> {
+    pending: Vec<PendingChange<C>>,
+}
+
+struct PendingChange<C> {
+    /// Empty for an entry that keeps the members, such as a skip.
+    steps: Vec<Change>,
+    /// `None` if the leader has decided on it itself.
+    call: Option<C>,
+    timeout_ticks: u64,
+    deadline: Tick,
+    readiness: Readiness,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// No part of it has been proposed yet.
+    Queued,
+    /// Waits until the members are ready: see `readiness.rs`.
+    Waiting,
+    /// An entry of it is in the log. Without `is_last`, that only adds its new voters as learners.
+    Proposed { index: Index, term: Term, is_last: bool },
+    /// The group is in the joint configuration that the change leads to.
+    Joint { is_last: bool },
+    /// The entry that leaves it is committed: see [`Reports::is_confirmed`].
+    Unconfirmed { index: Index, term: Term },
+}
+
+impl<C> PendingChange<C> {
+    fn is_unproposed(&self) -> bool {
+        matches!(self.stage, Stage::Queued | Stage::Waiting)
+    }
+
+    fn is_committed(&self) -> bool {
+        matches!(self.stage, Stage::Unconfirmed { .. })
+    }
+
+    /// The joint membership that it leads to, unless new voters must be added as learners first.
+    fn target(&self, membership: &Membership) -> Option<Membership> {
+        match plan(membership, &self.steps) {
+            Ok(Plan::All(_, next)) => Some(next),
+            _ => None,
+        }
+    }
+
+    /// Why the leader appends no entry for it.
+    fn describe_wait(&self, reports: &Reports<'_>, target: Option<&Membership>) -> String {
+        let consensus = reports.consensus;
+        let otherwise = match () {
+            () if consensus.transferee().is_some() => "leadership is being transferred",
+            () if consensus.has_pending_configuration() => "earlier entries are not committed yet",
+            () => "too many entries wait for their commit",
+        };
+        let obstacle = target.and_then(|next| self.readiness.obstacle(reports, next));
+        obstacle.unwrap_or_else(|| otherwise.to_string())
+    }
+
+    fn timeout_error(&self, reports: &Reports<'_>, target: Option<&Membership>) -> Error {
+        if self.is_committed() {
+            let message = format!(
+                "{UNCONFIRMED}: keep the removed members running until `raftctl health --can-stop` \
+                 passes there"
+            );
+            return Error::unknown(Code::Timeout, message);
+        }
+        if !self.is_unproposed() {
+            let message = "the change did not come into force in time; it still may";
+            return Error::unknown(Code::Timeout, message);
+        }
+        let is_learner = |node: &NodeId| {
+            reports.membership().of_node(*node).any(|m| m.role() == ConfiguredRole::Learner)
+        };
+        let new_voters = self.steps.iter().filter(|step| step.kind == ChangeKind::AddVoter);
+        let added: Vec<NodeId> = new_voters.map(|step| step.node_id).filter(is_learner).collect();
+        let why = self.describe_wait(reports, target);
+        let message = match added.is_empty() {
+            true => format!("the membership did not change: {why}"),
+            false => format!(
+                "the nodes {added:?} are learners now, and no voters yet: {why}; make the change \
+                 again"
+            ),
+        };
+        Error::rejected(Code::Timeout, message)
+    }
+
+    fn succeed(self, cx: &mut Context<C>, index: Index, term: Term) {
+        if let Some(call) = self.call {
+            cx.outbox.complete(call, Ok(Completion { index, term, ..Completion::default() }));
+        }
+    }
+
+    fn fail(self, cx: &mut Context<C>, error: Error) {
+        match self.call {
+            Some(call) => cx.outbox.fail(call, error),
+            // The leader tries again as long as there is a reason for it.
+            None => tracing::info!(group = cx.group_id(), "a member was not replaced yet: {error}"),
+        }
+    }
+}
+
+impl<C> Changes<C> {
+    pub fn new() -> Changes<C> {
+        Changes { pending: Vec::new() }
+    }
+
+    pub fn count(&self) -> usize {
+        self.pending.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    /// Whether a caller has asked for a change of this node that is not complete yet.
+    pub(super) fn concerns(&self, node_id: NodeId) -> bool {
+        let requested = self.pending.iter().filter(|change| change.call.is_some());
+        requested.flat_map(|change| &change.steps).any(|step| step.node_id == node_id)
+    }
+
+    /// The changes that are not complete, and what each waits for, as text for people.
+    pub fn describe(&self, reports: &Reports<'_>) -> String {
+        let describe = |change: &PendingChange<C>| {
+            let state = match change.stage {
+                Stage::Proposed { index, .. } => format!("entry {index} is not committed yet"),
+                Stage::Joint { .. } => "the joint configuration is not left yet".to_string(),
+                Stage::Unconfirmed { .. } => UNCONFIRMED.to_string(),
+                Stage::Queued | Stage::Waiting => {
+                    change.describe_wait(reports, change.target(reports.membership()).as_ref())
+                }
+            };
+            format!("{}: {state}", describe_steps(&change.steps))
+        };
+        let changes = self.pending.iter().filter(|change| !change.steps.is_empty());
+        changes.map(describe).collect::<Vec<String>>().join("; ")
+    }
+
+    /// Fails if another change is being made. One that waits for a member blocks no other, since
+    /// that may take long.
+    pub fn check_idle(&self, membership: &Membership) -> Result<()> {
+        let blocks =
+            |change: &PendingChange<C>| change.stage != Stage::Waiting && !change.is_committed();
+        if self.pending.iter().any(blocks) || membership.is_joint() {
+            let message = "another change of the membership is in progress; wait for its end";
+            return Err(Error::rejected(Code::MembershipBusy, message));
+        }
+        Ok(())
+    }
+
+    /// The configuration entry at `index` is in force.
+    pub fn on_configuration(&mut self, index: Index, term: Term) {
+        for change in &mut self.pending {
+            if let Stage::Proposed { index: own_index, term: own_term, is_last } = change.stage {
+                if (own_index, own_term) == (index, term) {
+                    change.stage = Stage::Joint { is_last };
+                }
+            }
+        }
+    }
+
+    /// The group has left its joint configuration. `deposed` is the error for what remains to be
+    /// proposed, if this replica no longer leads.
+    pub fn on_joint_left(
+        &mut self,
+        cx: &mut Context<C>,
+        (index, term): (Index, Term),
+        changes_voters: bool,
+        deposed: Option<&Error>,
+    ) {
+        // The leader decides anew what the new membership needs.
+        self.pending.retain(|change| change.call.is_some() || change.stage != Stage::Waiting);
+        for change in &mut self.pending {
+            if change.stage == (Stage::Joint { is_last: false }) {
+                change.stage = Stage::Waiting;
+                change.deadline = cx.now().saturating_add(change.timeout_ticks);
+            }
+        }
+        if let Some(error) = deposed {
+            self.give_up(cx, error);
+        }
+        for mut change in self.take(|change| change.stage == Stage::Joint { is_last: true }) {
+            if changes_voters && change.call.is_some() {
+                change.stage = Stage::Unconfirmed { index, term };
+                change.deadline = cx.clock.deadline(change.timeout_ticks);
+                self.pending.push(change);
+            } else {
+                change.succeed(cx, index, term);
+            }
+        }
+    }
+
+    /// Completes the changes that the new voters have confirmed.
+    pub fn complete_confirmed(
+        &mut self,
+        cx: &mut Context<C>,
+        reports: &Reports<'_>,
+        removal: Option<&Removal>,
+    ) {
+        for position in (0..self.pending.len()).rev() {
+            let Stage::Unconfirmed { index, term } = self.pending[position].stage else { continue };
+            if reports.is_confirmed(index, removal) {
+                self.pending.remove(position).succeed(cx, index, term);
+            }
+        }
+    }
+
+    /// An entry of `term` is committed. Entries of earlier terms that are not committed yet never
+    /// will be.
+    pub fn on_committed(&mut self, cx: &mut Context<C>, roster: &Roster<'_>, term: Term) {
+        let is_lost = |change: &PendingChange<C>| matches!(change.stage, Stage::Proposed { term: own, .. } if own < term);
+        for change in self.take(is_lost) {
+            let message = "a new leader came before the change was committed; it was not made";
+            change
+                .fail(cx, Error::rejected(Code::Overwritten, message).with_leader(roster.leader()));
+        }
+    }
+
+    /// A snapshot has replaced the log up to `index`, so this replica will not see those entries.
+    pub fn on_log_replaced(&mut self, cx: &mut Context<C>, index: Index, deposed: &Error) {
+        let is_replaced = |change: &PendingChange<C>| matches!(change.stage, Stage::Proposed { index: own, .. } if own <= index);
+        for change in self.take(is_replaced) {
+            let message =
+                "a snapshot took the place of the change's entry; the change may be in it";
+            let error = match change.stage {
+                // At most its new voters were added as learners.
+                Stage::Proposed { is_last: false, .. } => deposed.clone(),
+                _ => Error::unknown(Code::OutcomeLost, message),
+            };
+            change.fail(cx, error);
+        }
+    }
+
+    /// Fails the changes that are yet to be proposed. No other leader knows of them.
+    pub fn give_up(&mut self, cx: &mut Context<C>, deposed: &Error) {
+        for change in self.take(PendingChange::is_unproposed) {
+            change.fail(cx, deposed.clone());
+        }
+    }
+
+    /// Ends the changes whose callers have gone, unless their last entry is in the log.
+    pub fn cancel(&mut self, cx: &mut Context<C>, is_cancelled: fn(&C) -> bool) {
+        let can_end = |change: &PendingChange<C>| {
+            let is_made = match change.stage {
+                Stage::Queued | Stage::Waiting => false,
+                Stage::Proposed { is_last, .. } | Stage::Joint { is_last } => is_last,
+                Stage::Unconfirmed { .. } => true,
+            };
+            !is_made && change.call.as_ref().is_some_and(is_cancelled)
+        };
+        for cancelled in self.take(can_end) {
+            let (group, change) = (cx.group_id(), describe_steps(&cancelled.steps));
+            let message = "a change of the members is given up, since its caller has gone";
+            tracing::info!(group, change, "{message}");
+            cancelled.fail(cx, Error::cancelled());
+        }
+    }
+
+    /// Fails all changes with `error`. With `keeps_committed`, those remain that only wait for
+    /// their confirmation.
+    pub fn fail_all(&mut self, cx: &mut Context<C>, error: &Error, keeps_committed: bool) {
+        for change in self.take(|change| !(keeps_committed && change.is_committed())) {
+            let outcome = if change.is_unproposed() { Outcome::Rejected } else { Outcome::Unknown };
+            change.fail(cx, Error { outcome, ..error.clone() });
+        }
+    }
+
+    fn take(&mut self, is_wanted: impl Fn(&PendingChange<C>) -> bool) -> Vec<PendingChange<C>> {
+        let (taken, others) = std::mem::take(&mut self.pending).into_iter().partition(is_wanted);
+        self.pending = others;
+        taken
+    }
+}
+
+/// Begins and proposes changes. It exists for one step, and borrows what that needs.
+pub struct ChangeHandler<'a, C> {
+    pub cx: &'a mut Context<C>,
+    pub consensus: &'a mut Consensus,
+    pub members: &'a Members,
+    pub changes: &'a mut Changes<C>,
+    pub own_report: MemberReport,
+}
+
+impl<C> ChangeHandler<'_, C> {
+    pub fn reports(&self) -> Reports<'_> {
+        Roster::new(self.cx, self.consensus, self.members).with_own_report(self.own_report)
+    }
+
+    /// Begins a change that this leader was asked for.
+    pub fn request(&mut self, mut steps: Vec<Change>, call: C, timeout_ticks: u64) {
+        let membership = self.members.membership();
+        let checked = (self.changes.check_idle(membership))
+            .and_then(|()| initial_members::check_change(&self.cx.options.group, &steps))
+            .and_then(|()| name_members(membership, &mut steps));
+        match checked {
+            Ok(()) => self.begin(steps, Some(call), timeout_ticks, Stage::Queued),
+            Err(error) => self.cx.outbox.fail(call, error),
+        }
+    }
+
+    /// Begins a change that the leader has decided on itself. It blocks no other while it waits.
+    pub(super) fn decide(&mut self, steps: Vec<Change>) {
+        let is_pending = self.changes.pending.iter().any(|change| change.steps == steps);
+        if !is_pending && !self.members.membership().is_joint() {
+            self.begin(steps, None, self.cx.clock.elections(CHANGE_ELECTIONS), Stage::Waiting);
+        }
+    }
+
+    /// Proposes an entry that keeps the members. `call` completes when the group has left the joint
+    /// configuration.
+    pub fn propose_entry(&mut self, entry: &ConfChange, call: C) {
+        let Some((index, term)) = self.consensus.propose_configuration(entry) else {
+            let message = "the leader takes no entries at the moment; try again";
+            return self.cx.outbox.fail(call, Error::rejected(Code::Busy, message));
+        };
+        let stage = Stage::Proposed { index, term, is_last: true };
+        self.begin(Vec::new(), Some(call), self.cx.clock.elections(CHANGE_ELECTIONS), stage);
+    }
+
+    fn begin(&mut self, steps: Vec<Change>, call: Option<C>, timeout_ticks: u64, stage: Stage) {
+        let (deadline, readiness) =
+            (self.cx.clock.deadline(timeout_ticks), Readiness::new(&self.reports()));
+        let change = PendingChange { steps, call, timeout_ticks, deadline, readiness, stage };
+        self.changes.pending.push(change);
+    }
+
+    /// Proposes the next configuration entry, if one is due, and returns whether it did. The entry
+    /// leaves a joint configuration, even one of an earlier leader, or makes a pending change.
+    pub fn propose_next(&mut self) -> bool {
+        let consensus = &mut *self.consensus;
+        let is_busy = consensus.has_pending_configuration() || consensus.transferee().is_some();
+        if !consensus.leads() || is_busy {
+            return false;
+        }
+        let membership = self.members.membership();
+        if membership.is_joint() && !is_on(Bug::StayInTheJointConfiguration) {
+            return consensus.propose_configuration(&ConfChange::leave(membership)).is_some();
+        }
+        (0..self.changes.count()).any(|position| self.propose(position))
+    }
+
+    /// Proposes a change, or the first part of it, if that is safe now. Returns whether it did.
+    fn propose(&mut self, position: usize) -> bool {
+        // An earlier change may have been removed from the list.
+        let change = self.changes.pending.get(position).filter(|change| change.is_unproposed());
+        let Some(change) = change else { return false };
+        if change.call.is_none() && change.steps.iter().any(|step| self.takes_from_live(step)) {
+            self.changes.pending.remove(position);
+            return false;
+        }
+        let is_forced = change.steps.iter().any(|step| step.force);
+        let is_ready =
+            |next| is_forced || change.readiness.obstacle(&self.reports(), next).is_none();
+        let planned = plan(self.members.membership(), &change.steps);
+        let (entry, is_last) = match &planned {
+            Ok(Plan::AddLearners(entry)) if change.stage == Stage::Queued => (entry, false),
+            Ok(Plan::All(entry, next)) if is_ready(next) => (entry, true),
+            Ok(Plan::All(..)) => {
+                let stage = &mut self.changes.pending[position].stage;
+                if std::mem::replace(stage, Stage::Waiting) == Stage::Queued {
+                    // The change need not wait for the next heartbeat to learn who is ready.
+                    self.consensus.ping();
+                }
+                return false;
+            }
+            Ok(Plan::AddLearners(_)) | Err(_) => {
+                let message = "a node that was to become a voter has been removed meanwhile";
+                let error = planned.err().unwrap_or(Error::rejected(Code::UnknownMember, message));
+                self.changes.pending.remove(position).fail(self.cx, error);
+                return false;
+            }
+        };
+        // If raft-rs takes no more entries at the moment, the next drain tries again.
+        let Some((index, term)) = self.consensus.propose_configuration(entry) else { return false };
+        self.changes.pending[position].stage = Stage::Proposed { index, term, is_last };
+        true
+    }
+
+    /// Whether a step removes or demotes a member that answers. The leader never does that unasked:
+    /// the member may have come back while the change waited.
+    fn takes_from_live(&self, step: &Change) -> bool {
+        let mut named = self.members.membership().of_node(step.node_id);
+        matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
+            && named
+                .any(|m| m.incarnation() == step.incarnation && self.reports().answers(m.raft_id))
+    }
+
+    /// Fails the changes that have timed out. Called at every tick.
+    pub fn expire(&mut self, snapshots: &SnapshotActivity) {
+        let roster = Roster::new(self.cx, self.consensus, self.members);
+        let reports = roster.with_own_report(self.own_report);
+        for position in (0..self.changes.count()).rev() {
+            let change = &mut self.changes.pending[position];
+            let waits = change.stage == Stage::Waiting;
+            let target = change.target(reports.membership()).filter(|_| waits);
+            match target.as_ref().map(|next| change.readiness.measure(&reports, snapshots, next)) {
+                Some(Progress::Transferring) => change.deadline = change.deadline.saturating_add(1),
+                Some(Progress::Gained) => {
+                    change.deadline = roster.clock.deadline(change.timeout_ticks)
+                }
+                Some(Progress::None) | None => {}
+            }
+            if change.deadline <= self.cx.now() {
+                let error = change.timeout_error(&reports, target.as_ref());
+                self.changes.pending.remove(position).fail(self.cx, error);
+            }
+        }
+    }
+}
+
+fn describe_steps(steps: &[Change]) -> String {
+    let describe = |Change { kind, node_id, address, .. }: &Change| match kind {
+        ChangeKind::AddLearner => format!("add node {node_id} at {address} as a learner"),
+        ChangeKind::AddVoter => format!("add node {node_id} at {address}"),
+        ChangeKind::Promote => format!("promote node {node_id}"),
+        ChangeKind::Demote => format!("demote node {node_id}"),
+        ChangeKind::Remove => format!("remove node {node_id}"),
+        ChangeKind::SetAddress => format!("move node {node_id} to {address}"),
+    };
+    steps.iter().map(describe).collect::<Vec<String>>().join(" and ")
+}

@@ -1,0 +1,395 @@
+//! How a new group forms: its initial members get to know each other before any of them votes.
+//!
+//! Every initial member sends its incarnation to all others, until it has durably stored the
+//! incarnations of all and knows that all others have too. Only then does it start raft-rs. This
+//! keeps a member from voting twice if its directory is wiped meanwhile: it comes back with another
+//! incarnation, and every member that has stored the old one refuses it.
+//!
+//! They also exchange their `machine_version`, so that the lowest is in force from the first entry.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use raft::eraftpb::MessageType;
+
+use super::roster::Roster;
+use super::{initial_members, tombstone, Members};
+use crate::deliberate::{is_on, Bug};
+use crate::options::{InitialMember, NodeOptions};
+use crate::replica::context::Context;
+use crate::replica::data::clock::Tick;
+use crate::replica::data::membership::{ConfiguredRole, MachineVersion, Member, Membership};
+use crate::replica::data::meta::{formation_id, have_same_members, members_digest, Meta};
+use crate::replica::outbox::{Outbox, Ticket};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{
+    NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
+};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+
+const WAITS: &str = "this node was not started as an initial member: it waits to be added";
+const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl \
+    forget-group`): this node never forms it again. Add the node to the running group, or form a \
+    group with another id";
+const WIPED: &str = "was wiped while the group formed: stop all initial members, and if `raftctl \
+    inspect` shows no voters on any, run `raftctl forget-group` on each";
+const OTHER_LIST: &str = "the nodes were given different lists of initial members";
+const OTHER_STATE: &str = "not all initial members begin with the same backup: start the group on \
+    each of them with the same `restore_from` and `restore_index`";
+
+type Incarnations = BTreeMap<RaftId, Uuid>;
+
+/// How a replica begins whose group has not formed on this node.
+pub enum Unformed {
+    /// It is no initial member, and waits to be added.
+    Waiting,
+    /// It needs the backup that `restore_from` names first.
+    Fetching,
+    Forming(Forming),
+}
+
+pub struct Forming {
+    /// Sorted by node id: member i has raft id i + 1.
+    members: Vec<InitialMember>,
+    /// The incarnations that are stored durably.
+    durable: Incarnations,
+    /// The incarnations that are being written to the log.
+    writing: Option<(Ticket, Incarnations)>,
+    /// The other members that have stored the incarnations of all.
+    complete: BTreeSet<RaftId>,
+    next_round_at: Tick,
+    /// Why another initial member has refused this one, or this one another.
+    refusal: Option<Error>,
+}
+
+/// Begins to form the group, or continues where the node stopped.
+pub fn start<C>(cx: &mut Context<C>) -> Unformed {
+    let mut members = cx.options.group.initial_members.clone();
+    members.sort_by_key(|member| member.node_id);
+    let Some(own) = members.iter().position(|member| member.node_id == cx.node_id()) else {
+        // A node that joins later may well be started with the same options as the initial members.
+        let Meta { incarnation, expects_empty_machine, .. } = cx.meta;
+        cx.meta = Meta { expects_empty_machine, ..Meta::new(incarnation) };
+        return Unformed::Waiting;
+    };
+    let is_resumed = cx.raft_id() != 0 && !may_begin_anew(cx);
+    let backup = cx.options.initial_state.as_ref();
+    let lacks_backup = cx.options.group.restore_from.is_some() && backup.is_none();
+    if lacks_backup && !(is_resumed && is_on(Bug::ForgetTheBackupAtARestart)) {
+        return Unformed::Fetching;
+    }
+    cx.meta.members = members_digest(cx.group_id(), &members, backup);
+    // The first message of a peer says which incarnation it has. Until then, any will do.
+    let others = members.iter().filter(|member| member.node_id != cx.node_id());
+    let peers = others.map(|other| (any_incarnation_of(other.node_id), other.address.clone()));
+    cx.outbox.set_peers(peers.collect());
+    let mut forming = Forming {
+        members,
+        durable: Incarnations::new(),
+        writing: None,
+        complete: BTreeSet::new(),
+        next_round_at: 0,
+        refusal: None,
+    };
+    if is_resumed {
+        cx.meta.formation = Uuid::NIL;
+        forming.durable = cx.meta.stored.clone();
+    } else {
+        let (meta, raft_id) = (&mut cx.meta, own as u64 + 1);
+        meta.raft_id = raft_id;
+        meta.initial_nodes = forming.members.iter().map(|member| member.node_id).collect();
+        meta.stored = BTreeMap::from([(raft_id, cx.options.incarnation)]);
+        meta.versions.clear();
+        meta.set_version(raft_id, cx.options.group.machine_version);
+        forming.store(cx);
+    }
+    Unformed::Forming(forming)
+}
+
+/// Whether a group that is still forming starts again with other initial members. It may until this
+/// member has stored the incarnations of all, since no member can have formed the group before.
+pub fn may_begin_anew<C>(cx: &Context<C>) -> bool {
+    let (meta, nodes) = (&cx.meta, listed_nodes(cx));
+    let is_another = !nodes.is_empty() && nodes != meta.initial_nodes;
+    let is_unformed = meta.formation.is_nil() && meta.stored.len() < meta.initial_nodes.len();
+    is_another && is_unformed && meta.incarnation == cx.options.incarnation
+}
+
+/// The node ids in `initial_members`, ascending.
+pub fn listed_nodes<C>(cx: &Context<C>) -> Vec<NodeId> {
+    let listed = cx.options.group.initial_members.iter();
+    let mut nodes: Vec<NodeId> = listed.map(|member| member.node_id).collect();
+    nodes.sort_unstable();
+    nodes
+}
+
+impl Forming {
+    pub fn refusal(&self) -> Option<&Error> {
+        self.refusal.as_ref()
+    }
+
+    fn node_of(&self, raft_id: RaftId) -> Option<NodeId> {
+        let position = usize::try_from(raft_id.checked_sub(1)?).ok()?;
+        self.members.get(position).map(|member| member.node_id)
+    }
+
+    /// The other members that may not have stored the incarnations of all yet.
+    fn incomplete(&self, own: RaftId) -> impl Iterator<Item = (RaftId, NodeId)> + '_ {
+        let all = (1..).zip(self.members.iter().map(|member| member.node_id));
+        all.filter(move |(raft_id, _)| *raft_id != own && !self.complete.contains(raft_id))
+    }
+
+    fn store<C>(&mut self, cx: &mut Context<C>) {
+        self.writing = Some((cx.sync_meta(), cx.meta.stored.clone()));
+    }
+
+    pub fn on_persisted<C>(&mut self, outbox: &Outbox<C>) {
+        if let Some((_, stored)) = self.writing.take_if(|(ticket, _)| outbox.is_durable(*ticket)) {
+            (self.durable, self.next_round_at) = (stored, 0);
+        }
+    }
+
+    /// Repeats this member's message to those that may still need it, once per heartbeat.
+    pub fn repeat<C>(&mut self, cx: &mut Context<C>) {
+        if cx.now() < self.next_round_at || self.durable.is_empty() {
+            return;
+        }
+        self.next_round_at = cx.now() + cx.clock.heartbeat_ticks();
+        for to in self.incomplete(cx.raft_id()) {
+            send_incarnations(cx, to, &self.durable, true);
+        }
+    }
+
+    /// Handles what another initial member says about itself and the incarnations that it has.
+    pub fn on_message<C>(&mut self, cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) {
+        let PeerMessage::Formation { members, stored, answer_wanted, machine_version, .. } =
+            &envelope.body
+        else {
+            return;
+        };
+        let (from, code) = (envelope.from, Code::InitialMembersConflict);
+        if *members != cx.meta.members || self.node_of(from) != Some(peer.node_id) {
+            let is_same_list = have_same_members(*members, cx.meta.members);
+            let reason = if is_same_list { OTHER_STATE } else { OTHER_LIST };
+            self.on_refused(cx, peer, reason);
+            return cx.refuse(peer, from, code, reason);
+        }
+        if cx.meta.stored.get(&from).is_some_and(|known| *known != peer.incarnation) {
+            let reason = format!("the data directory of node {} {WIPED}", peer.node_id);
+            cx.refuse(peer, from, code, &reason);
+            self.refusal = Some(Error::rejected(code, reason));
+            return;
+        }
+        let is_new = cx.meta.stored.insert(from, peer.incarnation).is_none();
+        // A member that has begun anew may have another version than before.
+        let is_changed = cx.meta.set_version(from, *machine_version);
+        if is_new || is_changed {
+            self.store(cx);
+        }
+        if is_changed {
+            self.complete.remove(&from);
+        }
+        // Their number is not enough: all members must have stored the same incarnations.
+        let theirs: Incarnations = stored.iter().copied().collect();
+        if theirs.len() == self.members.len() && theirs == cx.meta.stored {
+            self.complete.insert(from);
+        }
+        if *answer_wanted && !self.durable.is_empty() {
+            send_incarnations(cx, (from, peer.node_id), &self.durable, false);
+        }
+    }
+
+    pub fn on_refused<C>(&mut self, cx: &Context<C>, peer: PeerIdentity, reason: &str) {
+        let message = format!("node {} refuses this member: {reason}", peer.node_id);
+        if self.refusal.is_none() {
+            tracing::warn!(group = cx.group_id(), "{message}");
+        }
+        self.refusal = Some(Error::rejected(Code::InitialMembersConflict, message));
+    }
+
+    /// A peer has sent a message in `formation`. If that follows from the incarnations stored here,
+    /// the peer knows that all members have stored them. Returns whether it does.
+    pub fn on_formed_peer<C>(&mut self, cx: &Context<C>, formation: Uuid) -> bool {
+        let is_same = self.durable.len() == self.members.len() && self.id(cx) == formation;
+        if is_same {
+            self.complete.extend(1..=self.members.len() as u64);
+        }
+        is_same
+    }
+
+    /// Once all members have stored the incarnations of all, sets the formation in the meta, and
+    /// returns the first membership.
+    ///
+    /// **Errors**: if the program was downgraded after this member had sent its version.
+    pub fn finish<C>(&self, cx: &mut Context<C>) -> Result<Option<Membership>> {
+        let is_awaited = || self.incomplete(cx.raft_id()).next().is_some();
+        let lacks_some = self.durable.len() < self.members.len();
+        if lacks_some || is_awaited() && !is_on(Bug::FormBeforeAllHaveStoredAll) {
+            return Ok(None);
+        }
+        let membership = self.membership(initial_version(cx));
+        membership.check_machine_version(cx.options.group.machine_version)?;
+        cx.meta.formation = self.id(cx);
+        Ok(Some(membership))
+    }
+
+    fn id<C>(&self, cx: &Context<C>) -> Uuid {
+        formation_id(cx.meta.members, &self.durable, initial_version(cx))
+    }
+
+    fn membership(&self, version: u64) -> Membership {
+        let member = |(raft_id, member): (RaftId, &InitialMember)| {
+            let incarnation = self.durable.get(&raft_id).copied().unwrap_or(Uuid::NIL);
+            Member {
+                raft_id,
+                node_id: member.node_id,
+                incarnation: Bytes::copy_from_slice(&incarnation.0),
+                address: member.address.clone(),
+                role: ConfiguredRole::Voter as i32,
+                outgoing: false,
+                text: String::new(),
+                // A member that understands more introduces itself later.
+                machine_version: version,
+            }
+        };
+        let mut membership = Membership {
+            next_raft_id: self.members.len() as u64 + 1,
+            members: (1..).zip(&self.members).map(member).collect(),
+            // The leader learns later, from heartbeat responses, whether the members support more.
+            feature_level: FEATURE_LEVEL_MIN,
+            ..Membership::default()
+        };
+        if version != 0 {
+            // All members support the level, since each has sent a version.
+            membership.feature_level = FEATURE_LEVEL_SKIPS_AND_VERSIONS;
+            membership.machine_versions.push(MachineVersion { since: 0, version });
+        }
+        membership
+    }
+
+    /// What the formation waits for, as text for people.
+    pub fn describe<C>(&self, cx: &Context<C>, members: &Members) -> String {
+        let unmet = (1..).zip(&self.members).filter(|(id, _)| !cx.meta.stored.contains_key(id));
+        let unmet = unmet.map(|(_, InitialMember { node_id, address })| {
+            let cause = members.peers().describe_dial_failure(*node_id);
+            format!("node {node_id} at {address} has not been met{cause}")
+        });
+        let mut causes: Vec<String> = unmet.collect();
+        if causes.is_empty() {
+            causes.extend(self.incomplete(cx.raft_id()).map(|(_, node)| {
+                format!("node {node} has not met all the others (its health says why)")
+            }));
+        }
+        causes.extend(self.describe_wrong_address(&cx.options.node));
+        match causes.is_empty() {
+            true => "the group is still forming".to_string(),
+            false => format!("the group is still forming: {}", causes.join("; ")),
+        }
+    }
+
+    /// The usual reason why initial members do not meet: this node is not where the list says.
+    fn describe_wrong_address(&self, options: &NodeOptions) -> Option<String> {
+        let NodeOptions { node_id, advertised_address: actual, .. } = options;
+        let listed = &self.members.iter().find(|member| member.node_id == *node_id)?.address;
+        // Only the ports are compared: different names and addresses may mean the same host.
+        let is_elsewhere = listed.rsplit(':').next() != actual.rsplit(':').next();
+        (is_elsewhere && !actual.is_empty()).then(|| {
+            format!(
+                "`initial_members` says that node {node_id} is at {listed}, but it is at {actual}: \
+                 set `listen_address`, or `advertised_address`"
+            )
+        })
+    }
+}
+
+/// The version of the state machine that is in force from the first entry on. It is never below
+/// that of a backup.
+fn initial_version<C>(cx: &Context<C>) -> u64 {
+    let restored = cx.options.initial_state.as_ref().map_or(0, |state| state.machine_version);
+    let version = cx.meta.initial_version().max(restored);
+    version * u64::from(version == 0 || !is_on(Bug::BeginAtVersionZero))
+}
+
+fn any_incarnation_of(node_id: NodeId) -> PeerIdentity {
+    PeerIdentity { node_id, incarnation: Uuid::NIL }
+}
+
+fn send_incarnations<C>(
+    cx: &mut Context<C>,
+    (to, node_id): (RaftId, NodeId),
+    stored: &Incarnations,
+    answer_wanted: bool,
+) {
+    let body = PeerMessage::Formation {
+        members: cx.meta.members,
+        incarnation: cx.options.incarnation,
+        stored: stored.iter().map(|(raft_id, incarnation)| (*raft_id, *incarnation)).collect(),
+        answer_wanted,
+        machine_version: cx.meta.version_of(cx.raft_id()),
+    };
+    cx.send_as(Uuid::NIL, cx.raft_id(), (any_incarnation_of(node_id), to), body);
+}
+
+/// Answers a node that is forming the group, while this replica waits to be added.
+pub fn answer_while_waiting<C>(cx: &mut Context<C>, peer: PeerIdentity, from: RaftId) {
+    let reason = if cx.meta.is_tombstone() { FORGOTTEN } else { WAITS };
+    cx.refuse(peer, from, Code::InitialMembersConflict, reason);
+}
+
+/// Answers a node that is forming the group, which has formed here already.
+pub fn answer_when_formed<C>(
+    cx: &mut Context<C>,
+    roster: &Roster<'_>,
+    peer: PeerIdentity,
+    from: RaftId,
+    answer_wanted: bool,
+) {
+    if cx.meta.stored.get(&from) == Some(&peer.incarnation) {
+        let node_id = cx.meta.initial_nodes.get(from as usize - 1).copied();
+        if let Some(node_id) = node_id.filter(|_| answer_wanted) {
+            send_incarnations(cx, (from, node_id), &cx.meta.stored.clone(), false);
+        }
+        return;
+    }
+    let advice = if !roster.hears_leader() {
+        "It has no leader, and takes no node back without one. If a majority has lost its disks, \
+         bring one back, or see `raftctl recover`"
+    } else if roster.membership().of_node(peer.node_id).next().is_none() {
+        "This node is no member of it: use `raftctl add`"
+    } else {
+        "It takes the node back by itself if connections are protected (`cluster_key`); else add \
+         the node as a new member, and remove the old one (`raftctl replace`)"
+    };
+    let reason = format!("the group exists already, without this data directory. {advice}");
+    cx.refuse(peer, from, Code::InitialMembersConflict, &reason);
+}
+
+/// Takes the raft id and the formation from a message that addresses this node as a member, and
+/// returns whether `envelope` is one. A replica that is forming does the same: its initial members
+/// are then a leftover from before its directory was emptied.
+///
+/// **Errors**: `InitialMembersConflict` if the list of initial members has only this node.
+pub fn join<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> Result<bool> {
+    let is_invitation =
+        names_a_member(envelope) && !envelope.formation.is_nil() && envelope.to != 0;
+    if !is_invitation || tombstone::refuses(cx, peer, envelope) {
+        return Ok(false);
+    }
+    initial_members::check_joining(&cx.options.group)?;
+    tracing::info!(group = cx.group_id(), "this node was added to the group");
+    cx.options.initial_state = None;
+    (cx.meta.raft_id, cx.meta.formation) = (envelope.to, envelope.formation);
+    cx.meta.initial_nodes.clear();
+    cx.meta.stored.clear();
+    cx.sync_meta();
+    Ok(true)
+}
+
+/// Whether the sender of a message counts the recipient as a member. Leaders and candidates do,
+/// since they address only members of a committed configuration. Candidates matter because the
+/// leader that added a voter may fail before the voter hears of it, and its vote may be needed.
+pub fn names_a_member(envelope: &Envelope) -> bool {
+    use MessageType::{MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote};
+    let kinds = [MsgAppend, MsgHeartbeat, MsgRequestPreVote, MsgRequestVote];
+    envelope.raft_type().is_some_and(|kind| kinds.contains(&kind))
+}

@@ -1,0 +1,242 @@
+//! What was last heard from each of the other members, and from the leader.
+//!
+//! A leader needs it to decide which membership changes are safe, and which member could take over.
+//! The other members learn from its heartbeats how the group is.
+
+use std::collections::BTreeMap;
+
+use raft::eraftpb::{Message, MessageType};
+
+use crate::replica::consensus::Consensus;
+use crate::replica::data::clock::{Clock, Tick};
+use crate::replica::data::event::DialFailures;
+use crate::replica::data::report::{LeaderReport, MemberReport};
+use crate::types::ids::{Index, NodeId, RaftId, Term};
+
+/// What is known of another member.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Peer {
+    /// When its last message arrived.
+    pub heard_at: Tick,
+    /// When it last acknowledged entries, which it does once they are durable.
+    pub acknowledged_at: Option<Tick>,
+    /// When it last answered a heartbeat.
+    pub answered_at: Option<Tick>,
+    /// The connection to its node has ended, and no message has arrived since.
+    pub is_disconnected: bool,
+    /// Its last report about itself.
+    pub reported: MemberReport,
+    /// The term of that report; 0 if the member may have restarted since.
+    pub(super) reported_in: Term,
+    /// The number of that report among those of all members: see [`Peers::report_count`].
+    pub(super) report_number: u64,
+}
+
+/// The last heartbeat of a leader.
+#[derive(Clone, Copy, Debug)]
+struct Heartbeat {
+    term: Term,
+    heard_at: Tick,
+    report: LeaderReport,
+}
+
+/// The commit index of a while ago. A healthy member has that much, however fast the log grows.
+#[derive(Debug, Default)]
+struct PastCommit {
+    /// Up to two election timeouts old.
+    index: Index,
+    next_index: Index,
+    /// The highest commit index that a leader has named, and when one last did.
+    newest: Index,
+    heard_at: Option<Tick>,
+}
+
+#[derive(Debug, Default)]
+pub struct Peers {
+    peers: BTreeMap<RaftId, Peer>,
+    report_count: u64,
+    heartbeat: Option<Heartbeat>,
+    /// When the last heartbeat arrived that named no missing link.
+    linked_at: Option<Tick>,
+    past_commit: PastCommit,
+    /// Since when this replica leads without a break; `None` until its first tick as the leader.
+    leads_since: Option<Tick>,
+    dial_failures: DialFailures,
+    /// How often the connection to a member has ended, and when it last did.
+    connections_lost: u64,
+    connection_lost_at: Option<Tick>,
+}
+
+impl Peers {
+    pub fn get(&self, raft_id: RaftId) -> Option<&Peer> {
+        self.peers.get(&raft_id)
+    }
+
+    /// When a member was last heard from; 0 if never.
+    pub fn heard_at(&self, raft_id: RaftId) -> Tick {
+        self.get(raft_id).map_or(0, |peer| peer.heard_at)
+    }
+
+    pub fn is_connected(&self, raft_id: RaftId) -> bool {
+        self.get(raft_id).is_some_and(|peer| !peer.is_disconnected)
+    }
+
+    /// Whether the last report of some member has a property.
+    pub fn any_reports(&self, is_wanted: impl Fn(&MemberReport) -> bool) -> bool {
+        self.peers.values().any(|peer| is_wanted(&peer.reported))
+    }
+
+    /// How many heartbeat responses have arrived. It orders reports and calls within a tick.
+    pub(super) fn report_count(&self) -> u64 {
+        self.report_count
+    }
+
+    pub fn leads_since(&self) -> Option<Tick> {
+        self.leads_since
+    }
+
+    pub fn linked_at(&self) -> Option<Tick> {
+        self.linked_at
+    }
+
+    pub fn connections_lost(&self) -> u64 {
+        self.connections_lost
+    }
+
+    /// The last report of the leader of `term`, however old it is.
+    pub fn leader_report_in(&self, term: Term) -> Option<&LeaderReport> {
+        self.heartbeat.as_ref().filter(|last| last.term == term).map(|last| &last.report)
+    }
+
+    /// Whether a leader has reported since a connection was last lost. An earlier report may count
+    /// a member that has just stopped.
+    pub fn has_heartbeat_after_loss(&self) -> bool {
+        let is_after = |at| self.connection_lost_at.is_none_or(|lost_at| at > lost_at + 1);
+        self.heartbeat.is_some_and(|last| is_after(last.heard_at))
+    }
+
+    /// When an append or a heartbeat of a leader last arrived, or this replica led.
+    pub(super) fn leader_heard_at(&self) -> Option<Tick> {
+        self.past_commit.heard_at
+    }
+
+    /// The highest commit index that a leader has named.
+    pub(super) fn newest_commit_index(&self) -> Index {
+        self.past_commit.newest
+    }
+
+    /// The commit index that a healthy member has reached; `None` if no leader was heard yet.
+    pub fn past_commit_index(&self) -> Option<Index> {
+        self.past_commit.heard_at.map(|_| self.past_commit.index)
+    }
+
+    /// The same, as far as it was sampled from this replica's own commit index.
+    pub fn sampled_commit_index(&self) -> Index {
+        self.past_commit.index
+    }
+
+    pub fn dial_failure(&self, node_id: NodeId) -> Option<&str> {
+        self.dial_failures.iter().find(|(node, _)| *node == node_id).map(|(_, why)| why.as_str())
+    }
+
+    /// Why a node cannot be dialed, in parentheses; empty if it can.
+    pub fn describe_dial_failure(&self, node_id: NodeId) -> String {
+        self.dial_failure(node_id).map_or_else(String::new, |why| format!(" ({why})"))
+    }
+
+    pub fn on_dial_failures(&mut self, failures: DialFailures) {
+        self.dial_failures = failures;
+    }
+
+    /// Whether a heartbeat response can be ignored: it is not the first of this tick, and no read
+    /// waits for it. raft-rs answers each response of a lagging member with all the entries that it
+    /// lacks, and after a pause a member answers thousands of heartbeats at once.
+    pub fn is_redundant(&self, clock: &Clock, consensus: &Consensus, message: &Message) -> bool {
+        message.get_msg_type() == MessageType::MsgHeartbeatResponse
+            && self.get(message.from).is_some_and(|peer| peer.answered_at == Some(clock.now()))
+            && !consensus.awaits_read(&message.context)
+    }
+
+    /// Takes note of a valid message, while this replica is in `term`. Returns the report in it, if
+    /// it is a heartbeat of a leader whose term is not over.
+    pub fn on_message(
+        &mut self,
+        clock: &Clock,
+        term: Term,
+        message: &Message,
+    ) -> Option<LeaderReport> {
+        let now = clock.now();
+        let peer = self.peers.entry(message.from).or_default();
+        (peer.heard_at, peer.is_disconnected) = (now, false);
+        match message.get_msg_type() {
+            MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),
+            MessageType::MsgHeartbeatResponse => {
+                self.report_count += 1;
+                (peer.answered_at, peer.report_number) = (Some(now), self.report_count);
+                (peer.reported, peer.reported_in) = (MemberReport::read(message), message.term);
+            }
+            MessageType::MsgAppend if message.term >= term => self.follow(clock, message.commit),
+            MessageType::MsgHeartbeat => {
+                let report = LeaderReport::read(message);
+                peer.reported.feature_level = report.feature_level;
+                if message.term >= term {
+                    self.on_heartbeat(
+                        clock,
+                        Heartbeat { term: message.term, heard_at: now, report },
+                    );
+                    return Some(report);
+                }
+            }
+            _ => {}
+        }
+        None
+    }
+
+    fn on_heartbeat(&mut self, clock: &Clock, heartbeat: Heartbeat) {
+        self.heartbeat = Some(heartbeat);
+        if heartbeat.report.unlinked.is_empty() {
+            self.linked_at = Some(heartbeat.heard_at);
+        }
+        self.follow(clock, heartbeat.report.commit_index);
+    }
+
+    /// A leader has this commit index. After a start or a partition, the replica must reach it
+    /// before it counts as caught up.
+    fn follow(&mut self, clock: &Clock, commit_index: Index) {
+        let past = &mut self.past_commit;
+        past.newest = past.newest.max(commit_index);
+        if past.heard_at.replace(clock.now()).is_none_or(|at| !clock.is_recent(at)) {
+            (past.index, past.next_index) = (past.newest, past.newest);
+        }
+    }
+
+    pub(super) fn on_disconnected(&mut self, raft_id: RaftId, now: Tick) {
+        self.connections_lost += 1;
+        self.connection_lost_at = Some(now);
+        if let Some(peer) = self.peers.get_mut(&raft_id) {
+            (peer.is_disconnected, peer.reported_in) = (true, 0);
+        }
+    }
+
+    /// Called at every tick.
+    pub fn note_leadership(&mut self, now: Tick, leads: bool) {
+        self.leads_since = leads.then_some(self.leads_since.unwrap_or(now));
+    }
+
+    /// Called at every tick.
+    pub fn sample_commit_index(&mut self, clock: &Clock, consensus: &Consensus) {
+        let commit_index = consensus.commit_index().max(self.past_commit.newest);
+        if consensus.leads() {
+            self.follow(clock, commit_index);
+        }
+        if clock.is_election_tick() {
+            let past = &mut self.past_commit;
+            (past.index, past.next_index) = (past.next_index, commit_index);
+        }
+    }
+
+    /// Forgets replicas that are no longer members.
+    pub(super) fn retain(&mut self, is_member: impl Fn(RaftId) -> bool) {
+        self.peers.retain(|raft_id, _| is_member(*raft_id));
+    }
+}

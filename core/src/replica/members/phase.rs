@@ -1,0 +1,102 @@
+//! The stages in the life of a replica.
+
+use super::formation::{Forming, Unformed};
+use super::removal::Removal;
+use crate::replica::consensus::Consensus;
+use crate::types::error::Error;
+
+pub enum Phase {
+    /// Has no data and forms no group: it waits to be added.
+    Waiting,
+    /// An initial member that waits for the backup with which the group is to begin. Has the error
+    /// if that could not be fetched.
+    Fetching(Option<Error>),
+    /// An initial member of a group that is still forming.
+    Forming(Forming),
+    Running(Consensus),
+    /// Serves no calls, but still votes and acknowledges: see `removal.rs`.
+    Removed(Consensus, Removal),
+    /// Stopped by the program, or out of service for good.
+    Stopped(Error),
+}
+
+impl From<Unformed> for Phase {
+    fn from(unformed: Unformed) -> Phase {
+        match unformed {
+            Unformed::Waiting => Phase::Waiting,
+            Unformed::Fetching => Phase::Fetching(None),
+            Unformed::Forming(forming) => Phase::Forming(forming),
+        }
+    }
+}
+
+impl Phase {
+    /// Makes every transition.
+    fn transition(&mut self, next: impl FnOnce(Phase) -> Phase) {
+        use Phase::*;
+        let (has_started, is_stopped) = (self.consensus().is_some(), matches!(self, Stopped(_)));
+        let is_forming = matches!(self, Forming(_));
+        *self = next(std::mem::replace(self, Waiting));
+        let is_legal = match self {
+            Waiting | Fetching(_) | Forming(_) => !has_started && !is_forming,
+            Removed(..) => has_started,
+            Running(_) | Stopped(_) => true,
+        };
+        debug_assert!(is_legal && !is_stopped, "a replica never goes back to an earlier phase");
+    }
+
+    /// Enters a phase that takes nothing over from the current one.
+    pub fn enter(&mut self, next: Phase) {
+        let restarts = self.consensus().is_some() && next.consensus().is_some();
+        debug_assert!(!restarts, "a second node of raft-rs would forget its votes");
+        self.transition(|_| next);
+    }
+
+    /// Moves a replica that takes part in consensus between `Running` and `Removed`.
+    pub(super) fn set_removal(&mut self, removal: Option<Removal>) {
+        self.transition(|phase| match (phase, removal) {
+            (Phase::Running(consensus) | Phase::Removed(consensus, _), Some(removal)) => {
+                Phase::Removed(consensus, removal)
+            }
+            (Phase::Removed(consensus, _), None) => Phase::Running(consensus),
+            (phase, _) => phase,
+        });
+    }
+
+    pub fn consensus(&self) -> Option<&Consensus> {
+        match self {
+            Phase::Running(consensus) | Phase::Removed(consensus, _) => Some(consensus),
+            _ => None,
+        }
+    }
+
+    pub fn consensus_mut(&mut self) -> Option<&mut Consensus> {
+        match self {
+            Phase::Running(consensus) | Phase::Removed(consensus, _) => Some(consensus),
+            _ => None,
+        }
+    }
+
+    pub fn removal(&self) -> Option<&Removal> {
+        match self {
+            Phase::Removed(_, removal) => Some(removal),
+            _ => None,
+        }
+    }
+
+    pub fn leads(&self) -> bool {
+        self.consensus().is_some_and(Consensus::leads)
+    }
+
+    pub fn is_running(&self) -> bool {
+        matches!(self, Phase::Running(_))
+    }
+
+    pub fn is_removed(&self) -> bool {
+        matches!(self, Phase::Removed(..))
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        matches!(self, Phase::Stopped(_))
+    }
+}

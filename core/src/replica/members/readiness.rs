@@ -1,0 +1,146 @@
+//! When a change of the voters may begin, and how long it waits for that.
+//!
+//! Raft makes any change safe for the log. But a group stops for good if most of its new voters are
+//! away, and a program loses its data if it deletes a removed replica while the new ones only have
+//! the log. So every new voter, and a majority of the future voters, must be *ready*: it has
+//! answered a heartbeat since the change was requested, its log has caught up, and its state machine
+//! has applied everything that the log held at that moment.
+
+use super::roster::{Reports, Roster};
+use crate::deliberate::{is_on, Bug};
+use crate::replica::data::membership::{Member, Membership};
+use crate::replica::data::report::Ailment;
+use crate::types::ids::{Index, RaftId};
+
+/// What the members must have reached for one change.
+#[derive(Clone, Copy, Debug)]
+pub struct Readiness {
+    /// The end of the log when the change was requested.
+    index: Index,
+    /// How many heartbeat responses had arrived by then.
+    report_count: u64,
+    /// The smallest backlog of the new voters so far, in entries.
+    backlog_min: u64,
+}
+
+/// What the new voters of a change have achieved in a tick.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    None,
+    /// One of them receives or restores a snapshot. That has timeouts of its own.
+    Transferring,
+    /// They are closer to being ready than ever before.
+    Gained,
+}
+
+/// What the leader's snapshots are doing for other members.
+pub struct SnapshotActivity {
+    pub is_saving: bool,
+    pub recipients: Vec<RaftId>,
+}
+
+impl Readiness {
+    /// For a change that is requested now.
+    pub fn new(roster: &Roster<'_>) -> Readiness {
+        let (index, report_count) = (roster.consensus.last_index(), roster.peers().report_count());
+        Readiness { index, report_count, backlog_min: u64::MAX }
+    }
+
+    /// Why the change to `next` may not begin yet. A change that keeps the voters always may.
+    pub fn obstacle(&self, reports: &Reports<'_>, next: &Membership) -> Option<String> {
+        let id = |voter: &Member| voter.raft_id;
+        let keeps_voters = next.voters().map(id).eq(reports.membership().voters().map(id));
+        if keeps_voters || is_on(Bug::CountVotersThatAreAway) {
+            return None;
+        }
+        let why_not = |voter: &Member| self.why_not_ready(reports, voter);
+        if let Some(why) = new_voters(reports.membership(), next).find_map(why_not) {
+            return Some(why);
+        }
+        let unready: Vec<String> = next.voters().filter_map(why_not).collect();
+        let voters = next.voters().count();
+        let needed = voters / 2 + 1;
+        (voters - unready.len() < needed).then(|| {
+            format!(
+                "{needed} of the {voters} voters that the group would have must be ready, but {}: \
+                 repair or remove such a member first, or force the change",
+                unready.join(", and ")
+            )
+        })
+    }
+
+    fn why_not_ready(&self, reports: &Reports<'_>, member: &Member) -> Option<String> {
+        let Member { raft_id, node_id, .. } = *member;
+        if !self.has_reported(reports, raft_id) {
+            let is_connected = reports.peers().dial_failure(node_id).is_none();
+            let advice = if is_connected { ": `raftctl health` on that node says why" } else { "" };
+            return Some(format!("{}{advice}", reports.describe_silence(member)));
+        }
+        let is_unready = |ailment: &Ailment| {
+            matches!(ailment, Ailment::Stopping | Ailment::LogFull | Ailment::DiskHangs)
+                || ailment.lacks_state() && !is_on(Bug::PromoteAVoterWithoutState)
+        };
+        if let Some(ailment) = reports.ailment_of(raft_id).filter(is_unready) {
+            return Some(format!("node {node_id} {}", ailment.words()));
+        }
+        if !reports.is_in_step(raft_id) {
+            let matched = reports.consensus.matched(raft_id).unwrap_or(0);
+            let last = reports.consensus.last_index();
+            return Some(format!(
+                "node {node_id} has the log up to index {matched} of {last} only"
+            ));
+        }
+        let (applied, index) = (reports.last_report_of(raft_id).applied_index, self.index);
+        (applied < index && !is_on(Bug::PromoteAVoterWithoutState)).then(|| {
+            format!(
+                "the state machine of node {node_id} has applied index {applied} of {index} only"
+            )
+        })
+    }
+
+    /// Whether a member has answered a heartbeat since the change was requested, and still answers.
+    fn has_reported(&self, roster: &Roster<'_>, raft_id: RaftId) -> bool {
+        let peer = roster.peers().get(raft_id);
+        let is_new = peer.is_some_and(|peer| peer.report_number > self.report_count);
+        raft_id == roster.own_id || is_new && roster.report_of_peer(raft_id).is_some()
+    }
+
+    /// Only new voters make progress. The logs of the others grow with every write, which brings
+    /// the change no closer.
+    pub fn measure(
+        &mut self,
+        reports: &Reports<'_>,
+        snapshots: &SnapshotActivity,
+        next: &Membership,
+    ) -> Progress {
+        let new_voters = || new_voters(reports.membership(), next).map(|voter| voter.raft_id);
+        let consensus = reports.consensus;
+        let matched = |id| consensus.matched(id).unwrap_or(0);
+        let backlog_of = |id| {
+            let unreceived = consensus.last_index().saturating_sub(matched(id));
+            let unapplied = self.index.saturating_sub(reports.last_report_of(id).applied_index);
+            unapplied + if consensus.has_caught_up(id) { 0 } else { unreceived }
+        };
+        let backlog = new_voters().map(backlog_of).fold(0, u64::saturating_add);
+        let gets_state = |id| {
+            matched(id) == 0 && snapshots.is_saving
+                || snapshots.recipients.contains(&id)
+                || reports.ailment_of(id) == Some(Ailment::Restoring)
+        };
+        if new_voters().any(|id| reports.answers(id) && gets_state(id)) {
+            // The log grows meanwhile. Catching up with that will be progress.
+            self.backlog_min = backlog;
+            return Progress::Transferring;
+        }
+        let before = self.backlog_min;
+        self.backlog_min = before.min(backlog);
+        match backlog < before && before != u64::MAX || is_on(Bug::ExtendTheTimeoutOfAnyChange) {
+            true => Progress::Gained,
+            false => Progress::None,
+        }
+    }
+}
+
+fn new_voters<'a>(now: &'a Membership, next: &'a Membership) -> impl Iterator<Item = &'a Member> {
+    next.voters().filter(|voter| !now.is_voter(voter.raft_id))
+}

@@ -1,0 +1,117 @@
+//! A group that has lost the majority of its members for good goes on with one of those that are left.
+//!
+//! Its log gets a record that makes this replica the only member, and a new formation. The other members keep the old formation.
+//! So they cannot disturb the group, and stop when they meet it, unless they have a leader: see `health/rivals.rs`.
+
+use raft::eraftpb::EntryType;
+
+use crate::deliberate::{is_on, Bug};
+use crate::log::{EntryReader, HardState, Record, RecoveredGroup};
+use crate::replica::consensus::SCAN_BYTES_MAX;
+use crate::replica::data::conf_change::ConfChange;
+use crate::replica::data::membership::{ConfiguredRole, Membership};
+use crate::replica::data::meta::{recovered_formation_id, Meta};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{NodeId, RaftId, Term, Uuid};
+use crate::types::status::{Member, MemberRole};
+
+/// A recovery raises the term by this much. An operator who compares logs for the next recovery then never prefers a disk of the
+/// formation before, whose members may have had later elections.
+const RECOVERY_TERMS: Term = 1_000_000;
+
+/// What the log of a stopped node says about a group.
+#[derive(Clone, Debug)]
+pub struct HeldGroup {
+    /// 0 if the node waited to be added.
+    pub raft_id: RaftId,
+    pub formation: Uuid,
+    /// The formations that the group had before it was recovered from the loss of its majority.
+    pub former_formations: Vec<Uuid>,
+    pub members: Vec<Member>,
+}
+
+impl HeldGroup {
+    pub fn of(group: &RecoveredGroup) -> Result<HeldGroup> {
+        if group.meta.is_empty() {
+            let (formation, members) = (Uuid::NIL, Vec::new());
+            return Ok(HeldGroup { raft_id: 0, formation, former_formations: Vec::new(), members });
+        }
+        let Meta { raft_id, formation, former_formations, .. } = Meta::from_bytes(&group.meta)?;
+        let members = match group.membership.is_empty() {
+            true => Vec::new(),
+            false => Membership::from_bytes(&group.membership)?.to_public(),
+        };
+        Ok(HeldGroup { raft_id, formation, former_formations, members })
+    }
+
+    /// Whether this node is a voter, and not the only member.
+    pub fn votes_with_others(&self) -> bool {
+        let is_own_vote =
+            |member: &Member| member.raft_id == self.raft_id && member.role == MemberRole::Voter;
+        self.members.len() > 1 && self.members.iter().any(is_own_vote)
+    }
+}
+
+/// The records that make this node the only member of a group. Everything in its log counts as committed from then on.
+///
+/// **Errors**: `MembershipInvalid` if the node is no member of the group, or the group never formed; those of `reader`.
+pub fn recover_alone(
+    group: &RecoveredGroup,
+    reader: &dyn EntryReader,
+    node_id: NodeId,
+) -> Result<Vec<Record>> {
+    let refuse = |message: &str| Error::rejected(Code::MembershipInvalid, message);
+    if group.meta.is_empty() || group.membership.is_empty() {
+        return Err(refuse("the group has never formed on this node: use `raftctl forget-group`"));
+    }
+    if group.unrestored.is_some_and(|(snapshot, _)| !snapshot.is_nil()) {
+        let message = "this node was restoring a snapshot: recover the group on another one, if there is any, or \
+                       start this node for long enough to finish";
+        return Err(refuse(message));
+    }
+    let mut meta = Meta::from_bytes(&group.meta)?;
+    let mut membership = Membership::from_bytes(&group.membership)?;
+    if let Some(newest) = newest_in_log(group, reader)? {
+        // Its versions and skipped entries may have been in force. This node goes on even if it was about to be removed.
+        let names_it = newest.get(meta.raft_id).is_some();
+        let members = if names_it { newest.members.clone() } else { membership.members };
+        membership = Membership { members, ..newest };
+    }
+    membership.members.retain(|member| member.raft_id == meta.raft_id && member.node_id == node_id);
+    let [own] = &mut membership.members[..] else {
+        return Err(refuse("this node is no member of the group any more"));
+    };
+    (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
+    let end = (group.last_index, group.last_term());
+    meta.former_formations.push(meta.formation);
+    meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
+    // No entry says that the others have left, so new members must begin behind this point.
+    meta.repaired_index = group.last_index + 1;
+    // There is no other state to wait for.
+    (meta.skipped_index, meta.state_since) = (0, 0);
+    // The former initial members must not take this replica for one of them, and form the old group anew.
+    meta.initial_nodes.clear();
+    meta.stored.clear();
+    meta.members = Uuid::NIL;
+    meta.stop_reason.clear();
+    let membership =
+        Record::Membership { index: group.last_index, membership: membership.to_bytes() };
+    let term = group.hard_state.term.max(group.last_term()) + RECOVERY_TERMS;
+    let hard_state = HardState { term, vote: 0, commit: group.last_index };
+    // The formation comes first: an interrupted recovery must not leave a second quorum within the old one.
+    Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])
+}
+
+/// The membership of the last configuration entry behind the one that the log has recorded.
+fn newest_in_log(group: &RecoveredGroup, reader: &dyn EntryReader) -> Result<Option<Membership>> {
+    let (mut newest, mut next) = (None, group.membership_index.max(group.compacted_index) + 1);
+    while next <= group.last_index {
+        let entries = reader.read(next, group.last_index + 1, SCAN_BYTES_MAX)?;
+        let last = entries.iter().rfind(|entry| entry.entry_type != EntryType::EntryNormal);
+        if let Some(entry) = last.filter(|_| !is_on(Bug::RecoverWithAnOldMembership)) {
+            newest = Some(ConfChange::from_bytes(&entry.data)?.1);
+        }
+        next += entries.len() as u64;
+    }
+    Ok(newest)
+}

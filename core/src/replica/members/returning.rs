@@ -1,0 +1,176 @@
+//! The changes that a leader makes by itself: for nodes that return with an empty data directory,
+//! for learners that stand by, and for what members say about themselves.
+//!
+//! An emptied node has forgotten its votes, so it never continues as the member that it was. The
+//! leader adds it as a new member, a learner. Once that has caught up, it takes the vote of the old
+//! one in a single change. So the group never has fewer working voters than before, and a leader
+//! that fails in between leaves nothing that the next one could not finish.
+//!
+//! Until then the old member keeps its vote and gets its messages. Its directory may come back:
+//! perhaps the node was only started without its volume.
+
+use super::changes::ChangeHandler;
+use crate::deliberate::{is_on, Bug};
+use crate::options::GroupOptions;
+use crate::replica::data::clock::Tick;
+use crate::replica::data::conf_change::ConfChange;
+use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::types::change::Change;
+use crate::types::ids::{RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::types::message::{PeerIdentity, PeerMessage};
+
+impl<C> ChangeHandler<'_, C> {
+    /// A member's node answers at `address`, but with another data directory.
+    pub fn on_node_returned(&mut self, peer: PeerIdentity, address: String) {
+        let PeerIdentity { node_id, incarnation } = peer;
+        let members: Vec<&Member> = self.members.membership().of_node(node_id).collect();
+        let is_known = members.iter().any(|member| member.incarnation() == incarnation);
+        // If another one answers, two processes use this node id, and an operator must stop one.
+        let answers = members.iter().any(|member| self.reports().answers(member.raft_id));
+        let is_allowed = self.consensus.leads() && !self.cx.options.group.refuse_emptied_nodes;
+        if !is_allowed || is_known || answers {
+            return;
+        }
+        let step = match &members[..] {
+            [] => return,
+            [_] => Change::add_learner(node_id, address).of(incarnation),
+            // It was emptied again while it had two members. The vote is kept for its next one.
+            [old, new, ..] => {
+                let votes = |member: &Member| member.role() == ConfiguredRole::Voter;
+                let spare = if !votes(old) && votes(new) { old } else { new };
+                Change::remove(node_id).of(spare.incarnation())
+            }
+        };
+        if step.kind.adds() && self.changes.is_empty() {
+            let group = self.cx.group_id();
+            tracing::info!(group, node = node_id, "a node with an emptied directory is taken back");
+        }
+        self.decide(vec![step]);
+    }
+
+    /// A member's node has forgotten the group: see `tombstone.rs`. It repeats that at every
+    /// heartbeat, until the leader has acted.
+    pub fn on_member_forgotten(&mut self, raft_id: RaftId) {
+        let membership = self.members.membership();
+        let Some(member) = membership.get(raft_id).filter(|_| self.may_propose()) else { return };
+        let takes_back = !self.cx.options.group.refuse_emptied_nodes;
+        let entry = ConfChange::mark_lost(membership, raft_id, takes_back);
+        if self.consensus.propose_configuration(&entry).is_some() {
+            let (group, node) = (self.cx.group_id(), member.node_id);
+            tracing::warn!(group, node, "a member has forgotten the group, and counts as emptied");
+        }
+    }
+
+    fn may_propose(&self) -> bool {
+        self.consensus.leads() && self.changes.check_idle(self.members.membership()).is_ok()
+    }
+
+    /// Completes the return of nodes, and replaces voters that have been away for long. Called once
+    /// per election timeout.
+    pub fn replace_absent_members(&mut self) {
+        // A new leader cannot tell yet which members are silent.
+        let leads_since = self.members.peers().leads_since();
+        let Some(since) = leads_since.filter(|at| self.cx.clock.has_lasted(*at)) else { return };
+        let members = self.members.membership().members.iter();
+        let successions = members.filter_map(|member| self.succession(member));
+        for steps in successions.chain(self.standby(since)).collect::<Vec<_>>() {
+            self.decide(steps);
+        }
+    }
+
+    /// If a node has two members and only `live` answers, the change that replaces the other one.
+    fn succession(&self, live: &Member) -> Option<Vec<Change>> {
+        let (node_id, roster) = (live.node_id, self.reports());
+        let mut of_node = roster.membership().of_node(node_id);
+        let gone = of_node.find(|other| other.raft_id != live.raft_id)?;
+        let is_manual =
+            self.cx.options.group.refuse_emptied_nodes || self.changes.concerns(node_id);
+        if is_manual || roster.answers(gone.raft_id) || !roster.is_in_step(live.raft_id) {
+            return None;
+        }
+        let remove = Change::remove(node_id).of(gone.incarnation());
+        let promote = Change::promote(node_id).of(live.incarnation());
+        let takes_vote =
+            gone.role() == ConfiguredRole::Voter && live.role() != ConfiguredRole::Voter;
+        Some(match takes_vote && !is_on(Bug::RemoveBeforeTheReturn) {
+            true => vec![promote, remove],
+            false => vec![remove],
+        })
+    }
+
+    /// The change with which a learner takes the vote of a member that has been away for too long.
+    fn standby(&self, leads_since: Tick) -> Option<Vec<Change>> {
+        let after_ms = Some(self.cx.options.group.standby_after_ms).filter(|ms| *ms > 0)?;
+        let (reports, clock) = (self.reports(), self.cx.clock);
+        let (membership, patience_ticks) =
+            (reports.membership(), clock.ticks(after_ms).max(clock.elections(1)));
+        let away = membership.voters().find(|voter| {
+            let heard_at = reports.peers().heard_at(voter.raft_id).max(leads_since);
+            voter.raft_id != reports.own_id && clock.since(heard_at) >= patience_ticks
+        })?;
+        let next = membership.members.iter().find(|member| {
+            member.role() == ConfiguredRole::Learner
+                && reports.report_of(member.raft_id).is_some_and(|report| report.ailment.is_none())
+                && reports.can_take_over(member.raft_id)
+                && membership.of_node(member.node_id).count() == 1
+        })?;
+        tracing::info!(
+            group = self.cx.group_id(),
+            "node {}, a learner, takes the vote of node {}, which is away",
+            next.node_id,
+            away.node_id
+        );
+        let demote = Change::demote(away.node_id).of(away.incarnation());
+        Some(vec![Change::promote(next.node_id).of(next.incarnation()), demote])
+    }
+
+    /// Gets this member's text and version into the membership, if they are not there yet. Called
+    /// once per election timeout.
+    pub fn introduce_self(&mut self) {
+        let (own, leader) = (self.cx.raft_id(), self.consensus.leader());
+        let membership = self.members.membership();
+        let GroupOptions { member_text, machine_version, .. } = &self.cx.options.group;
+        let is_listed = membership.get(own).is_none_or(|member| {
+            member.text == *member_text && member.machine_version == *machine_version
+        });
+        // An old member may have been removed since the last introduction.
+        let is_held_back = self.consensus.leads()
+            && membership.common_machine_version() > membership.machine_version();
+        let is_understood = self.reports().understands(leader, FEATURE_LEVEL_SKIPS_AND_VERSIONS);
+        if is_listed && !is_held_back || !is_understood {
+            return;
+        }
+        let (text, machine_version) = (member_text.clone(), *machine_version);
+        if self.consensus.leads() {
+            return self.on_introduction(own, &text, machine_version);
+        }
+        self.members.send(self.cx, leader, PeerMessage::Introduction { text, machine_version });
+    }
+
+    /// Changes what the membership says about a member, if this replica leads and no other change
+    /// is in progress. Otherwise the member asks again.
+    pub fn on_introduction(&mut self, from: RaftId, text: &str, machine_version: u64) {
+        let (reports, membership) = (self.reports(), self.members.membership());
+        // The membership is not enough: a program may have been downgraded since it was introduced.
+        let running =
+            |id| reports.report_of(id).map_or(0, |r| r.machine_version.unwrap_or(u64::MAX));
+        let version_max = membership.raft_ids().map(running).min().unwrap_or(0);
+        let rises =
+            membership.common_machine_version().min(version_max) > membership.machine_version();
+        let differs =
+            |known: &Member| known.text != text || known.machine_version != machine_version;
+        let understands = |id| reports.understands(id, FEATURE_LEVEL_SKIPS_AND_VERSIONS);
+        let is_due = membership.get(from).is_some_and(differs) || rises;
+        if !is_due || !membership.raft_ids().all(understands) || !self.may_propose() {
+            return;
+        }
+        let index = self.consensus.last_index() + 1;
+        let entry =
+            ConfChange::introduce(membership, index, from, text, machine_version, version_max);
+        let proposed = self.consensus.propose_configuration(&entry);
+        debug_assert!(
+            proposed.is_none_or(|(own, _)| own == index),
+            "the entry names its own index"
+        );
+    }
+}

@@ -1,0 +1,183 @@
+//! Read-only views of the members, for all parts that decide something about them.
+
+use std::ops::Deref;
+
+use super::peers::Peers;
+use super::removal::Removal;
+use super::Members;
+use crate::deliberate::{is_on, Bug};
+use crate::replica::consensus::Consensus;
+use crate::replica::context::Context;
+use crate::replica::data::clock::Clock;
+use crate::replica::data::membership::{Member, Membership};
+use crate::replica::data::report::{Ailment, LeaderReport, MemberReport};
+use crate::types::error::Leader;
+use crate::types::ids::{Index, RaftId};
+
+/// Which members answer, how far their logs are, and which one leads.
+#[derive(Clone, Copy)]
+pub struct Roster<'a> {
+    pub clock: Clock,
+    pub own_id: RaftId,
+    pub consensus: &'a Consensus,
+    pub members: &'a Members,
+}
+
+impl<'a> Roster<'a> {
+    pub fn new<C>(cx: &Context<C>, consensus: &'a Consensus, members: &'a Members) -> Roster<'a> {
+        Roster { clock: cx.clock, own_id: cx.raft_id(), consensus, members }
+    }
+
+    pub fn membership(&self) -> &'a Membership {
+        &self.members.membership
+    }
+
+    pub fn peers(&self) -> &'a Peers {
+        &self.members.peers
+    }
+
+    /// `None` if this replica is removed, or has not applied the entry that added it.
+    pub fn own_member(&self) -> Option<&'a Member> {
+        self.membership().get(self.own_id)
+    }
+
+    pub fn leads(&self) -> bool {
+        self.consensus.leads()
+    }
+
+    pub fn leader(&self) -> Option<Leader> {
+        let member = self.membership().get(self.consensus.leader())?;
+        Some(Leader { node_id: member.node_id, address: member.address.clone() })
+    }
+
+    /// Whether this replica leads, or has had an append or a heartbeat within an election timeout.
+    /// Other messages do not count: their sender may have stopped leading.
+    pub fn hears_leader(&self) -> bool {
+        let is_recent =
+            || self.peers().leader_heard_at().is_some_and(|at| self.clock.is_recent(at));
+        // A leader that has removed itself has no route.
+        self.leads() || is_recent() && self.members.route(self.consensus.leader()).is_some()
+    }
+
+    /// The last report of the leader that this replica follows.
+    pub fn leader_report(&self) -> Option<&'a LeaderReport> {
+        self.peers().leader_report_in(self.consensus.term()).filter(|_| self.hears_leader())
+    }
+
+    /// The group's commit index, as far as this replica has heard. Its own log may be shorter.
+    pub fn known_commit_index(&self) -> Index {
+        self.consensus.commit_index().max(self.peers().newest_commit_index())
+    }
+
+    /// Whether a message of a member has arrived within an election timeout.
+    pub fn answers(&self, raft_id: RaftId) -> bool {
+        raft_id == self.own_id
+            || self.peers().get(raft_id).is_some_and(|peer| self.clock.is_recent(peer.heard_at))
+    }
+
+    /// Whether a member answers and has all but the newest entries.
+    pub fn is_in_step(&self, raft_id: RaftId) -> bool {
+        raft_id == self.own_id || self.answers(raft_id) && self.consensus.has_caught_up(raft_id)
+    }
+
+    /// What another member has reported to this leader, if that is still valid.
+    pub fn report_of_peer(&self, raft_id: RaftId) -> Option<MemberReport> {
+        let peer = self.peers().get(raft_id)?;
+        (peer.reported_in == self.consensus.term() && self.answers(raft_id))
+            .then_some(peer.reported)
+    }
+
+    /// Whether another voter is connected, has caught up, and has reported nothing that keeps it
+    /// from leading.
+    pub fn can_take_over(&self, voter: RaftId) -> bool {
+        let is_harmless =
+            |ailment: Ailment| ailment.is_mild() || is_on(Bug::OfferLeadershipBlindly);
+        let is_fit = |report: MemberReport| {
+            !report.refuses_entries && report.ailment.is_none_or(is_harmless)
+        };
+        self.peers().is_connected(voter)
+            && self.report_of_peer(voter).is_none_or(is_fit)
+            && self.is_in_step(voter)
+    }
+
+    pub fn describe_silence(&self, Member { node_id, address, .. }: &Member) -> String {
+        let cause = self.peers().describe_dial_failure(*node_id);
+        format!("node {node_id} at {address} does not answer{cause}")
+    }
+
+    /// Adds what this replica would report about itself, which only the highest part can tell.
+    pub fn with_own_report(self, own: MemberReport) -> Reports<'a> {
+        Reports { roster: self, own }
+    }
+}
+
+/// A [`Roster`] with what each member reports about itself, this replica included.
+#[derive(Clone, Copy)]
+pub struct Reports<'a> {
+    roster: Roster<'a>,
+    pub own: MemberReport,
+}
+
+impl<'a> Deref for Reports<'a> {
+    type Target = Roster<'a>;
+
+    fn deref(&self) -> &Roster<'a> {
+        &self.roster
+    }
+}
+
+impl Reports<'_> {
+    /// What a member has reported to this leader, if that is still valid.
+    pub fn report_of(&self, raft_id: RaftId) -> Option<MemberReport> {
+        match raft_id == self.own_id {
+            true => Some(self.own),
+            false => self.report_of_peer(raft_id),
+        }
+    }
+
+    /// What a member has last reported, however long ago; all zeroes if it never has.
+    pub fn last_report_of(&self, raft_id: RaftId) -> MemberReport {
+        match raft_id == self.own_id {
+            true => self.own,
+            false => self.peers().get(raft_id).map(|peer| peer.reported).unwrap_or_default(),
+        }
+    }
+
+    pub fn ailment_of(&self, raft_id: RaftId) -> Option<Ailment> {
+        self.report_of(raft_id)?.ailment
+    }
+
+    /// Whether a member is known to support a feature level. All do once the group uses it.
+    pub fn understands(&self, member: RaftId, feature_level: u32) -> bool {
+        let reported = self.last_report_of(member).feature_level;
+        self.membership().feature_level.max(reported) >= feature_level
+    }
+
+    /// Whether a majority of the voters has the configuration entry at `index` in force, durably.
+    /// `removal` is that of this replica.
+    ///
+    /// A member leaves the joint configuration only when it learns that the entry which ends it is
+    /// committed. Until then it needs a majority of the old voters too. So only now may a change
+    /// succeed, and a removed replica be stopped. The voters tell the leader in their heartbeat
+    /// responses, and a removed replica when it asks. The leader tells the other members.
+    pub fn is_confirmed(&self, index: Index, removal: Option<&Removal>) -> bool {
+        let knows = |id| self.report_of(id).is_some_and(|report| report.configured_index >= index);
+        let confirms = |report: &LeaderReport| report.is_confirmed && report.commit_index >= index;
+        let is_confirmed = match removal {
+            Some(removal) => *removal == Removal::Confirmed,
+            None if self.leads() => self.membership().is_majority(knows),
+            None => self.leader_report().is_some_and(confirms),
+        };
+        is_confirmed || is_on(Bug::SucceedBeforeTheVotersKnow)
+    }
+
+    /// The same for the membership in force, unless another one is on its way.
+    pub fn is_membership_confirmed(&self, removal: Option<&Removal>) -> bool {
+        // A leader may have committed entries that it has not applied yet.
+        let is_changing = self.leads() && self.consensus.has_pending_configuration();
+        !is_changing
+            && !self.membership().is_joint()
+            && removal.is_none()
+            && self.is_confirmed(self.members.changed_at(), None)
+    }
+}

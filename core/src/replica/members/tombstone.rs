@@ -1,0 +1,61 @@
+//! What remains of a group that was forgotten on this node.
+//!
+//! Other members may count on the votes and entries that the node had, for example members that have not heard of its removal yet.
+//! The data directory keeps its incarnation, so they would take an empty replica for the old one. A tombstone prevents that. It
+//! names the raft ids that the node must never use again, and it keeps the node from forming the group anew.
+//!
+//! A leader that still lists such a raft id is told so. It marks the member as lost, and takes the node back as it would an emptied
+//! one: see `returning.rs`.
+
+use bytes::Bytes;
+use raft::eraftpb::MessageType;
+
+use crate::deliberate::{is_on, Bug};
+use crate::log::{HardState, RecoveredGroup};
+use crate::replica::context::Context;
+use crate::replica::data::meta::Meta;
+use crate::types::error::{Code, Result};
+use crate::types::message::{Envelope, PeerIdentity};
+
+/// The meta record that must remain when a group is forgotten. `None` if the group never formed on this node: it has neither voted nor
+/// acknowledged anything then.
+///
+/// **Errors**: `Corrupted`.
+pub fn tombstone(group: &RecoveredGroup) -> Result<Option<Bytes>> {
+    if group.meta.is_empty() {
+        return Ok(None);
+    }
+    let meta = Meta::from_bytes(&group.meta)?;
+    let is_unformed = meta.formation.is_nil() && group.hard_state == HardState::default();
+    if is_unformed && meta.forgotten.is_empty() || is_on(Bug::ForgetWithoutATombstone) {
+        return Ok(None);
+    }
+    let mut forgotten = meta.forgotten;
+    for formation in meta.former_formations.into_iter().chain([meta.formation]) {
+        let raft_id = forgotten.entry(formation).or_default();
+        *raft_id = meta.raft_id.max(*raft_id);
+    }
+    Ok(Some(Meta { forgotten, ..Meta::new(meta.incarnation) }.to_bytes()))
+}
+
+/// Whether a tombstone is all that the log holds of a group.
+pub fn is_tombstone(group: &RecoveredGroup) -> bool {
+    Meta::from_bytes(&group.meta).is_ok_and(|meta| meta.is_tombstone())
+}
+
+/// Whether the group was forgotten, and its log has been empty since. Its stored snapshots are of the forgotten history then.
+pub fn has_forgotten(group: &RecoveredGroup) -> bool {
+    group.last_index == 0
+        && Meta::from_bytes(&group.meta).is_ok_and(|meta| !meta.forgotten.is_empty())
+}
+
+/// Whether a message is addressed to a member that this node has forgotten. If so, a leader is told.
+pub(super) fn refuses<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> bool {
+    let last_raft_id = cx.meta.forgotten.get(&envelope.formation);
+    let is_forgotten = last_raft_id.is_some_and(|last| envelope.to <= *last);
+    if is_forgotten && envelope.raft_type() == Some(MessageType::MsgHeartbeat) {
+        let reason = "the group was forgotten on this node (`raftctl forget-group`)";
+        cx.refuse_as_addressee(peer, envelope, Code::GroupNotFound, reason);
+    }
+    is_forgotten
+}

@@ -1,0 +1,249 @@
+//! Takes snapshots, sends them, and compacts the log.
+
+use raft::eraftpb::Message;
+
+use super::schedule::Taken;
+use super::Snapshots;
+use crate::deliberate::{is_on, Bug};
+use crate::log::Record;
+use crate::replica::consensus::Consensus;
+use crate::replica::context::Context;
+use crate::replica::data::effect::{MachineWork, SendSnapshot};
+use crate::replica::data::membership::Membership;
+use crate::replica::data::snapshot::SnapshotMeta;
+use crate::replica::machine::Machine;
+use crate::replica::members::{Members, Roster};
+use crate::types::ids::{Index, RaftId, Term, Uuid};
+use crate::types::message::PeerMessage;
+
+/// Exists for one step, and borrows what that needs.
+pub struct SnapshotHandler<'a, C> {
+    pub cx: &'a mut Context<C>,
+    pub consensus: &'a mut Consensus,
+    pub members: &'a mut Members,
+    pub machine: &'a mut Machine,
+    pub snapshots: &'a mut Snapshots<C>,
+}
+
+impl<C> SnapshotHandler<'_, C> {
+    /// Begins a snapshot if one is due or requested.
+    pub fn take_if_due(&mut self) {
+        self.serve_new_member();
+        if let Some(index) = self.consensus.log_mut().take_snapshot_wanted() {
+            self.want_for_member(index);
+        }
+        let schedule = &mut self.snapshots.schedule;
+        // raft-rs may have asked again while a suitable snapshot was being written.
+        schedule.satisfy(self.consensus.log().snapshot_index());
+        if schedule.is_taking() || !self.machine.is_restore_durable(&self.cx.outbox) {
+            return;
+        }
+        let is_due = schedule.is_due(self.cx, self.machine.submitted());
+        if is_due || schedule.is_requested() {
+            if let Some(meta) = self.identify_state() {
+                self.snapshots.schedule.begin(self.cx, meta, is_due);
+            }
+        }
+    }
+
+    /// The snapshot for a member must contain the newest membership: raft-rs refuses one that does
+    /// not name the recipient.
+    fn want_for_member(&mut self, index: Index) {
+        self.snapshots.want(Some(index.max(self.members.changed_at())));
+    }
+
+    /// Gives a new id to the state that the state machine reaches with the work that it has now.
+    /// `None` if it has no usable state, or the membership at that index is not known yet.
+    pub fn identify_state(&mut self) -> Option<SnapshotMeta> {
+        let machine = &*self.machine;
+        let mut index = machine.submitted();
+        // The next start would not trust a snapshot that may have a skipped entry.
+        if !machine.has_state() || index == 0 || self.cx.meta.may_hold_skipped(index) {
+            return None;
+        }
+        if index < machine.applying() && is_on(Bug::DateASnapshotAhead) {
+            index = machine.applying();
+        }
+        let mut membership = self.members.membership_at(index)?;
+        let term = self.consensus.log().term_of(index)?;
+        if self.cx.has_on_disk_machine() {
+            let (decoded, last_user_index) =
+                (Membership::from_bytes(&membership).ok()?, Some(machine.last_user_index()));
+            membership = Membership { last_user_index, ..decoded }.to_bytes();
+        }
+        let snapshot = self.snapshots.schedule.next_id(self.cx);
+        Some(SnapshotMeta { snapshot, index, term, membership })
+    }
+
+    pub fn on_taken(&mut self, taken: Taken) {
+        // After a failure, the log that is kept for other members may take the space that it needs.
+        let Taken::Saved(meta) = taken else { return self.compact() };
+        // A received snapshot may have overtaken this one.
+        let index_min = self.consensus.log().compacted_index().max(self.snapshots.last_index());
+        let membership = Membership::from_bytes(&meta.membership);
+        let Some(membership) = membership.ok().filter(|_| meta.index >= index_min) else { return };
+        self.consensus.log_mut().set_snapshot(&meta);
+        self.snapshots.schedule.on_adopted(meta.index);
+        if meta.index >= self.cx.meta.state_since {
+            self.machine.trust_state(self.cx);
+        }
+        self.cx.record_last_user_index(membership.last_user_index);
+        self.compact();
+    }
+
+    /// The state machine was restored from a received snapshot.
+    pub fn on_restored(&mut self, meta: &SnapshotMeta) {
+        match self.cx.has_on_disk_machine() {
+            true => self.snapshots.schedule.replace_stored_state(),
+            false => self.consensus.log_mut().set_snapshot(meta),
+        }
+    }
+
+    /// A stored snapshot is damaged. If it is the newest, another is taken: a start and other
+    /// members may need it.
+    pub fn on_damaged(&mut self, snapshot: Uuid) {
+        if self.consensus.log().snapshot().is_some_and(|newest| newest.snapshot == snapshot) {
+            self.consensus.log_mut().drop_snapshot();
+            self.snapshots.want(Some(1));
+        }
+    }
+
+    /// Compacts the log as far as the newest snapshot allows.
+    pub fn compact(&mut self) {
+        let Snapshots { schedule, compaction, transfers, .. } = &mut *self.snapshots;
+        let may_grow = !self.cx.outbox.space().is_scarce && !schedule.is_backing_off(self.cx.now());
+        let mut index =
+            compaction.target(self.cx, self.consensus, self.machine, transfers, may_grow);
+        if (1..self.machine.applying()).contains(&index) && is_on(Bug::CompactBeyondTheApplied) {
+            index = self.machine.applying();
+        }
+        let snapshot_index = self.consensus.log().snapshot_index();
+        debug_assert!(index <= snapshot_index, "a start needs the entries after the snapshot");
+        debug_assert!(index <= self.machine.submitted(), "the state machine needs the entries");
+        self.compact_to(index);
+    }
+
+    fn compact_to(&mut self, index: Index) {
+        let Some(term) = self.consensus.log_mut().compact(index) else { return };
+        // The membership is recorded first, since the entry that contains it may be compacted.
+        self.members.record(&mut self.cx.outbox, self.machine.applying());
+        self.cx.outbox.record(Record::Compact { index, term });
+    }
+
+    pub fn tick(&mut self) {
+        self.snapshots.transfers.expire_stream_failures(&self.cx.clock);
+        if self.machine.has_failed() && !self.machine.is_state_given_up() {
+            self.check_log_of_failed_machine();
+        }
+    }
+
+    /// Gives up the state once the log is twice as long as the options allow, or at once if they
+    /// set no length. See `machine/released_log.rs`.
+    fn check_log_of_failed_machine(&mut self) {
+        let group = &self.cx.options.group;
+        let is_twice = |limit: u64, value: u64| limit > 0 && value / 2 >= limit;
+        let entries = self.machine.applying().saturating_sub(self.machine.submitted());
+        let is_long = is_twice(group.snapshot_entries, entries)
+            || is_twice(group.snapshot_log_bytes, self.snapshots.schedule.bytes_since())
+            || group.snapshot_entries == 0 && group.snapshot_log_bytes == 0;
+        // Unless a majority has passed the entry, a skip is the only repair.
+        let report = Roster::new(self.cx, self.consensus, self.members).leader_report();
+        let is_left_behind = report.is_some_and(|report| report.is_left_behind);
+        if is_long && is_left_behind && !is_on(Bug::KeepTheLogOfAFailedMachine) {
+            self.machine.give_up_state();
+        }
+    }
+
+    /// Drops the entries that the leader has released, if the state is given up.
+    pub fn drop_released_log(&mut self, released_index: Index) {
+        let index =
+            released_index.min(self.machine.applying()).min(self.consensus.persisted_index());
+        let log = self.consensus.log();
+        let is_in_log = (log.compacted_index() + 1..=log.last_log_index()).contains(&index);
+        if is_in_log && self.machine.release_log(index) {
+            self.consensus.log_mut().drop_snapshot();
+            // An on-disk state machine must not be taken to lack nothing.
+            self.cx.record_last_user_index(None);
+            self.compact_to(index);
+        }
+    }
+
+    /// A new member gets the newest snapshot, although that was taken before it was added, and then
+    /// the log. So a state machine in memory need not stand still for another one.
+    fn serve_new_member(&mut self) {
+        let Some((to, index_min)) = self.consensus.log_mut().take_unnamed() else { return };
+        match self.consensus.send_older_snapshot(to) {
+            Some(snapshot) => self.send(to, self.consensus.term(), &snapshot),
+            None => self.want_for_member(index_min),
+        }
+    }
+
+    /// Carries out a `MsgSnapshot` of raft-rs.
+    pub fn on_raft_message(&mut self, message: &Message) {
+        match SnapshotMeta::from_raft(message.get_snapshot()) {
+            Some(snapshot) => self.send(message.to, message.term, &snapshot),
+            None => self.on_sent(message.to, false),
+        }
+    }
+
+    fn send(&mut self, to: RaftId, term: Term, snapshot: &SnapshotMeta) {
+        if self.snapshots.transfers.is_paused(to, self.cx.now()) {
+            // raft-rs tries again after the next heartbeat.
+            return self.consensus.report_snapshot(to, false);
+        }
+        let repaired_index = self.cx.meta.repaired_index;
+        if snapshot.index < repaired_index && !is_on(Bug::SendASnapshotFromBeforeARepair) {
+            self.want_for_member(repaired_index);
+            return self.consensus.report_snapshot(to, false);
+        }
+        if !is_on(Bug::DropThePinOfASnapshot) {
+            self.snapshots.compaction.pin(to, snapshot.index, self.cx.now());
+        }
+        self.send_state(to, term, snapshot.snapshot);
+    }
+
+    /// Sends a stored snapshot. An on-disk state machine streams its current state instead.
+    fn send_state(&mut self, to: RaftId, term: Term, snapshot: Uuid) {
+        let Some(peer) = self.members.route(to) else { return self.on_sent(to, false) };
+        self.snapshots.transfers.begin(to);
+        let send = SendSnapshot { to, peer, snapshot, term };
+        if !self.cx.has_on_disk_machine() {
+            return self.cx.outbox.send_snapshot(send);
+        }
+        let Some(SnapshotMeta { snapshot, index, term, membership }) = self.identify_state() else {
+            return self.on_sent(to, false);
+        };
+        let send = SendSnapshot { snapshot, ..send };
+        self.cx.outbox.submit(MachineWork::Stream { send, index, term, membership });
+    }
+
+    pub fn on_sent(&mut self, to: RaftId, succeeded: bool) {
+        self.snapshots.transfers.end(self.cx, self.members.membership(), to, succeeded);
+        match succeeded {
+            true => self.snapshots.compaction.on_transferred(to, self.cx.now()),
+            false => self.snapshots.compaction.unpin(to),
+        }
+        self.consensus.report_snapshot(to, succeeded);
+    }
+
+    /// Another member has lost its state, and asks for one at `index` or later. This replica
+    /// refers it to another unless it `has_state`, or if it `is_stuck` and has no such snapshot.
+    pub fn on_state_wanted(&mut self, from: RaftId, index: Index, has_state: bool, is_stuck: bool) {
+        if self.snapshots.transfers.is_sending_to(from) {
+            return;
+        }
+        let is_outvoted = self.machine.comparisons().is_outvoted(self.cx.raft_id());
+        if self.snapshots.transfers.take_failure(from) || !has_state || is_outvoted {
+            return self.members.send(self.cx, from, PeerMessage::NoState);
+        }
+        let suits = |held: &SnapshotMeta| held.index >= index || self.cx.has_on_disk_machine();
+        if let Some(held) = self.consensus.log().snapshot().filter(suits) {
+            return self.send_state(from, self.consensus.term(), held.snapshot);
+        }
+        // The new snapshot will be there when the member asks again.
+        self.snapshots.want(Some(index));
+        if self.snapshots.schedule.failure().is_some() || is_stuck {
+            self.members.send(self.cx, from, PeerMessage::NoState);
+        }
+    }
+}

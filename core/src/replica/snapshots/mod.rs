@@ -1,0 +1,163 @@
+//! The snapshots that a replica takes and sends, and the log that it compacts behind them.
+//!
+//! [`Schedule`] says when to take one, [`Compaction`] how much log to keep, and [`Transfers`] which
+//! members are being sent one. A received snapshot is restored by `machine/`.
+
+mod compaction;
+mod handler;
+mod schedule;
+mod transfers;
+
+use raft::eraftpb::Entry;
+
+use self::compaction::Compaction;
+pub use self::handler::SnapshotHandler;
+use self::schedule::Schedule;
+pub use self::schedule::Taken;
+use self::transfers::Transfers;
+use super::consensus::ReplicaStorage;
+use super::context::Context;
+use super::data::entry::entry_bytes;
+use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
+use super::members::SnapshotActivity;
+use crate::types::error::{Error, Result};
+use crate::types::ids::{Index, Uuid};
+
+/// The pause after a failed snapshot, and the longest one after a failed transfer, in election
+/// timeouts.
+const RETRY_ELECTIONS: u64 = 5;
+
+pub struct Snapshots<C> {
+    schedule: Schedule<C>,
+    compaction: Compaction,
+    transfers: Transfers,
+    /// The snapshot with which a new member begins, until raft-rs can be restarted with it.
+    first: Option<SnapshotMeta>,
+    /// The index of the last snapshot that did not fit into the store, and the warning about it.
+    refused: Option<(Index, Error)>,
+}
+
+impl<C> Snapshots<C> {
+    /// `first_sequence` is the number of the first snapshot.
+    pub fn new(first_sequence: u64) -> Snapshots<C> {
+        Snapshots {
+            schedule: Schedule::new(first_sequence),
+            compaction: Compaction::default(),
+            transfers: Transfers::default(),
+            first: None,
+            refused: None,
+        }
+    }
+
+    /// The replica starts with `log`. `stored` is the newest snapshot in the store, if it has a
+    /// state that is not about to be replaced.
+    pub fn start(
+        &mut self,
+        cx: &Context<C>,
+        log: &mut ReplicaStorage,
+        stored: Option<SnapshotMeta>,
+    ) {
+        self.schedule.start(log.compacted_index(), log.last_log_index());
+        let Some(stored) = stored else { return };
+        if cx.has_on_disk_machine() {
+            // The node may have stopped before the copy of the state could be replaced.
+            self.schedule.replace_stored_state();
+        } else if log.term_of(stored.index) == Some(stored.term) {
+            self.schedule.start(stored.index, log.last_log_index());
+            log.set_snapshot(&stored);
+        }
+    }
+
+    /// The index of the last snapshot, taken or installed.
+    pub fn last_index(&self) -> Index {
+        self.schedule.last_index()
+    }
+
+    pub fn next_sequence(&self) -> u64 {
+        self.schedule.next_sequence()
+    }
+
+    /// Why this replica cannot be relied on to send a snapshot.
+    pub fn warning(&self) -> Option<&Error> {
+        self.schedule.failure().or(self.transfers.warning())
+    }
+
+    /// The warning about a snapshot that did not fit, until `applied` has reached its index.
+    pub fn refusal(&self, applied: Index) -> Option<&Error> {
+        self.refused.as_ref().filter(|(index, _)| applied < *index).map(|(_, warning)| warning)
+    }
+
+    pub fn activity(&self) -> SnapshotActivity {
+        let recipients = self.transfers.recipients().collect();
+        SnapshotActivity { is_saving: self.schedule.is_taking(), recipients }
+    }
+
+    /// The snapshot with which this new member is about to begin.
+    pub fn first(&self) -> Option<Uuid> {
+        self.first.as_ref().map(|first| first.snapshot)
+    }
+
+    pub fn set_first(&mut self, snapshot: SnapshotMeta) {
+        self.first = Some(snapshot);
+    }
+
+    pub fn take_first(&mut self) -> Option<SnapshotMeta> {
+        self.first.take()
+    }
+
+    /// `call` completes with the next snapshot.
+    pub fn request(&mut self, call: C) {
+        self.schedule.request(call);
+    }
+
+    /// A snapshot at `index` or later is needed.
+    pub fn want(&mut self, index: Option<Index>) {
+        self.schedule.want(index);
+    }
+
+    /// Takes the calls that have waited too long for their snapshot to begin. Called at every tick.
+    pub fn take_expired_calls(&mut self, cx: &Context<C>, is_restoring: bool) -> Vec<C> {
+        self.schedule.take_expired_calls(cx, is_restoring)
+    }
+
+    pub fn take_calls(&mut self) -> Vec<C> {
+        self.schedule.take_calls()
+    }
+
+    pub fn on_committed(&mut self, entries: &[Entry]) {
+        let Some(last) = entries.last() else { return };
+        let bytes = entries.iter().map(entry_bytes).sum();
+        self.schedule.on_log_grown(bytes);
+        self.compaction.on_log_grown(last.index, bytes);
+    }
+
+    /// Completes the calls for the snapshot that was being taken.
+    pub fn on_taken(
+        &mut self,
+        cx: &mut Context<C>,
+        result: Result<SnapshotTaken>,
+    ) -> Option<Taken> {
+        self.schedule.finish(cx, result)
+    }
+
+    /// The state machine is being restored from the snapshot at `index`, which the log continues.
+    pub fn on_restoring(&mut self, index: Index) {
+        self.schedule.set_last_index(index);
+    }
+
+    pub fn on_log_replaced(&mut self, index: Index) {
+        self.schedule.start(index, index);
+    }
+
+    pub fn on_does_not_fit(&mut self, index: Index, error: &Error) {
+        let message = format!(
+            "the replica cannot catch up while the storage of its snapshots is full: {}",
+            error.message
+        );
+        self.refused = Some((index, Error::rejected(error.code, message)));
+    }
+
+    pub fn on_stream_failed(&mut self, cx: &Context<C>, error: &Error) {
+        self.transfers.on_stream_failed(cx.now(), error);
+    }
+}

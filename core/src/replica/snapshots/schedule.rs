@@ -1,0 +1,236 @@
+//! When a snapshot is taken, and the calls that wait for one.
+
+use super::RETRY_ELECTIONS;
+use crate::machine::MachineKind;
+use crate::replica::context::Context;
+use crate::replica::data::clock::Tick;
+use crate::replica::data::effect::MachineWork;
+use crate::replica::data::meta::snapshot_id;
+use crate::replica::data::snapshot::{SnapshotMeta, SnapshotTaken};
+use crate::types::error::{Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{Index, Uuid};
+use crate::types::message::Completion;
+
+pub struct Schedule<C> {
+    /// The number of the next snapshot. Its id also contains the raft id and the boot counter.
+    next_sequence: u64,
+    taking: Option<Taking<C>>,
+    /// Calls for the next snapshot, and for how many ticks that could not begin.
+    calls: Vec<C>,
+    waited_ticks: u64,
+    /// The index and the time of the last snapshot, and the bytes of log since.
+    last_index: Index,
+    last_at: Tick,
+    bytes_since: u64,
+    /// A snapshot at this index or later is needed.
+    wanted: Option<Index>,
+    /// The store holds a state that an on-disk state machine has taken over. A snapshot with only
+    /// metadata replaces it, which frees the space.
+    has_redundant_state: bool,
+    /// Why the last snapshot that was due has failed. It is repeated until it succeeds.
+    failure: Option<Error>,
+    /// After a failure, no snapshot is due before this tick.
+    retry_at: Tick,
+    /// A state machine in memory stands still while it is saved. Only urgent snapshots are due
+    /// before this tick, so that saving takes at most a tenth of the time.
+    rest_until: Tick,
+}
+
+/// The snapshot that is being taken.
+struct Taking<C> {
+    meta: SnapshotMeta,
+    calls: Vec<C>,
+    begun_at: Tick,
+    /// The bytes of log that it covers.
+    bytes: u64,
+    /// It was due, and not only requested.
+    was_due: bool,
+}
+
+pub enum Taken {
+    Saved(SnapshotMeta),
+    Failed,
+}
+
+impl<C> Schedule<C> {
+    pub fn new(first_sequence: u64) -> Schedule<C> {
+        Schedule {
+            next_sequence: first_sequence,
+            taking: None,
+            calls: Vec::new(),
+            waited_ticks: 0,
+            last_index: 0,
+            last_at: 0,
+            bytes_since: 0,
+            wanted: None,
+            has_redundant_state: false,
+            failure: None,
+            retry_at: 0,
+            rest_until: 0,
+        }
+    }
+
+    /// The last snapshot is at `index`, and the log ends at `last_log_index`.
+    pub fn start(&mut self, index: Index, last_log_index: Index) {
+        self.last_index = index;
+        // The size of the log is not known, only whether a snapshot would free anything.
+        self.bytes_since = u64::from(last_log_index > index);
+    }
+
+    pub fn last_index(&self) -> Index {
+        self.last_index
+    }
+
+    pub fn set_last_index(&mut self, index: Index) {
+        self.last_index = index;
+    }
+
+    pub fn bytes_since(&self) -> u64 {
+        self.bytes_since
+    }
+
+    pub fn next_sequence(&self) -> u64 {
+        self.next_sequence
+    }
+
+    pub fn failure(&self) -> Option<&Error> {
+        self.failure.as_ref()
+    }
+
+    pub fn is_taking(&self) -> bool {
+        self.taking.is_some()
+    }
+
+    pub fn is_requested(&self) -> bool {
+        !self.calls.is_empty()
+    }
+
+    pub fn is_backing_off(&self, now: Tick) -> bool {
+        now < self.retry_at
+    }
+
+    pub fn request(&mut self, call: C) {
+        self.calls.push(call);
+    }
+
+    pub fn want(&mut self, index: Option<Index>) {
+        self.wanted = self.wanted.max(index);
+    }
+
+    /// The store has a snapshot at `index`, so no earlier one is wanted any more.
+    pub fn satisfy(&mut self, index: Index) {
+        self.wanted.take_if(|wanted| *wanted <= index);
+    }
+
+    pub fn replace_stored_state(&mut self) {
+        self.has_redundant_state = true;
+    }
+
+    pub fn on_log_grown(&mut self, bytes: u64) {
+        self.bytes_since += bytes;
+    }
+
+    pub fn next_id(&mut self, cx: &Context<C>) -> Uuid {
+        self.next_sequence += 1;
+        snapshot_id(
+            cx.meta.formation,
+            cx.raft_id(),
+            cx.options.boot_counter,
+            self.next_sequence - 1,
+        )
+    }
+
+    /// Whether a snapshot at `index` should be taken without a request.
+    pub fn is_due(&self, cx: &Context<C>, index: Index) -> bool {
+        if self.is_backing_off(cx.now()) {
+            return false;
+        }
+        let is_wanted = self.wanted.is_some_and(|wanted| wanted <= index);
+        if self.has_redundant_state || is_wanted || self.failure.is_some() {
+            return true;
+        }
+        let entries = index.saturating_sub(self.last_index);
+        if entries == 0 {
+            return false;
+        }
+        let group = &cx.options.group;
+        let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
+        let age_ms = cx.clock.milliseconds(cx.clock.since(self.last_at));
+        let is_due = reaches(group.snapshot_log_bytes, self.bytes_since)
+            || reaches(group.snapshot_entries, entries)
+            || reaches(group.snapshot_interval_ms, age_ms);
+        let limits = [group.snapshot_entries, group.snapshot_log_bytes, group.snapshot_interval_ms];
+        let is_automatic = limits.iter().any(|limit| *limit > 0);
+        // If the log is full, a snapshot may be the only way to make room.
+        let is_urgent = is_automatic && self.bytes_since > 0 && cx.outbox.space().refuses_entries()
+            || reaches(group.snapshot_log_bytes, self.bytes_since / 2);
+        is_urgent || is_due && cx.now() >= self.rest_until
+    }
+
+    pub fn begin(&mut self, cx: &mut Context<C>, meta: SnapshotMeta, was_due: bool) {
+        debug_assert!(self.taking.is_none(), "one snapshot is taken at a time");
+        let SnapshotMeta { snapshot, index, term, membership } = meta.clone();
+        cx.outbox.submit(MachineWork::TakeSnapshot { snapshot, index, term, membership });
+        let (calls, bytes) =
+            (std::mem::take(&mut self.calls), std::mem::take(&mut self.bytes_since));
+        self.wanted = None;
+        self.taking = Some(Taking { meta, calls, begun_at: cx.now(), bytes, was_due });
+    }
+
+    /// Completes the calls for the snapshot that was being taken.
+    pub fn finish(&mut self, cx: &mut Context<C>, result: Result<SnapshotTaken>) -> Option<Taken> {
+        let Taking { meta, calls, begun_at, bytes, was_due } = self.taking.take()?;
+        let (group, now, duration_ticks) = (cx.group_id(), cx.now(), cx.clock.since(begun_at));
+        self.last_at = now;
+        if cx.options.machine_kind == MachineKind::InMemory {
+            self.rest_until = now + 9 * duration_ticks;
+        }
+        let completion =
+            |taken: SnapshotTaken| Completion { index: taken.index, ..Completion::default() };
+        calls.into_iter().for_each(|call| cx.outbox.complete(call, result.clone().map(completion)));
+        let error = match result {
+            Ok(taken) => {
+                if self.failure.take().is_some() {
+                    tracing::info!(group, "snapshots succeed again");
+                }
+                cx.outbox.emit(GroupEvent::SnapshotTaken { index: meta.index, bytes: taken.bytes });
+                return Some(Taken::Saved(meta));
+            }
+            Err(error) => error,
+        };
+        if self.failure.as_ref().is_none_or(|last| last.code != error.code) {
+            tracing::warn!(group, "a snapshot could not be taken: {error}");
+        }
+        self.bytes_since += bytes;
+        if was_due {
+            let message = format!("snapshots fail, so the log is not compacted: {}", error.message);
+            self.failure = Some(Error::rejected(error.code, message));
+        }
+        // A state machine in memory must not spend most of its time on attempts that fail late.
+        self.retry_at = now + cx.clock.elections(RETRY_ELECTIONS).max(duration_ticks);
+        Some(Taken::Failed)
+    }
+
+    /// The snapshot at `index` has become the newest one.
+    pub fn on_adopted(&mut self, index: Index) {
+        (self.last_index, self.has_redundant_state) = (index, false);
+    }
+
+    /// Time does not count while a snapshot is saved or restored, which has limits of its own.
+    pub fn take_expired_calls(&mut self, cx: &Context<C>, is_restoring: bool) -> Vec<C> {
+        let waits = self.is_requested() && !self.is_taking() && !is_restoring;
+        self.waited_ticks = if waits { self.waited_ticks + 1 } else { 0 };
+        let waited_ms = cx.clock.milliseconds(self.waited_ticks);
+        if !waits || waited_ms < cx.options.group.proposal_timeout_ms {
+            return Vec::new();
+        }
+        self.waited_ticks = 0;
+        std::mem::take(&mut self.calls)
+    }
+
+    pub fn take_calls(&mut self) -> Vec<C> {
+        let running = self.taking.iter_mut().flat_map(|taking| taking.calls.drain(..));
+        running.chain(self.calls.drain(..)).collect()
+    }
+}

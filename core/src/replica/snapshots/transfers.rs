@@ -1,0 +1,114 @@
+//! The members that are being sent a snapshot, and the pauses between attempts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::RETRY_ELECTIONS;
+use crate::replica::context::Context;
+use crate::replica::data::clock::{Clock, Tick};
+use crate::replica::data::membership::Membership;
+use crate::types::error::{Code, Error};
+use crate::types::ids::RaftId;
+
+/// An on-disk state machine counts as unable to send its state after this many failures in a row.
+const STREAM_FAILURES_MIN: u32 = 3;
+
+#[derive(Default)]
+pub struct Transfers {
+    sending: BTreeSet<RaftId>,
+    /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
+    pauses: BTreeMap<RaftId, Pause>,
+    stream_failures: Option<StreamFailures>,
+}
+
+#[derive(Default)]
+struct Pause {
+    until: Tick,
+    /// Its length, if it follows a failure; else 0.
+    backoff_ticks: u64,
+    /// The member has asked for the state since, and was referred to another.
+    is_referred: bool,
+}
+
+/// The saves of an on-disk state machine that have failed since it last sent its state.
+struct StreamFailures {
+    count: u32,
+    last_at: Tick,
+    warning: Error,
+}
+
+impl Transfers {
+    pub fn recipients(&self) -> impl Iterator<Item = RaftId> + '_ {
+        self.sending.iter().copied()
+    }
+
+    pub fn is_sending_to(&self, member: RaftId) -> bool {
+        self.sending.contains(&member)
+    }
+
+    pub fn is_paused(&self, member: RaftId, now: Tick) -> bool {
+        self.pauses.get(&member).is_some_and(|pause| now < pause.until)
+    }
+
+    pub fn warning(&self) -> Option<&Error> {
+        let lasting = self.stream_failures.as_ref().filter(|f| f.count >= STREAM_FAILURES_MIN);
+        lasting.map(|failures| &failures.warning)
+    }
+
+    /// Whether the last transfer to a member has failed. True once for each failure.
+    pub fn take_failure(&mut self, member: RaftId) -> bool {
+        let failed = self.pauses.get_mut(&member).filter(|pause| pause.backoff_ticks > 0);
+        failed.is_some_and(|pause| !std::mem::replace(&mut pause.is_referred, true))
+    }
+
+    pub fn begin(&mut self, member: RaftId) {
+        self.sending.insert(member);
+    }
+
+    pub fn end<C>(
+        &mut self,
+        cx: &Context<C>,
+        membership: &Membership,
+        to: RaftId,
+        succeeded: bool,
+    ) {
+        self.sending.remove(&to);
+        self.pauses.retain(|member, _| membership.get(*member).is_some());
+        let clock = cx.clock;
+        if !succeeded {
+            let pause = self.pauses.entry(to).or_default();
+            let (ticks_min, ticks_max) =
+                (clock.heartbeat_ticks(), clock.elections(RETRY_ELECTIONS));
+            let backoff_ticks = (2 * pause.backoff_ticks).clamp(ticks_min, ticks_max);
+            *pause =
+                Pause { until: clock.now() + backoff_ticks, backoff_ticks, is_referred: false };
+            return;
+        }
+        self.pauses.remove(&to);
+        self.stream_failures = None;
+        if cx.has_on_disk_machine() {
+            // The member rejects entries until its replica hears of the snapshot. That must not
+            // stream the state again.
+            self.pauses
+                .insert(to, Pause { until: clock.now() + clock.elections(1), ..Pause::default() });
+        }
+    }
+
+    pub fn on_stream_failed(&mut self, now: Tick, error: &Error) {
+        let before = self.stream_failures.as_ref().map_or(0, |failures| failures.count);
+        let message = format!(
+            "the state machine cannot save its state for a member that needs it: {}",
+            error.message
+        );
+        let (count, warning) =
+            (before.saturating_add(1), Error::rejected(Code::SaveFailed, message));
+        self.stream_failures = Some(StreamFailures { count, last_at: now, warning });
+    }
+
+    /// An on-disk state machine saves only for a member that needs it. Once none does, no success
+    /// could end the warning.
+    pub fn expire_stream_failures(&mut self, clock: &Clock) {
+        let is_old = |at| clock.since(at) > clock.elections(2 * RETRY_ELECTIONS);
+        self.stream_failures
+            .take_if(|failures| self.sending.is_empty() && is_old(failures.last_at));
+    }
+}
