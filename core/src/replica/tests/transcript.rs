@@ -1,4 +1,5 @@
-//! Runs the plain-text scripts in `transcripts`: commands, and below a line `----` all their effects.
+//! Runs the plain-text scripts in `transcripts`: commands, and below a line `----` all their
+//! effects. Each part of the replica has a folder of them.
 //!
 //! The scripts also describe the protocol to readers, so keep them short. `REPLICA_TRANSCRIPTS=rewrite`
 //! writes the actual effects into the files. Look at the difference before you commit it.
@@ -14,6 +15,11 @@
 //! | `propose <n> <data>`, `read-index <n>`, `snapshot <n>`, `lead <n> <to>`, `change <n> <step>, ...` | calls; the steps are `learner`, `voter`, `promote`, `demote` and `remove` with a node |
 //! | `crash <n>`, `restart <n>` | a power cut, and the start after it |
 //! | `commit-lost <n>` | the commit index on a crashed node's disk is set back, as a power cut may |
+//! | `fail <n>`, `lose-state <n>` | the state machine fails at its next entry; it loses its state |
+//! | `full <n>`, `free <n>` | the disk of the log is full; it has room again |
+//! | `skip <n> <index>` | asks the group to skip an entry |
+//! | `run <ticks>` | lets time pass on all nodes, and finishes everything after each tick |
+//! | `health <n>` | prints the node's problems, and how many failures its group tolerates |
 //! | `status <n>` | prints the node's role, term and indexes |
 //! | `outcome <call>` | prints what became of a call; calls are numbered from 1 |
 //! | `settle` | finishes everything that is in progress, and lets three ticks pass |
@@ -24,14 +30,14 @@ use std::path::PathBuf;
 
 use raft::eraftpb::{Entry, EntryType, Message};
 
-use super::world::{options, World};
-use crate::log::Record;
-use crate::replica::entry::ProposalId;
+use super::world::{options, space, World};
+use crate::log::{Admission, Record};
+use crate::replica::ProposalId;
 use crate::replica::{
     Completion, Effects, Envelope, Event, MachineWork, PeerMessage, ReplicaOptions,
 };
 use crate::types::change::Change;
-use crate::types::error::Result;
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
 /// Describes every effect of a node, each in a line.
@@ -243,6 +249,32 @@ fn run(world: &mut World, command: &str) {
                 world.trace.push(format!("{}: does not open: {:?}", number(0), error.code));
             }
         }
+        "fail" => {
+            world.node_mut(number(0)).work.clear();
+            let error = Error::unknown(Code::ApplyFailed, "a bug in the program");
+            world.step(number(0), Event::MachineFailed { error });
+        }
+        "lose-state" => {
+            let error = Error::rejected(Code::Corrupted, "a block is damaged");
+            world.step(number(0), Event::StateLost { error, is_begun: true });
+        }
+        "full" => world.step(number(0), space(Admission::Full)),
+        "free" => world.step(number(0), space(Admission::Admitted)),
+        "skip" => {
+            let completion = world.call(number(0));
+            world.step(number(0), Event::SkipEntry { index: number(1), completion });
+        }
+        "run" => {
+            let nodes: Vec<NodeId> = world.nodes.keys().copied().collect();
+            world.run(&[&nodes], number(0));
+        }
+        "health" => {
+            let condition = world.node(number(0)).replica.as_ref().expect("it runs").condition();
+            let (node_id, spare) = (number(0), condition.failures_tolerated);
+            let state = if condition.problems.is_empty() { "healthy" } else { "not healthy" };
+            world.trace.push(format!("{node_id}: {state}, failures tolerated: {spare}"));
+            world.trace.extend(condition.problems.iter().map(|why| format!("{node_id}: {why}")));
+        }
         "commit-lost" => world.node_mut(number(0)).durable.hard_state.commit = 1,
         "status" => {
             let status = world.status(number(0));
@@ -314,8 +346,8 @@ fn the_transcripts_tell_what_happens() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/replica/tests/transcripts");
     let rewrite = std::env::var("REPLICA_TRANSCRIPTS").is_ok_and(|value| value == "rewrite");
     let mut scripts = 0;
-    for file in std::fs::read_dir(&folder).expect("the transcripts are there") {
-        let path = file.expect("the folder can be read").path();
+    let list = |folder| std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+    for path in list(folder).flat_map(list) {
         let script = std::fs::read_to_string(&path).expect("a transcript is text");
         let happened = replay(&script);
         if rewrite {
