@@ -1,13 +1,14 @@
 //! Queues: deliver completions, and requests to state machines, to programs that have an event loop
 //! of their own.
 
-use std::collections::VecDeque;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::AsRawFd;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use libraft::lock::{Condvar, Mutex, MutexGuard};
+use libraft::lock::Mutex;
 use libraft::{Code, Completion, Error, Result};
+use libraft_delivery::{EventFd, Queue};
 
 use crate::boundary::{self, Out, SizeFirst};
 use crate::callback::{self, UserPointer};
@@ -77,22 +78,15 @@ pub struct libraft_queue_event {
 }
 
 pub struct QueueObject {
-    state: Mutex<State>,
-    arrived: Condvar,
-    readable: OwnedFd,
+    events: Queue<Event, EventFd>,
+    /// Calls that are pending, or completed but not yet taken out.
+    outstanding: AtomicU64,
     completions_max: u64,
+    /// The size of the results that wait in `events`.
+    result_bytes: AtomicU64,
     result_bytes_max: u64,
     /// The completions that the last poll returned. A thread that polls holds this lock.
     lent: Mutex<Vec<CompletionBatch>>,
-}
-
-#[derive(Default)]
-struct State {
-    events: VecDeque<Event>,
-    /// Calls that are pending, or completed but not yet taken out.
-    outstanding: u64,
-    result_bytes: u64,
-    freed: bool,
 }
 
 enum Event {
@@ -179,7 +173,7 @@ pub unsafe extern "C" fn libraft_queue_fd(
     unsafe {
         boundary::run(error, || {
             let fd = Out::required(fd, "fd")?;
-            fd.set(handle::get(queue)?.readable.as_raw_fd());
+            fd.set(handle::get(queue)?.events.waker().as_raw_fd());
             Ok(())
         })
     }
@@ -262,22 +256,16 @@ impl QueueObject {
         if options.completions_max == 0 || options.result_bytes_max == 0 {
             return Err(boundary::invalid("a queue's limits must not be 0"));
         }
-        // SAFETY: plain arguments.
-        let fd = unsafe { libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK) };
-        if fd < 0 {
-            let cause = std::io::Error::last_os_error();
-            return Err(Error::rejected(
-                Code::Io,
-                format!("no descriptor for a queue: {cause}; raise the limit on open files"),
-            ));
-        }
-        // SAFETY: `fd` is open and has no other owner.
-        let readable = unsafe { OwnedFd::from_raw_fd(fd) };
+        let readable = EventFd::new().map_err(|cause| {
+            let message =
+                format!("no descriptor for a queue: {cause}; raise the limit on open files");
+            Error::rejected(Code::Io, message)
+        })?;
         Ok(QueueObject {
-            state: Mutex::default(),
-            arrived: Condvar::new(),
-            readable,
+            events: Queue::new(readable),
+            outstanding: AtomicU64::new(0),
             completions_max: options.completions_max,
+            result_bytes: AtomicU64::new(0),
             result_bytes_max: options.result_bytes_max,
             lent: Mutex::default(),
         })
@@ -285,42 +273,31 @@ impl QueueObject {
 
     /// Reserves room for the `count` completions of a call.
     pub fn reserve(self: &Arc<Self>, count: usize) -> Result<Reservation> {
-        let count = count as u64;
-        let mut state = self.state.lock();
-        if state.freed {
+        if self.events.is_closed() {
             return Err(Error::rejected(Code::InvalidHandle, "the queue was freed"));
         }
-        let room = self.completions_max.saturating_sub(state.outstanding);
-        if count > room || state.result_bytes > self.result_bytes_max {
-            return Err(Error::rejected(
+        let (count, bytes) = (count as u64, self.result_bytes.load(Ordering::Relaxed));
+        let admit = |calls: u64| {
+            let room = self.completions_max.saturating_sub(calls);
+            (count <= room && bytes <= self.result_bytes_max).then(|| calls + count)
+        };
+        match self.outstanding.fetch_update(Ordering::Relaxed, Ordering::Relaxed, admit) {
+            Ok(_) => Ok(Reservation { queue: self.clone(), count }),
+            Err(calls) => Err(Error::rejected(
                 Code::Busy,
-                format!(
-                    "the queue holds {} calls with {} bytes of results; poll it",
-                    state.outstanding, state.result_bytes
-                ),
-            ));
+                format!("the queue holds {calls} calls with {bytes} bytes of results; poll it"),
+            )),
         }
-        state.outstanding += count;
-        Ok(Reservation { queue: self.clone(), count })
     }
 
     /// Adds a request. It needs no reservation, since a state machine has only a few requests at a
     /// time.
     pub fn push_request(&self, request: Arc<RequestObject>) {
-        self.push(self.state.lock(), Event::Request(request));
+        self.push(Event::Request(request));
     }
 
-    fn push(&self, mut state: MutexGuard<'_, State>, event: Event) {
-        if state.freed {
-            drop(state);
-            return event.abandon();
-        }
-        if state.events.is_empty() {
-            self.signal();
-        }
-        state.events.push_back(event);
-        drop(state);
-        self.arrived.notify_one();
+    fn push(&self, event: Event) {
+        self.events.push(event).unwrap_or_else(Event::abandon);
     }
 
     fn poll(
@@ -334,65 +311,25 @@ impl QueueObject {
             Error::rejected(Code::Busy, message)
         })?;
         lent.clear();
-        let mut state = self.wait_for_events(timeout_ms)?;
-        let count = capacity.min(state.events.len());
-        let events: Vec<Event> = state.events.drain(..count).collect();
-        if count > 0 && state.events.is_empty() {
-            self.clear_signal();
+        // If the deadline is beyond what the clock can represent, there is no limit.
+        self.events.wait(Instant::now().checked_add(Duration::from_millis(timeout_ms)));
+        let events = self.events.take(capacity);
+        if events.is_empty() && self.events.is_closed() {
+            return Err(Error::rejected(Code::Closed, "the queue was freed"));
         }
-        for event in &events {
-            if let Event::Completions { results, bytes, .. } = event {
-                state.outstanding -= results.len() as u64;
-                state.result_bytes -= bytes;
-            }
-        }
-        drop(state);
         for event in events {
+            if let Event::Completions { results, bytes, .. } = &event {
+                self.outstanding.fetch_sub(results.len() as u64, Ordering::Relaxed);
+                self.result_bytes.fetch_sub(*bytes, Ordering::Relaxed);
+            }
             take(lend(event, &mut lent));
         }
         Ok(())
     }
 
-    fn wait_for_events(&self, timeout_ms: u64) -> Result<MutexGuard<'_, State>> {
-        // If the deadline is beyond what the clock can represent, there is no limit.
-        let deadline = Instant::now().checked_add(Duration::from_millis(timeout_ms));
-        let mut state = self.state.lock();
-        while state.events.is_empty() {
-            if state.freed {
-                return Err(Error::rejected(Code::Closed, "the queue was freed"));
-            }
-            let Some(deadline) = deadline else {
-                state = self.arrived.wait(state);
-                continue;
-            };
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                break;
-            }
-            state = self.arrived.wait_timeout(state, left);
-        }
-        Ok(state)
-    }
-
     fn shut(&self) {
-        let mut state = self.state.lock();
-        state.freed = true;
-        let events = std::mem::take(&mut state.events);
-        drop(state);
-        self.arrived.notify_all();
-        events.into_iter().for_each(Event::abandon);
-    }
-
-    fn signal(&self) {
-        let one = 1u64;
-        // SAFETY: eight bytes of ours. It cannot fail: the counter is at most 1.
-        unsafe { libc::write(self.readable.as_raw_fd(), (&raw const one).cast(), 8) };
-    }
-
-    fn clear_signal(&self) {
-        let mut counter = 0u64;
-        // SAFETY: eight bytes of ours. If there is nothing to read, there is nothing to clear.
-        unsafe { libc::read(self.readable.as_raw_fd(), (&raw mut counter).cast(), 8) };
+        self.events.close();
+        self.events.take_all().into_iter().for_each(Event::abandon);
     }
 }
 
@@ -430,20 +367,25 @@ pub struct Reservation {
 impl Reservation {
     pub fn deliver(mut self, user_data: UserPointer, results: Vec<Result<Completion>>) {
         let bytes = results.iter().flatten().map(|done| done.result.len() as u64).sum();
-        let mut state = self.queue.state.lock();
         // Completions count until they are taken out. A batch delivers exactly as many as were
-        // reserved.
-        state.outstanding = state.outstanding - self.count + results.len() as u64;
-        state.result_bytes += bytes;
-        self.count = 0;
-        self.queue.push(state, Event::Completions { user_data, results, bytes });
+        // reserved; dropping the reservation corrects the count if it did not.
+        let delivered = results.len() as u64;
+        if delivered == self.count {
+            self.count = 0;
+        } else {
+            self.queue.outstanding.fetch_add(delivered, Ordering::Relaxed);
+        }
+        if bytes > 0 {
+            self.queue.result_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+        self.queue.push(Event::Completions { user_data, results, bytes });
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
         if self.count > 0 {
-            self.queue.state.lock().outstanding -= self.count;
+            self.queue.outstanding.fetch_sub(self.count, Ordering::Relaxed);
         }
     }
 }
@@ -465,7 +407,7 @@ mod tests {
 
     fn is_readable(queue: &QueueObject) -> bool {
         let mut poll =
-            libc::pollfd { fd: queue.readable.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+            libc::pollfd { fd: queue.events.waker().as_raw_fd(), events: libc::POLLIN, revents: 0 };
         // SAFETY: one descriptor of ours, no waiting.
         unsafe { libc::poll(&mut poll, 1, 0) == 1 }
     }
@@ -514,6 +456,6 @@ mod tests {
         assert_eq!(poller.join().unwrap(), Code::Closed);
         assert_eq!(queue.reserve(1).err().unwrap().code, Code::InvalidHandle);
         under_way.deliver(UserPointer(std::ptr::null_mut()), vec![Ok(Completion::default())]);
-        assert!(queue.state.lock().events.is_empty());
+        assert!(queue.events.is_empty());
     }
 }

@@ -176,7 +176,7 @@ function deliver(delivery: Delivery): void {
     case Kind.GroupEventsEnded:
       return hosts.get(delivery.host)?.eventsEnded(delivery.listener);
     case Kind.Logged:
-      return onRecord(delivery);
+      return delivery.records.forEach((record) => onRecord(record));
     default: {
       const host = hosts.get(delivery.host);
       if (host === undefined) return bridge.fail(delivery.request, 'the group is stopped');

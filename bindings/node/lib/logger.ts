@@ -27,8 +27,9 @@ const LEVELS: readonly (LogLevel | 'off')[] = ['off', 'error', 'warn', 'info', '
  * Calls `logger`, on this thread, for every log record of `level` or of a more severe one. `null`
  * removes the logger.
  *
- * The process has only one logger: the one that was set last, on any thread. Up to 1,024 records
- * wait for a busy event loop; those that follow are lost.
+ * The main thread and each worker have a logger of their own, which gets the records of all nodes
+ * in the process. Up to 4,096 records wait for a busy event loop; a warning counts those that are
+ * lost.
  */
 export function setLogger(
   logger: ((record: LogRecord) => void) | null,

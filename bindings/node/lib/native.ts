@@ -112,7 +112,7 @@ export type Delivery =
   | { kind: Kind.MachineDropped; host: number }
   | { kind: Kind.GroupEvent; host: number; event: GroupEvent }
   | { kind: Kind.GroupEventsEnded; host: number; listener: number }
-  | ({ kind: Kind.Logged } & NativeRecord);
+  | { kind: Kind.Logged; records: NativeRecord[] };
 
 /** For each method with a `call`, one delivery completes that call. */
 export interface NativeBridge {

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use libraft::lock::{Mutex, MutexGuard};
+use libraft::logging::LogLevel;
 use libraft::machine::{AnyReply, Opened};
 use libraft::{Code, Error};
+use libraft_delivery::{LogQueue, Requests};
 use napi::bindgen_prelude::{BigInt, Function, Object};
 use napi::{Env, Result};
 use napi_derive::napi;
@@ -16,15 +17,14 @@ use crate::delivery::deliver;
 use crate::directory::LazyDirectory;
 use crate::error::NativeError;
 use crate::interface::options::node_options;
-use crate::logger;
 use crate::machine::Prepared;
-use crate::mailbox::{Item, Mailbox};
+use crate::mailbox::{Item, LogNotice, Mailbox};
 use crate::node::OpenNodes;
-use crate::options::id;
-use crate::request::{answer, RequestId, Requests, Unanswered};
+use crate::options::{id, invalid};
+use crate::request::{answer, RequestId, Unanswered};
 use crate::storage::{object, Answer, JsStorage, NativeStorage};
 use crate::stream::Command;
-use crate::wake::Wake;
+use crate::wake::ThreadsafeFunction;
 
 /// How long the end of an environment waits for its nodes to close. They need only milliseconds,
 /// unless the disk is slow.
@@ -33,7 +33,8 @@ const END_TIMEOUT: Duration = Duration::from_secs(4);
 pub struct Shared {
     pub mailbox: Arc<Mailbox>,
     pub nodes: Arc<OpenNodes>,
-    requests: Mutex<Requests>,
+    pub log: Arc<LogQueue<LogNotice>>,
+    requests: Requests<Unanswered>,
 }
 
 #[napi]
@@ -44,9 +45,10 @@ impl Bridge {
     /// The library calls `wake` whenever there is something to [`take`](Bridge::take).
     #[napi(constructor, catch_unwind)]
     pub fn new(env: Env, wake: Function<'_, (), ()>) -> Result<Bridge> {
-        let mailbox = Arc::new(Mailbox::new(Wake::new(&env, &wake)?));
+        let mailbox = Arc::new(Mailbox::new(ThreadsafeFunction::new(&env, &wake)?));
+        let log = LogQueue::new(LogNotice(mailbox.clone()));
         let shared =
-            Arc::new(Shared { mailbox, nodes: Arc::default(), requests: Mutex::default() });
+            Arc::new(Shared { mailbox, nodes: Arc::default(), log, requests: Requests::new() });
         env.add_env_cleanup_hook(shared.clone(), |shared| shared.end())?;
         Ok(Bridge(shared))
     }
@@ -77,16 +79,18 @@ impl Bridge {
         }
     }
 
+    /// Delivers log records of `level` and of more severe levels. Level 0 ends this.
     #[napi(catch_unwind)]
     pub fn set_log_level(&self, level: i32) -> Option<NativeError> {
-        logger::listen(&self.0.mailbox, level).err().map(NativeError::from)
+        let level = LogLevel::from_number(level).ok_or_else(|| invalid("there is no such level"));
+        level.and_then(|level| self.0.log.set_level(level)).err().map(NativeError::from)
     }
 
     /// Answers `apply`: the result of entry i lies between `offsets[i]` and `offsets[i + 1]` of
     /// `data`.
     #[napi(catch_unwind)]
-    pub fn applied(&self, request: u32, data: &[u8], offsets: &[u32]) {
-        match self.0.requests().remove(request) {
+    pub fn applied(&self, request: RequestId, data: &[u8], offsets: &[u32]) {
+        match self.0.take_request(request) {
             Some(Unanswered::Reply(AnyReply::Applied(reply))) => {
                 let data = Bytes::copy_from_slice(data);
                 let bounds = offsets.windows(2).map(|pair| (pair[0] as usize, pair[1] as usize));
@@ -98,8 +102,8 @@ impl Bridge {
     }
 
     #[napi(catch_unwind)]
-    pub fn opened(&self, request: u32, applied_index: BigInt) {
-        match (self.0.requests().remove(request), id("appliedIndex", &applied_index)) {
+    pub fn opened(&self, request: RequestId, applied_index: BigInt) {
+        match (self.0.take_request(request), id("appliedIndex", &applied_index)) {
             (Some(Unanswered::Reply(AnyReply::Opened(reply))), Ok(applied_index)) => {
                 reply.send(Ok(Opened { applied_index }));
             }
@@ -109,9 +113,9 @@ impl Bridge {
     }
 
     #[napi(catch_unwind)]
-    pub fn prepared(&self, request: u32, host: u32, number: u32) {
+    pub fn prepared(&self, request: RequestId, host: u32, number: u32) {
         let prepared = Prepared { mailbox: self.0.mailbox.clone(), host, number };
-        match self.0.requests().remove(request) {
+        match self.0.take_request(request) {
             Some(Unanswered::Reply(AnyReply::Prepared(reply))) => {
                 reply.send(Ok(Box::new(prepared)))
             }
@@ -121,17 +125,15 @@ impl Bridge {
     }
 
     #[napi(catch_unwind)]
-    pub fn done(&self, request: u32) {
-        let unanswered = self.0.requests().remove(request);
-        if let Some(unanswered) = unanswered {
+    pub fn done(&self, request: RequestId) {
+        if let Some(unanswered) = self.0.take_request(request) {
             unanswered.done();
         }
     }
 
     #[napi(catch_unwind)]
-    pub fn fail(&self, request: u32, message: String) {
-        let unanswered = self.0.requests().remove(request);
-        if let Some(unanswered) = unanswered {
+    pub fn fail(&self, request: RequestId, message: String) {
+        if let Some(unanswered) = self.0.take_request(request) {
             unanswered.fail(&message);
         }
     }
@@ -151,70 +153,78 @@ impl Bridge {
 
     /// Answers `get` of a storage with an object. `done` says that there is none.
     #[napi(catch_unwind)]
-    pub fn found(&self, request: u32, bytes: &[u8]) {
+    pub fn found(&self, request: RequestId, bytes: &[u8]) {
         self.0.answer(request, object(bytes));
     }
 
     /// Answers `list` of a storage.
     #[napi(catch_unwind)]
-    pub fn listed(&self, request: u32, names: Vec<String>) {
+    pub fn listed(&self, request: RequestId, names: Vec<String>) {
         self.0.answer(request, Ok(Answer::Names(names)));
     }
 
     /// Fails a call of a storage whose node is closing.
     #[napi(catch_unwind)]
-    pub fn abandon(&self, request: u32) {
-        let unanswered = self.0.requests().remove(request);
-        drop(unanswered);
+    pub fn abandon(&self, request: RequestId) {
+        drop(self.0.take_request(request));
     }
 
     /// Says that the disk or the bucket of a storage is full.
     #[napi(catch_unwind)]
-    pub fn full(&self, request: u32, message: String) {
+    pub fn full(&self, request: RequestId, message: String) {
         self.0.answer(request, Err(Error::rejected(Code::NoSpace, message)));
     }
 
     /// Writes to the snapshot that is being saved.
     #[napi(catch_unwind)]
-    pub fn write(&self, request: u32, call: u32, bytes: &[u8]) {
+    pub fn write(&self, request: RequestId, call: u32, bytes: &[u8]) {
         self.0.command(request, call, Command::Write { call, bytes: bytes.to_vec() });
     }
 
     #[napi(catch_unwind)]
-    pub fn write_folder(&self, request: u32, call: u32, path: String) {
+    pub fn write_folder(&self, request: RequestId, call: u32, path: String) {
         self.0.command(request, call, Command::WriteFolder { call, path: path.into() });
     }
 
     /// Reads from the snapshot that is being restored.
     #[napi(catch_unwind)]
-    pub fn read(&self, request: u32, call: u32, bytes_max: u32) {
+    pub fn read(&self, request: RequestId, call: u32, bytes_max: u32) {
         self.0.command(request, call, Command::Read { call, bytes_max: bytes_max as usize });
     }
 
     /// Creates a folder from the snapshot that is being restored. `unread` was read before, but is
     /// given back.
     #[napi(catch_unwind)]
-    pub fn read_folder(&self, request: u32, call: u32, path: String, unread: &[u8]) {
+    pub fn read_folder(&self, request: RequestId, call: u32, path: String, unread: &[u8]) {
         let command = Command::ReadFolder { call, path: path.into(), unread: unread.to_vec() };
         self.0.command(request, call, command);
     }
 }
 
 impl Shared {
-    pub fn requests(&self) -> MutexGuard<'_, Requests> {
-        self.requests.lock()
+    /// Keeps a request until JavaScript answers it. If too many are waiting, the request fails, and
+    /// its number is one that finds nothing.
+    pub fn keep_request(&self, unanswered: Unanswered) -> RequestId {
+        self.requests.insert(unanswered).unwrap_or(0) as RequestId
+    }
+
+    fn take_request(&self, request: RequestId) -> Option<Unanswered> {
+        self.requests.take(request as u64)
     }
 
     fn command(&self, request: RequestId, call: u32, command: Command) {
-        let sent = self.requests().commands(request).map(|commands| commands.send(command));
-        if !matches!(sent, Some(Ok(()))) {
+        let sent = self.requests.with(request as u64, |unanswered| match unanswered {
+            Unanswered::Stream(commands) => commands.send(command).is_ok(),
+            _ => false,
+        });
+        if sent != Some(true) {
             let message = "the snapshot is not being saved or restored any more";
             self.mailbox.post(Item::Failed(call, Error::rejected(Code::Stopped, message)));
         }
     }
 
     fn answer(&self, request: RequestId, result: libraft::Result<Answer>) {
-        match self.requests().remove(request) {
+        match self.take_request(request) {
             Some(Unanswered::Storage(reply)) => answer(&reply, result),
             Some(other) => other.fail("this is the answer of a storage"),
             None => (),
@@ -226,11 +236,9 @@ impl Shared {
     /// all requests are dropped, which ends the transfers, and the calls of storages.
     fn end(&self) {
         let closing = self.nodes.end();
-        logger::forget(&self.mailbox);
-        let items = self.mailbox.close();
-        drop(items);
-        let requests = std::mem::take(&mut *self.requests());
-        drop(requests);
+        self.log.close();
+        self.mailbox.close();
+        self.requests.clear();
         closing.wait(END_TIMEOUT);
     }
 }

@@ -76,7 +76,10 @@ pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Obje
         Item::GroupEventsEnded(host, number) => {
             with(numbered(env, GROUP_EVENTS_ENDED, "host", host)?, "listener", number)
         }
-        Item::Logged(record) => logged(env, record),
+        Item::Logged => {
+            let records = shared.log.take().into_iter().map(|record| log_record(env, record));
+            with(kind(env, LOGGED)?, "records", records.collect::<Result<Vec<_>>>()?)
+        }
     }
 }
 
@@ -125,7 +128,7 @@ fn requested<'env>(
     request: MachineRequest,
 ) -> Result<Object<'env>> {
     let register = |kind: RequestKind, unanswered: Unanswered| {
-        let id = shared.requests().insert(unanswered);
+        let id = shared.keep_request(unanswered);
         with(numbered(env, REQUESTED + kind as u32, "host", host)?, "request", id)
     };
     match request {
@@ -179,11 +182,11 @@ fn storage_called<'env>(
         )?,
         None => object,
     };
-    with(object, "request", shared.requests().insert(Unanswered::Storage(reply)))
+    with(object, "request", shared.keep_request(Unanswered::Storage(reply)))
 }
 
-fn logged(env: &Env, record: LogRecord) -> Result<Object<'_>> {
-    let object = numbered(env, LOGGED, "level", record.level as u32)?;
+fn log_record(env: &Env, record: LogRecord) -> Result<Object<'_>> {
+    let object = with(Object::new(env)?, "level", record.level as u32)?;
     let object = with(with(object, "target", record.target)?, "line", record.line)?;
     with(object, "message", record.message)
 }

@@ -23,7 +23,6 @@ mod directory;
 mod error;
 mod group;
 mod interface;
-mod logger;
 mod machine;
 mod mailbox;
 mod node;

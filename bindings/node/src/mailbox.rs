@@ -1,16 +1,17 @@
 //! The queue of items from the library's threads to JavaScript.
 
-use std::collections::VecDeque;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
 
-use libraft::lock::{Mutex, MutexGuard};
-use libraft::logging::LogRecord;
+use libraft::lock::Mutex;
 use libraft::{Backup, Completion, Error, GroupEvent, Node, Result};
+use libraft_delivery::{Queue, Wake};
 use napi::Env;
 
 use crate::machine::HostId;
 use crate::request::MachineRequest;
 use crate::storage::{CallNumber, StorageCall, StorageId, StorageReply};
-use crate::wake::Wake;
+use crate::wake::ThreadsafeFunction;
 
 /// Identifies a call of JavaScript that waits for its result, which is a promise.
 pub type CallId = u32;
@@ -38,53 +39,54 @@ pub enum Item {
     GroupEvent(HostId, GroupEvent),
     /// The listener with this number gets no more events.
     GroupEventsEnded(HostId, u32),
-    Logged(LogRecord),
+    /// The queue of log records has some.
+    Logged,
 }
 
-/// How many events may wait for JavaScript, and how many log records. Further ones are dropped. The
-/// limits of the groups bound all other items: they are answers to calls, or requests, of which
-/// each state machine gets one at a time, and storages one for each thread of the library.
-const WAITING_MAX: usize = 1024;
+/// How many events may wait for JavaScript. Further ones are dropped. The limits of the groups
+/// bound all other items: they are answers to calls, or requests, of which each state machine gets
+/// one at a time, and storages one for each thread of the library.
+const EVENTS_MAX: usize = 1024;
 
 /// The items of one environment, oldest first.
-pub struct Mailbox(Mutex<State>);
+pub struct Mailbox {
+    items: Queue<Item, EventLoop>,
+    events: AtomicUsize,
+}
 
-struct State {
-    items: VecDeque<Item>,
-    events: usize,
-    records: usize,
-    /// The event loop was woken, and has not found the mailbox empty since.
-    woken: bool,
-    /// None once the environment is ending. From then on, items are dropped.
-    wake: Option<Wake>,
+/// Wakes the event loop. None once the environment is ending.
+struct EventLoop(Mutex<Option<ThreadsafeFunction>>);
+
+impl Wake for EventLoop {
+    fn wake(&self) {
+        self.0.lock().as_ref().inspect(|function| function.call());
+    }
+}
+
+/// Tells JavaScript that log records wait.
+pub struct LogNotice(pub Arc<Mailbox>);
+
+impl Wake for LogNotice {
+    fn wake(&self) {
+        self.0.post(Item::Logged);
+    }
 }
 
 impl Mailbox {
-    pub fn new(wake: Wake) -> Mailbox {
-        Mailbox(Mutex::new(State {
-            items: VecDeque::new(),
-            events: 0,
-            records: 0,
-            woken: false,
-            wake: Some(wake),
-        }))
+    pub fn new(wake: ThreadsafeFunction) -> Mailbox {
+        let items = Queue::new(EventLoop(Mutex::new(Some(wake))));
+        Mailbox { items, events: AtomicUsize::new(0) }
     }
 
-    /// Adds an item. Never blocks. Dropping an item fails the request in it.
+    /// Adds an item, or drops it if the environment is ending. Never blocks. Dropping an item fails
+    /// the request in it.
     pub fn post(&self, item: Item) {
-        let mut state = self.lock();
-        if state.wake.is_none() {
-            drop(state);
-            return drop(item);
+        let is_event = matches!(item, Item::GroupEvent(..));
+        if is_event && self.events.fetch_add(1, Ordering::Relaxed) >= EVENTS_MAX {
+            self.events.fetch_sub(1, Ordering::Relaxed);
+            return;
         }
-        match &item {
-            Item::GroupEvent(..) if state.events == WAITING_MAX => return,
-            Item::GroupEvent(..) => state.events += 1,
-            Item::Logged(..) if state.records == WAITING_MAX => return,
-            Item::Logged(..) => state.records += 1,
-            _ => (),
-        }
-        state.push(item);
+        let _ = self.items.push(item);
     }
 
     /// Completes a call.
@@ -93,12 +95,13 @@ impl Mailbox {
             Ok(completion) => completion,
             Err(error) => return self.post(Item::Failed(call, error)),
         };
-        let mut state = self.lock();
-        if let Some(Item::Completed(last)) = state.items.back_mut() {
-            last.push((call, completion));
-        } else if state.wake.is_some() {
-            state.push(Item::Completed(vec![(call, completion)]));
-        }
+        self.items.merge(|newest| match newest {
+            Some(Item::Completed(completions)) => {
+                completions.push((call, completion));
+                None
+            }
+            _ => Some(Item::Completed(vec![(call, completion)])),
+        });
     }
 
     /// Completes a call that has no result.
@@ -112,42 +115,24 @@ impl Mailbox {
     /// Takes the oldest item. Once this has returned `None`, the next item wakes the event loop
     /// again.
     pub fn take(&self) -> Option<Item> {
-        let mut state = self.lock();
-        let item = state.items.pop_front();
-        match &item {
-            None => state.woken = false,
-            Some(Item::GroupEvent(..)) => state.events -= 1,
-            Some(Item::Logged(..)) => state.records -= 1,
-            Some(_) => (),
+        let item = self.items.pop()?;
+        if matches!(item, Item::GroupEvent(..)) {
+            self.events.fetch_sub(1, Ordering::Relaxed);
         }
-        item
+        Some(item)
     }
 
     /// Sets whether the mailbox keeps the process alive. Call this only on the environment's own
     /// thread.
     pub fn keep_alive(&self, env: &Env, on: bool) -> napi::Result<()> {
-        self.lock().wake.as_ref().map_or(Ok(()), |wake| wake.keep_alive(env, on))
+        self.items.waker().0.lock().as_ref().map_or(Ok(()), |wake| wake.keep_alive(env, on))
     }
 
-    /// Stops waking the event loop, and returns the items that are left. Call this only on the
+    /// Stops waking the event loop, and drops the items that are left. Call this only on the
     /// environment's own thread.
-    pub fn close(&self) -> VecDeque<Item> {
-        let mut state = self.lock();
-        state.wake = None;
-        std::mem::take(&mut state.items)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock()
-    }
-}
-
-impl State {
-    fn push(&mut self, item: Item) {
-        self.items.push_back(item);
-        if !self.woken {
-            self.woken = true;
-            self.wake.as_ref().inspect(|wake| wake.call());
-        }
+    pub fn close(&self) {
+        self.items.close();
+        *self.items.waker().0.lock() = None;
+        drop(self.items.take_all());
     }
 }

@@ -1,7 +1,5 @@
 //! Requests to a state machine, and those that JavaScript has not answered yet.
 
-use std::collections::HashMap;
-
 use libraft::machine::{AnyReply, MachineError, MachineResult, Request, SnapshotInfo};
 use libraft::{Code, Error, Result};
 
@@ -24,40 +22,15 @@ pub enum MachineRequest {
     Other(Request),
 }
 
-pub type RequestId = u32;
+/// The number of an unanswered request. A number of JavaScript represents it exactly.
+pub type RequestId = i64;
 
-/// A request to a state machine or a storage that JavaScript has not answered yet.
+/// A request to a state machine or a storage that JavaScript has not answered yet. Dropping it
+/// reports a failure.
 pub enum Unanswered {
     Reply(AnyReply),
     Stream(Commands),
     Storage(StorageReply),
-}
-
-/// The unanswered requests by their number. Dropping one reports a failure.
-#[derive(Default)]
-pub struct Requests {
-    last: RequestId,
-    waiting: HashMap<RequestId, Unanswered>,
-}
-
-impl Requests {
-    pub fn insert(&mut self, unanswered: Unanswered) -> RequestId {
-        self.last = self.last.wrapping_add(1);
-        self.waiting.insert(self.last, unanswered);
-        self.last
-    }
-
-    pub fn remove(&mut self, request: RequestId) -> Option<Unanswered> {
-        self.waiting.remove(&request)
-    }
-
-    /// The transfer that belongs to a request. It continues until the request is answered.
-    pub fn commands(&self, request: RequestId) -> Option<&Commands> {
-        match self.waiting.get(&request)? {
-            Unanswered::Stream(commands) => Some(commands),
-            _ => None,
-        }
-    }
 }
 
 impl Unanswered {

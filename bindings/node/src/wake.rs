@@ -10,14 +10,14 @@ use napi::{check_status, sys, Env, Result};
 ///
 /// The `napi` crate has a type for this, too. But it asserts that exceptions can be reported, which
 /// fails in a worker that is being terminated, and a failed assertion there ends the process.
-pub struct Wake(sys::napi_threadsafe_function);
+pub struct ThreadsafeFunction(sys::napi_threadsafe_function);
 
 // SAFETY: a threadsafe function may be called from any thread.
-unsafe impl Send for Wake {}
+unsafe impl Send for ThreadsafeFunction {}
 
-impl Wake {
-    /// Node.js calls `function` on the environment's own thread after each [`Wake::call`].
-    pub fn new(env: &Env, function: &Function<'_, (), ()>) -> Result<Wake> {
+impl ThreadsafeFunction {
+    /// Node.js calls `function` on the environment's own thread after each [`Self::call`].
+    pub fn new(env: &Env, function: &Function<'_, (), ()>) -> Result<ThreadsafeFunction> {
         let name = env.create_string("libraft")?;
         let mut raw = ptr::null_mut();
         // SAFETY: all values belong to `env`, and this is its thread.
@@ -36,7 +36,7 @@ impl Wake {
                 &mut raw,
             )
         })?;
-        let wake = Wake(raw);
+        let wake = ThreadsafeFunction(raw);
         wake.keep_alive(env, false)?;
         Ok(wake)
     }
@@ -62,7 +62,7 @@ impl Wake {
     }
 }
 
-impl Drop for Wake {
+impl Drop for ThreadsafeFunction {
     fn drop(&mut self) {
         let mode = sys::ThreadsafeFunctionReleaseMode::release;
         // SAFETY: this was its only user.

@@ -120,6 +120,23 @@ test('a worker that hears the log does not take the ears of others with it', asy
   await eventually('the failure is heard', () => records.length > 0);
 });
 
+test('a worker that sets a logger does not take the log from the main thread', async (t) => {
+  const records = [];
+  setLogger((record) => records.push(record), 'error');
+  t.after(() => setLogger(null));
+  const each = worker(join(folder(t), 'worker'), `
+    setLogger((record) => parentPort.postMessage(record.message), 'error');
+    node.ref();
+    machine.apply = () => { throw new Error('in the worker'); };
+    await group.propose('x').catch(() => undefined);`);
+  const [message] = await once(each, 'message');
+  await each.terminate();
+  assert.match(message, /in the worker/);
+  await eventually('the main thread has the record', () =>
+    records.some((record) => record.message === message),
+  );
+});
+
 test('nodes come and go by the hundred, and nothing of them stays', async (t) => {
   const path = folder(t);
   // A closed node releases its last resources when its JavaScript object is garbage-collected.

@@ -71,7 +71,7 @@ impl Call {
     }
 
     pub fn complete(self: &Arc<Call>, outcome: Result<Value, Error>) {
-        // A second completion would be a bug in the core; the first one counts.
+        // Only the first completion counts.
         let _ = self.outcome.set(outcome);
         // Take the lock before notifying: a thread checks the outcome under this lock before it
         // waits, so it cannot miss the notification.

@@ -1,10 +1,10 @@
 //! Events of a group, for any number of listeners in the program.
 
-use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
-use libraft::lock::{Mutex, MutexGuard};
+use libraft::lock::Mutex;
 use libraft::GroupEvent;
+use libraft_delivery::{Queue, Wake};
 use pyo3::prelude::*;
 
 use crate::call::{Call, Value};
@@ -28,17 +28,22 @@ struct HubState {
     ended: bool,
 }
 
-#[derive(Default)]
-struct Listener {
-    state: Mutex<ListenerState>,
-}
+type Listener = Queue<GroupEvent, NextEvent>;
 
+/// A call that completes with the next event. All waiters share it, because most of them may give
+/// up.
 #[derive(Default)]
-struct ListenerState {
-    events: VecDeque<GroupEvent>,
-    ended: bool,
-    /// Completes with the next event. All waiters share it, because most of them may give up.
-    waiting: Option<Arc<Call>>,
+struct NextEvent(Mutex<Arc<Call>>);
+
+impl Wake for NextEvent {
+    fn wake(&self) {
+        let call = self.0.lock().clone();
+        call.complete(Ok(Value::Nothing));
+    }
+
+    fn reset(&self) {
+        *self.0.lock() = Arc::default();
+    }
 }
 
 /// The listener that the core calls. Dropping it ends the events.
@@ -46,10 +51,10 @@ pub struct EventListener(pub Arc<EventHub>);
 
 impl EventListener {
     pub fn on_event(&self, event: &GroupEvent) {
-        let mut state = lock(&self.0.state);
+        let mut state = self.0.state.lock();
         state.listeners.retain(|listener| match listener.upgrade() {
             Some(listener) => {
-                listener.put(Some(event.clone()));
+                let _ = listener.push_bounded(event.clone(), EVENTS_MAX);
                 true
             }
             None => false,
@@ -59,10 +64,10 @@ impl EventListener {
 
 impl Drop for EventListener {
     fn drop(&mut self) {
-        let mut state = lock(&self.0.state);
+        let mut state = self.0.state.lock();
         state.ended = true;
         for listener in state.listeners.drain(..).filter_map(|listener| listener.upgrade()) {
-            listener.put(None);
+            end(&listener);
         }
     }
 }
@@ -70,8 +75,10 @@ impl Drop for EventListener {
 impl EventHub {
     pub fn listen(&self) -> EventQueue {
         let listener = Arc::new(Listener::default());
-        let mut state = lock(&self.state);
-        lock(&listener.state).ended = state.ended;
+        let mut state = self.state.lock();
+        if state.ended {
+            end(&listener);
+        }
         // Remove unused listeners here too, because the next event may be a long time away.
         state.listeners.retain(|listener| listener.strong_count() > 0);
         state.listeners.push(Arc::downgrade(&listener));
@@ -79,21 +86,10 @@ impl EventHub {
     }
 }
 
-impl Listener {
-    /// Adds an event. None marks the end.
-    fn put(&self, event: Option<GroupEvent>) {
-        let mut state = lock(&self.state);
-        match event {
-            Some(event) if state.events.len() < EVENTS_MAX => state.events.push_back(event),
-            Some(_) => {}
-            None => state.ended = true,
-        }
-        let waiting = state.waiting.take();
-        drop(state);
-        if let Some(call) = waiting {
-            call.complete(Ok(Value::Nothing));
-        }
-    }
+/// Ends the events of a listener, and wakes its waiters for good.
+fn end(listener: &Listener) {
+    listener.close();
+    listener.waker().wake();
 }
 
 /// The events of one listener; `libraft.Events` iterates over it.
@@ -105,30 +101,19 @@ impl EventQueue {
     /// The next event, or None if there is none yet.
     fn take<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyAny>>> {
         interpreter::check_process().or_raise(py)?;
-        let event = lock(&self.0.state).events.pop_front();
+        let event = self.0.pop();
         event.map(|event| interface::event(py, &event)).transpose()
     }
 
     /// Whether no more events will come after those that can be taken now.
     fn ended(&self, py: Python<'_>) -> PyResult<bool> {
         interpreter::check_process().or_raise(py)?;
-        Ok(lock(&self.0.state).ended)
+        Ok(self.0.is_closed())
     }
 
-    /// Completes when there is an event to take, or when the events have ended.
+    /// Completes when an event has arrived since `take` last returned None, or at their end.
     fn changed(&self, py: Python<'_>) -> PyResult<Future> {
         interpreter::check_process().or_raise(py)?;
-        let mut state = lock(&self.0.state);
-        if state.events.is_empty() && !state.ended {
-            return Ok(Future(state.waiting.get_or_insert_default().clone()));
-        }
-        drop(state);
-        let call = Arc::new(Call::default());
-        call.complete(Ok(Value::Nothing));
-        Ok(Future(call))
+        Ok(Future(self.0.waker().0.lock().clone()))
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock()
 }

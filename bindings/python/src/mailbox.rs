@@ -4,33 +4,20 @@
 //! They do not need the interpreter's lock for that, so a busy program never delays a heartbeat.
 
 use std::cell::RefCell;
-use std::fs::File;
-use std::io::{self, Read, Write};
-use std::os::fd::{AsRawFd, FromRawFd};
+use std::io;
+use std::os::fd::AsRawFd;
 use std::sync::Arc;
 
+use libraft_delivery::{EventFd, Queue};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyList, PyTuple, PyWeakrefMethods, PyWeakrefReference};
 
 use crate::call::{Call, Listener};
 use crate::interpreter;
-use libraft::lock::{Mutex, MutexGuard};
 
 /// The completions for one event loop. The limits on pending calls also limit their number.
-pub struct Mailbox {
-    /// Readable while completions are waiting.
-    eventfd: File,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
-    woken: bool,
-    arrived: Vec<(Listener, Arc<Call>)>,
-    /// Nobody will take completions any more, because the event loop was closed.
-    closed: bool,
-}
+pub struct Mailbox(Queue<(Listener, Arc<Call>), EventFd>);
 
 thread_local! {
     /// The mailbox that this thread used last. The next call nearly always needs the same one.
@@ -73,39 +60,23 @@ impl Mailbox {
         forget_closed(mailboxes)?;
         let mailbox = Mailbox::new()?;
         let reader = Bound::new(py, Reader { mailbox: mailbox.clone() })?;
-        event_loop.call_method1("add_reader", (mailbox.eventfd.as_raw_fd(), &reader))?;
+        event_loop.call_method1("add_reader", (mailbox.descriptor(), &reader))?;
         mailboxes.set_item(event_loop, reader)?;
         Ok(mailbox)
     }
 
     fn new() -> io::Result<Arc<Mailbox>> {
-        Ok(Arc::new(Mailbox { eventfd: new_eventfd()?, state: Mutex::default() }))
+        Ok(Arc::new(Mailbox(Queue::new(EventFd::new()?))))
     }
 
+    /// Adds a completion, or drops it if the event loop was closed.
     pub fn push(&self, listener: Listener, call: Arc<Call>) {
-        let mut state = self.state();
-        if state.closed {
-            return;
-        }
-        state.arrived.push((listener, call));
-        if !state.woken {
-            state.woken = true;
-            // The write cannot fail: nobody writes again before the previous value was read.
-            let _ = (&self.eventfd).write(&1u64.to_ne_bytes());
-        }
+        let _ = self.0.push((listener, call));
     }
 
-    fn take(&self) -> Vec<(Listener, Arc<Call>)> {
-        let mut state = self.state();
-        if state.woken {
-            state.woken = false;
-            let _ = (&self.eventfd).read(&mut [0; 8]);
-        }
-        std::mem::take(&mut state.arrived)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
+    /// Readable while completions are waiting.
+    fn descriptor(&self) -> i32 {
+        self.0.waker().as_raw_fd()
     }
 }
 
@@ -119,21 +90,11 @@ fn forget_closed(mailboxes: &Bound<'_, PyAny>) -> PyResult<()> {
         let (event_loop, reader): (Bound<'_, PyAny>, Bound<'_, Reader>) = item.extract()?;
         if event_loop.call_method0("is_closed")?.is_truthy()? {
             let mailbox = &reader.get().mailbox;
-            mailbox.state().closed = true;
-            drop(mailbox.take());
+            mailbox.0.close();
+            drop(mailbox.0.take_all());
         }
     }
     Ok(())
-}
-
-fn new_eventfd() -> io::Result<File> {
-    // SAFETY: no pointers are passed.
-    let descriptor = unsafe { libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK) };
-    if descriptor < 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: the descriptor was just opened, and nobody else has it.
-    Ok(unsafe { File::from_raw_fd(descriptor) })
 }
 
 /// The event loop calls this when the eventfd becomes readable.
@@ -145,7 +106,7 @@ struct Reader {
 #[pymethods]
 impl Reader {
     fn __call__(&self, py: Python<'_>) {
-        for (listener, call) in self.mailbox.take() {
+        for (listener, call) in self.mailbox.0.take_all() {
             let (result, listener) = match &listener {
                 Listener::Awaiting(future) => (complete_future(future.bind(py), &call), future),
                 Listener::Callback(callback) => {
@@ -175,12 +136,12 @@ impl CompletionQueue {
 
     /// The file descriptor, which is readable while there is something to take.
     fn fileno(&self) -> i32 {
-        self.0.eventfd.as_raw_fd()
+        self.0.descriptor()
     }
 
     /// The callbacks of the calls that have completed.
     fn take(&self) -> Vec<Py<PyAny>> {
-        let arrived = self.0.take().into_iter();
+        let arrived = self.0 .0.take_all().into_iter();
         arrived
             .map(|(listener, _)| match listener {
                 Listener::Awaiting(listener) | Listener::Callback(listener) => listener,

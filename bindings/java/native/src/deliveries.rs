@@ -4,13 +4,13 @@
 //! The queue is bounded: the Java half limits the pending calls, and counts a call until its future
 //! is completed. [`crate::events`] limits the events.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use jni::objects::{JByteArray, JClass};
 use jni::EnvUnowned;
-use libraft::lock::{Condvar, Mutex, MutexGuard};
+use libraft::lock::Mutex;
 use libraft::{Backup, Completion, Result};
+use libraft_delivery::Queue;
 
 use crate::backups;
 use crate::boundary;
@@ -32,16 +32,17 @@ const SPARE_BYTES: usize = 2 << 20;
 
 #[derive(Default)]
 pub struct Deliveries {
+    chunks: Queue<Vec<u8>>,
+    /// An empty buffer for the next chunk. Locked inside the lock of `chunks`.
+    spare: Mutex<Vec<u8>>,
+    /// Locked outside the lock of `chunks`.
     state: Mutex<State>,
-    arrived: Condvar,
 }
 
 #[derive(Default)]
 struct State {
-    chunks: VecDeque<Vec<u8>>,
-    /// An empty buffer for the next chunk.
-    spare: Vec<u8>,
-    sleeping: bool,
+    /// A chunk that Java could not take. It comes before all others.
+    retry: Option<Vec<u8>>,
     /// How many closes and stops will still report their end.
     expected: usize,
     /// The node is closed: only what is expected will follow.
@@ -105,13 +106,15 @@ impl Deliveries {
     /// Announces that a close or a stop will report its end. Returns false if nobody would receive
     /// it, because the node is closed.
     pub fn expect_done(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.expected += usize::from(!state.gone);
         !state.gone
     }
 
     /// Reports the end of a close or a stop that was announced.
     pub fn done(&self, token: i32, result: Result<()>) {
+        let mut state = self.state.lock();
+        state.expected -= 1;
         self.push(|writer| match &result {
             Ok(()) => {
                 writer.byte(DONE);
@@ -123,8 +126,6 @@ impl Deliveries {
                 error::write(writer, error);
             }
         });
-        self.lock().expected -= 1;
-        self.arrived.notify_all();
     }
 
     pub fn event(&self, write: impl FnOnce(&mut Writer)) {
@@ -136,59 +137,53 @@ impl Deliveries {
 
     /// Ends the queue after the deliveries that are expected.
     pub fn end(&self) {
-        self.lock().ended = true;
-        self.arrived.notify_all();
+        self.state.lock().ended = true;
+        // An empty chunk wakes the delivery thread.
+        self.push(|_| ());
     }
 
     fn push(&self, write: impl FnOnce(&mut Writer)) {
-        let mut state = self.lock();
-        let chunk = match state.chunks.pop_back() {
-            Some(chunk) if chunk.len() < CHUNK_BYTES => chunk,
-            full => {
-                state.chunks.extend(full);
-                std::mem::take(&mut state.spare)
-            }
-        };
-        let mut writer = Writer::append_to(chunk);
-        write(&mut writer);
-        state.chunks.push_back(writer.finish());
-        if state.sleeping {
-            state.sleeping = false;
-            self.arrived.notify_one();
-        }
+        self.chunks.merge(|newest| {
+            let mut fresh = None;
+            let chunk = match newest {
+                Some(chunk) if chunk.len() < CHUNK_BYTES => chunk,
+                _ => fresh.insert(std::mem::take(&mut *self.spare.lock())),
+            };
+            let mut writer = Writer::append_to(std::mem::take(chunk));
+            write(&mut writer);
+            *chunk = writer.finish();
+            fresh
+        });
     }
 
     /// Waits for the next chunk. Returns `None` when there will be no more.
     fn take(&self) -> Option<Vec<u8>> {
-        let mut state = self.lock();
         loop {
-            if let Some(chunk) = state.chunks.pop_front() {
-                return Some(chunk);
+            let mut state = self.state.lock();
+            match state.retry.take().or_else(|| self.chunks.pop()) {
+                Some(chunk) if chunk.is_empty() => continue,
+                Some(chunk) => return Some(chunk),
+                None if state.ended && state.expected == 0 => {
+                    state.gone = true;
+                    return None;
+                }
+                None => drop(state),
             }
-            if state.ended && state.expected == 0 {
-                state.gone = true;
-                return None;
-            }
-            state.sleeping = true;
-            state = self.arrived.wait(state);
+            self.chunks.wait(None);
         }
     }
 
     /// Puts back a chunk that Java could not take.
     fn put_back(&self, chunk: Vec<u8>) {
-        self.lock().chunks.push_front(chunk);
+        self.state.lock().retry = Some(chunk);
     }
 
     /// Keeps the buffer of a chunk that Java has taken, for later use.
     fn recycle(&self, mut chunk: Vec<u8>) {
         if chunk.capacity() <= SPARE_BYTES {
             chunk.clear();
-            self.lock().spare = chunk;
+            *self.spare.lock() = chunk;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }
 

@@ -21,7 +21,7 @@ use crate::attach;
 use crate::boundary::Failure;
 use crate::flat::{Reader, Writer};
 use crate::java_object::{new_array, JavaObject};
-use crate::request::Unanswered;
+use crate::request::{Unanswered, REQUESTS};
 use crate::snapshot::{write_info, Stream};
 use crate::storage::OptionStorages;
 
@@ -60,15 +60,20 @@ impl Bridge {
         let stream = stream.map(|stream| stream.shared(reply.cancellation().clone()));
         let pointer = stream.as_deref().map_or(0, |stream| (&raw const *stream) as u64);
         let bridge = (kind == RequestKind::PrepareSnapshot).then(|| self.clone());
-        let request = Unanswered { reply, _stream: stream, bridge }.into_number();
-        match self.call(kind as i32, &input, request, pointer) {
-            // The bridge owns the request now, and may even have answered it.
-            Called::Pending => {}
-            // SAFETY: only a bridge that answers null keeps the number.
-            Called::Answered(answer) => unsafe { Unanswered::take(request) }.answer(&answer),
-            // SAFETY: as above. Once the bridge has given the number to the program, it catches
-            // every exception.
-            Called::Broken(why) => unsafe { Unanswered::take(request) }.fail(why),
+        // If the table is full it drops the request, which reports a failure.
+        let Some(number) = REQUESTS.insert(Unanswered { reply, _stream: stream, bridge }) else {
+            return;
+        };
+        let answer = match self.call(kind as i32, &input, number, pointer) {
+            // The bridge answers by the number, and may have done so already.
+            Called::Pending => return,
+            Called::Answered(answer) => Ok(answer),
+            Called::Broken(why) => Err(why),
+        };
+        match (REQUESTS.take(number), answer) {
+            (Some(request), Ok(answer)) => request.answer(&answer),
+            (Some(request), Err(why)) => request.fail(why),
+            (None, _) => (),
         }
     }
 

@@ -6,12 +6,12 @@ use jni::objects::{JByteArray, JClass, JObject, JObjectArray};
 use jni::EnvUnowned;
 use libraft::logging::with_log_origin;
 use libraft::{Code, Credentials, Error, Node};
+use libraft_delivery::LogQueue;
 
 use crate::boundary::{self, answer};
 use crate::deliveries::Deliveries;
 use crate::flat::options::node_options;
 use crate::flat::{status, Reader};
-use crate::log::Records;
 use crate::owned;
 use crate::storage::OptionStorages;
 
@@ -35,7 +35,7 @@ pub extern "system" fn Java_io_libraft_NativeNode_open<'local>(
         let storages = Arc::new(OptionStorages::new(env, &storages)?);
         let options = node_options(&mut Reader::new(&options), &storages.shared())?;
         // SAFETY: the log thread keeps the queue until all nodes of its class loader are closed.
-        let records: &Arc<Records> = unsafe { boundary::borrow(log) };
+        let records: &Arc<LogQueue> = unsafe { boundary::borrow(log) };
         let node = with_log_origin(records.origin(), || Node::open(options))?;
         let deliveries = Arc::new(Deliveries::default());
         let mut data = boundary::data();

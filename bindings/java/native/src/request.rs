@@ -6,11 +6,15 @@ use std::sync::Arc;
 use jni::objects::{JByteArray, JClass};
 use jni::EnvUnowned;
 use libraft::machine::{AnyReply, MachineError, MachineResult, Opened, SnapshotSaver};
+use libraft_delivery::Requests;
 
 use crate::boundary;
 use crate::flat::Reader;
 use crate::machine::{read_answer, read_results, Bridge, Prepared};
 use crate::snapshot::SharedStream;
+
+/// The unanswered requests of all state machines in the process.
+pub static REQUESTS: Requests<Unanswered> = Requests::new();
 
 pub struct Unanswered {
     pub reply: AnyReply,
@@ -21,17 +25,6 @@ pub struct Unanswered {
 }
 
 impl Unanswered {
-    pub fn into_number(self) -> u64 {
-        boundary::into_pointer(self)
-    }
-
-    /// # Safety
-    /// `number` came from [`Unanswered::into_number`], and is taken for the first time.
-    pub unsafe fn take(number: u64) -> Unanswered {
-        // SAFETY: the caller guarantees it.
-        *unsafe { boundary::take_back(number as i64) }
-    }
-
     pub fn answer(self, answer: &[u8]) {
         match read_answer(answer) {
             Ok(data) => self.succeed(data),
@@ -82,8 +75,7 @@ pub extern "system" fn Java_io_libraft_MachineBridge_answer<'local>(
 ) {
     boundary::run(env, |env| {
         let answer = boundary::read_array(env, &answer);
-        // SAFETY: the bridge answers every request that it kept once.
-        let request = unsafe { Unanswered::take(request as u64) };
+        let Some(request) = REQUESTS.take(request as u64) else { return Ok(()) };
         match &answer {
             Ok(answer) => request.answer(answer),
             Err(error) => request.fail(format!("the answer could not be read: {error}")),

@@ -660,7 +660,7 @@ class EventQueue:
         """Whether no more events will come after those that can be taken now."""
 
     def changed(self) -> Future[None]:
-        """Completes when there is an event to take, or when the events have ended."""
+        """Completes when an event has arrived since `take` last returned None, or at their end."""
 
 @final
 class NativeWriter:

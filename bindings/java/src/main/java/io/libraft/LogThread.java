@@ -91,10 +91,6 @@ final class LogThread implements Runnable {
     }
 
     private static void logAll(FlatReader records) {
-        long lost = records.readLong();
-        if (lost > 0) {
-            log(Level.WARNING, lost + " records were lost, for the log's handlers are slow", null);
-        }
         while (records.hasMore()) {
             Level level = LEVELS[records.readInt()];
             String part = records.readText();
