@@ -1,4 +1,5 @@
-//! The input of the demo: every file of a checkout, and the hash that each must have when it is read back.
+//! The input of the demo: every file of a checkout, and the hash that each must have when
+//! it is read back.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +13,7 @@ use crate::Failure;
 
 /// These folders are not part of a checkout: git's own data, and files that tools leave behind.
 const SKIPPED: &[&str] = &[".git", "target", "node_modules", "__pycache__", ".venv"];
-/// The default cap of a proposal is 8 MiB; this leaves room for the key.
+/// The default proposal size limit is 8 MiB; this leaves room for the key.
 const FILE_BYTES_MAX: u64 = (8 << 20) - 4096;
 
 pub type Hash = [u8; 32];

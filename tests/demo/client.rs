@@ -165,7 +165,7 @@ impl Client {
         Ok(line)
     }
 
-    /// A value and the line break behind it.
+    /// A value and the line break after it.
     fn bytes(&mut self, length: u64) -> RequestResult<Vec<u8>> {
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         if length > VALUE_BYTES_MAX {

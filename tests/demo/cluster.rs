@@ -1,4 +1,4 @@
-//! The processes of the demo: their ports and folders, how they start and how they end.
+//! The processes of the demo: their ports, folders, start and shutdown.
 
 use std::fs::{self, File};
 use std::io;
@@ -27,14 +27,15 @@ pub struct Node {
     pub id: u64,
     pub raft: SocketAddr,
     pub client: SocketAddr,
-    /// The program that it runs, with the arguments that come first.
+    /// The program that the node runs, with its leading arguments.
     pub program: Vec<String>,
     process: Option<Child>,
-    /// These sockets hold the two ports while the process is down, so that no other process gets them.
+    /// These sockets hold the two ports while the process is down, so that no other
+    /// process gets them.
     _reservations: [OwnedFd; 2],
 }
 
-/// The nodes. The thread that made this starts their processes, and they die with it.
+/// The nodes. The thread that created the cluster starts their processes, and they die with it.
 pub struct Cluster {
     folder: PathBuf,
     pub nodes: Vec<Node>,
@@ -69,8 +70,8 @@ impl Cluster {
         &self.nodes[id as usize - 1]
     }
 
-    /// Starts a process. `members` are the nodes that form the cluster; the list is empty for a node that
-    /// joins.
+    /// Starts a process. `members` are the nodes that form the cluster; the list is empty for a
+    /// node that joins.
     pub fn start(&mut self, id: u64, members: &[u64]) -> Result<(), Failure> {
         let command = self.command(id, members);
         let child = command.and_then(|mut command| command.spawn());
@@ -79,9 +80,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// From now on, processes are started without access to `tree`. Returns the method, or None if this
-    /// machine has none. With programs of several languages it does nothing, because these lie in the tree
-    /// themselves.
+    /// Starts all further processes without access to `tree`. Returns the method, or None if this
+    /// host supports none. Does nothing for programs in several languages, because they are inside
+    /// the tree themselves.
     pub fn confine(&mut self, tree: &Path, probe: &Path) -> Option<&'static str> {
         if self.is_mixed() {
             return None;
@@ -131,7 +132,8 @@ impl Cluster {
                 if let Some(confinement) = &confinement {
                     confinement.enter()?;
                 }
-                // This must follow the confinement, because a change of the user namespace resets it.
+                // This must follow the confinement, because a change of the user
+                // namespace resets it.
                 die_with_parent(parent)
             });
         }
@@ -210,7 +212,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Sends SIGTERM to all processes. Each must end by itself and without an error.
+    /// Sends SIGTERM to all processes. Each must exit cleanly by itself.
     pub fn stop_all(&mut self) -> Result<(), Failure> {
         for node in &self.nodes {
             if let Some(child) = &node.process {
@@ -250,7 +252,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         for node in &mut self.nodes {
             if let Some(child) = &mut node.process {
-                // An error needs no handling: the process dies at the latest when this one ends.
+                // An error can be ignored: at the latest, the process dies when this one exits.
                 let _ = child.kill();
                 let _ = child.wait();
             }
@@ -268,8 +270,9 @@ impl Node {
     }
 }
 
-/// Finds a free port of the loopback address and reserves it. Its socket is bound with SO_REUSEADDR but does
-/// not listen. So the kernel does not give the port away, but a listener that asks for it by number gets it.
+/// Finds a free port of the loopback address and reserves it. Its socket is bound with
+/// SO_REUSEADDR but does not listen. So the kernel does not give the port away, but a listener can
+/// still bind it explicitly.
 fn reserve_port() -> io::Result<(SocketAddr, OwnedFd)> {
     // SAFETY: system calls on a descriptor owned here and structs that live during the calls; an
     // all-zero `sockaddr_in` is valid.
@@ -297,16 +300,16 @@ fn reserve_port() -> io::Result<(SocketAddr, OwnedFd)> {
     }
 }
 
-/// Makes the kernel kill the calling process when the thread that started it ends. `parent` is the expected
-/// parent process.
+/// Makes the kernel kill the calling process when the thread that started it ends. `parent` is the
+/// expected parent process.
 pub fn die_with_parent(parent: u32) -> io::Result<()> {
     // SAFETY: system calls without pointers.
     unsafe {
         if libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) != 0 {
             return Err(io::Error::last_os_error());
         }
-        // The parent may have ended before the call. (In another process namespace it would have another
-        // number, but no namespace is entered here.)
+        // The parent may have exited before the call. (In another PID namespace it would have a
+        // different id, but none is entered here.)
         if libc::getppid() as u32 != parent {
             return Err(io::ErrorKind::BrokenPipe.into());
         }

@@ -1,8 +1,8 @@
-//! Denies a process access to the source tree, so that everything the process knows must come from its own
-//! data.
+//! Denies a process access to the source tree, so that everything the process knows must come
+//! from its own data.
 //!
-//! Landlock can do this without privileges (Linux 5.19 and newer). Elsewhere the process enters its own mount
-//! namespace, in which an empty file system covers the tree.
+//! Landlock can do this without privileges (Linux 5.19 and newer). Elsewhere the process enters its
+//! own mount namespace, in which an empty file system covers the tree.
 
 use std::ffi::CString;
 use std::fs::File;
@@ -26,7 +26,7 @@ const ACCESS_REFER: u64 = 1 << 13;
 const ACCESS: u64 = ACCESS_READ_FILE | ACCESS_READ_DIR | ACCESS_REFER;
 const CREATE_RULESET_VERSION: u32 = 1;
 const RULE_PATH_BENEATH: u32 = 1;
-/// The first version of Landlock that knows `ACCESS_REFER`.
+/// The first version of Landlock that supports `ACCESS_REFER`.
 const LANDLOCK_ABI_MIN: i64 = 2;
 
 #[repr(C)]
@@ -45,8 +45,8 @@ const SYSTEM: &[&str] =
     &["/bin", "/dev", "/etc", "/lib", "/lib64", "/nix", "/proc", "/sys", "/usr"];
 
 impl Confinement {
-    /// The methods that this machine may have, the best first. `probe` is a file in `tree`; `own` is the only
-    /// folder below `tree` that stays accessible.
+    /// The methods that this host may support, best first. `probe` is a file in `tree`; `own` is
+    /// the only folder under `tree` that stays accessible.
     pub fn candidates(tree: &Path, probe: &Path, own: &Path) -> Vec<Confinement> {
         let text = |path: &Path| CString::new(path.as_os_str().as_bytes()).unwrap_or_default();
         let mut candidates = Vec::new();
@@ -67,8 +67,9 @@ impl Confinement {
         }
     }
 
-    /// Confines the calling process, and checks that it worked. The working directory must be the folder that
-    /// stays accessible. This runs between fork and exec, so it only makes system calls.
+    /// Confines the calling process, and checks that it worked. The working directory must
+    /// be the folder that stays accessible. This runs between fork and exec, so it only
+    /// makes system calls.
     pub fn enter(&self) -> io::Result<()> {
         let probe = match self {
             Confinement::Landlock { ruleset, probe } => {
@@ -104,8 +105,8 @@ fn landlock_ruleset(system: &[PathBuf], own: &Path) -> io::Result<OwnedFd> {
         return Err(io::ErrorKind::Unsupported.into());
     }
     let attributes = RulesetAttributes { handled_access_fs: ACCESS };
-    // SAFETY: the attributes live and have the length given; the result is a descriptor nobody else
-    // owns.
+    // SAFETY: the attributes are live and have the given length; the result is a new descriptor
+    // with no other owner.
     let ruleset = unsafe {
         let size = size_of::<RulesetAttributes>();
         let fd = checked(libc::syscall(libc::SYS_landlock_create_ruleset, &attributes, size, 0))?;
@@ -127,8 +128,8 @@ fn landlock_ruleset(system: &[PathBuf], own: &Path) -> io::Result<OwnedFd> {
     Ok(ruleset)
 }
 
-/// Enters a mount namespace and mounts an empty file system over `tree`. The working directory
-/// stays what it was.
+/// Enters a mount namespace and mounts an empty file system over `tree`. The working
+/// directory is unchanged.
 fn cover(tree: &CString) -> io::Result<()> {
     // SAFETY: system calls on this process; all strings end with a zero byte.
     unsafe {

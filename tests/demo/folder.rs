@@ -1,12 +1,13 @@
-//! A folder for one run of the demo. No other run uses it, and a later run removes it if this one cannot.
+//! A folder for one run of the demo. No other run uses it, and a later run removes it if
+//! this one cannot.
 
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-/// The folder `<parent>/<process id>`. Beside it is a file `.lock`, which stays locked until the process
-/// ends, in whatever way.
+/// The folder `<parent>/<process id>`. A `.lock` file next to it stays locked until the process
+/// exits, however it does.
 pub struct WorkFolder {
     path: PathBuf,
     lock_path: PathBuf,
@@ -21,7 +22,7 @@ impl WorkFolder {
         let parent = parent.canonicalize()?;
         let id = std::process::id();
         let lock_path = parent.join(format!("{id}.lock"));
-        // A process that had the same number may have left this file. Then it is taken over.
+        // A process with the same id may have left this file, in which case it is reused.
         let lock = File::create(&lock_path)?;
         if !try_lock(&lock)? {
             return Err(io::ErrorKind::AlreadyExists.into());
@@ -81,7 +82,7 @@ fn ignore_missing(error: io::Error) -> io::Result<()> {
 }
 
 fn try_lock(file: &File) -> io::Result<bool> {
-    // SAFETY: a system call on a descriptor that lives during it.
+    // SAFETY: a system call on a descriptor that stays open during the call.
     if unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) } == 0 {
         return Ok(true);
     }

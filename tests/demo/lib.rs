@@ -11,7 +11,7 @@ pub mod client;
 
 use client::RequestError;
 
-/// What went wrong, in a sentence.
+/// A one-sentence error message.
 #[derive(Debug)]
 pub struct Failure(pub String);
 

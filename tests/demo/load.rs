@@ -1,4 +1,5 @@
-//! Clients that store every file through any of the nodes, and keep trying as long as one of them answers.
+//! Clients that store every file through any of the nodes, and keep trying as long as one
+//! of them answers.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -41,7 +42,7 @@ pub struct Load<'a> {
 }
 
 impl<'a> Load<'a> {
-    /// The clients do not begin with the last `held_back` files before `release` is called.
+    /// The clients hold back the last `held_back` files until `release` is called.
     pub fn new(files: &'a [SourceFile], held_back: usize) -> Load<'a> {
         let free = files.len().saturating_sub(held_back);
         let progress = Progress {
@@ -56,8 +57,8 @@ impl<'a> Load<'a> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs one client until no file is left. It uses `nodes[preferred]` as long as that node answers, and
-    /// otherwise the others.
+    /// Runs one client until no file is left. It uses `nodes[preferred]` as long as that node
+    /// answers, and otherwise the others.
     pub fn run_client(&self, nodes: &[SocketAddr], preferred: usize) {
         let mut connection = Connection { nodes, current: preferred, client: None };
         loop {
@@ -98,7 +99,7 @@ impl<'a> Load<'a> {
         self.changed.notify_all();
     }
 
-    /// Begins with no further file.
+    /// Stops the clients from starting further files.
     pub fn give_up(&self) {
         let mut progress = self.lock();
         progress.waiting.clear();
@@ -107,8 +108,8 @@ impl<'a> Load<'a> {
         self.changed.notify_all();
     }
 
-    /// Waits until `count` files are acknowledged, and returns the acknowledged ones. Calls `report` whenever
-    /// their number changes.
+    /// Waits until `count` files are acknowledged, and returns the acknowledged ones. Calls
+    /// `report` whenever their number changes.
     pub fn wait_for(
         &self,
         count: usize,
@@ -135,8 +136,8 @@ struct Connection<'a> {
 }
 
 impl Connection<'_> {
-    /// Stores a file, repeating the attempt if necessary. An attempt with an unknown outcome can be repeated
-    /// here, because storing the same content under the same key twice has the same effect as once.
+    /// Stores a file, with retries. An attempt with an unknown outcome can be retried here, because
+    /// storing the same content under the same key is idempotent.
     fn put(&mut self, file: &SourceFile) -> Result<Put, String> {
         let began = Instant::now();
         loop {

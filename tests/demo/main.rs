@@ -1,11 +1,11 @@
-//! The demo: a key-value store in C replicates every file of a checkout. Meanwhile its leader is killed and
-//! comes back, and a new node joins. At the end, the demo compares what the nodes hold with the files, hash
-//! by hash.
+//! The demo: a key-value store in C replicates every file of a checkout. Meanwhile its leader is
+//! killed and restarted, and a new node joins. At the end, the demo compares what the nodes hold
+//! with the files, hash by hash.
 //!
 //!     demo --kv <program> --source <checkout> --work <folder>
 //!
-//! `--kv` may be given several times, each with a command and its arguments. Then each node runs one of them,
-//! and the last one is the node that joins.
+//! `--kv` may be given several times, each with a command and its arguments. Then each node runs
+//! one of them, and the last one is the node that joins.
 
 mod cluster;
 mod confine;
@@ -59,7 +59,7 @@ struct Demo {
 }
 
 fn main() -> ExitCode {
-    // The program that started this one may be killed. Then no process may stay behind.
+    // The parent process may be killed. No process may be left behind then.
     // SAFETY: a system call without pointers.
     let parent = unsafe { libc::getppid() } as u32;
     if cluster::die_with_parent(parent).is_err() {
@@ -186,8 +186,8 @@ impl Demo {
             self.initial_members.iter().map(|id| self.cluster.node(*id).client).collect();
         let files = std::mem::take(&mut self.files);
         let total = files.len();
-        // The last third of the files waits for the kill. So the clients surely have work left after it,
-        // however fast the first part was.
+        // The last third of the files waits for the kill, so that the clients always have work left
+        // after it, however fast the first part was.
         let load = Load::new(&files, total / 3);
         let result = std::thread::scope(|scope| {
             for client in 0..self.initial_members.len() * CLIENTS_PER_NODE {
@@ -279,8 +279,8 @@ impl Demo {
         Ok(())
     }
 
-    /// Sends a command to the leader, and repeats it if it is refused: the leadership may just have moved, or
-    /// the leader may not know yet how far the new node is. Returns the node that accepted it.
+    /// Sends a command to the leader, and retries if it is refused: leadership may just have moved,
+    /// or the leader may not know the new node's progress yet. Returns the node that accepted it.
     fn order_at_leader(&mut self, order: &str) -> Result<u64, Failure> {
         let began = Instant::now();
         loop {
@@ -297,7 +297,7 @@ impl Demo {
         }
     }
 
-    /// Reads every file linearizably, each through another node.
+    /// Reads every file linearizably, rotating through the nodes.
     fn check_reads(&mut self) -> Result<(), Failure> {
         let mut clients =
             self.all().into_iter().map(|id| self.client(id)).collect::<Result<Vec<_>, _>>()?;
@@ -333,7 +333,7 @@ impl Demo {
         }
         self.cluster.start(self.newcomer, &[])?;
         let (leader, status) = self.cluster.wait_for_leader(&self.all())?;
-        // A majority can elect before the slowest program listens.
+        // A majority can elect a leader before the slowest program listens.
         for id in self.all() {
             self.wait_until_applied(id, last_index)?;
         }

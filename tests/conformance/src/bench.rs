@@ -1,5 +1,5 @@
-//! The benchmark of languages: three members of one language at a time propose and apply payloads, of which `apply`
-//! reads every byte in that language. See PROTOCOL.md.
+//! The benchmark of languages: three members of one language at a time propose and apply payloads,
+//! of which `apply` reads every byte in that language. See PROTOCOL.md.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -16,11 +16,11 @@ const IN_FLIGHT: usize = 8192;
 /// How proposals are made, and what that means for a program.
 const MODES: &[(&str, &str)] =
     &[("batch-64", "a future per batch of 64"), ("callback", "a future each")];
-/// For the election of a leader, and for all members to apply the same entries.
+/// The timeout for electing a leader, and for all members to apply the same entries.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Bench {
-    /// The others are compared with the first one.
+    /// The first driver is the baseline for the others.
     pub drivers: Vec<Driver>,
     pub seconds: f64,
     pub folder: PathBuf,
@@ -60,8 +60,8 @@ impl Bench {
     fn measure(&self, driver: &Driver) -> Outcome<Vec<(f64, String)>> {
         let folder = self.folder.join(&driver.name);
         let mut cluster = Cluster::start(driver, &folder)?;
-        // The first measurement is not shown: segments are still being prepared, and machines are still being
-        // compiled.
+        // The first measurement is a warm-up: segments are still being prepared, and the JIT is
+        // still compiling the state machines.
         cluster.measure(MODES[0].0, self.seconds)?;
         let mut rows = Vec::new();
         for (mode, meaning) in MODES {
@@ -228,7 +228,7 @@ impl Member {
         self.read_line()
     }
 
-    /// Closes the member's input, which tells it to end, and waits for its end.
+    /// Closes the member's input, which makes it exit, and waits for that.
     fn finish(mut self) -> Outcome<()> {
         self.input = None;
         let status = self.child.wait()?;

@@ -14,8 +14,8 @@ use crate::relay::Relay;
 use crate::scenario::Settings;
 use crate::Outcome;
 
-/// How long an answer, or the start of a driver, may take. Thirty drivers may start at once, and on a busy machine a JVM
-/// among them has needed more than a minute.
+/// How long an answer, or the start of a driver, may take. Thirty drivers may start at once, and on
+/// a busy machine a JVM among them has needed more than a minute.
 pub const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Codes of callbacks that failed.
@@ -24,8 +24,8 @@ const CALLBACK_FAILURES: &[&str] =
 
 pub struct Cluster<'a> {
     pub settings: Settings,
-    /// The languages of the nodes, from node 1 on. If there are more nodes than languages, the list starts
-    /// again.
+    /// The languages of the nodes, from node 1 on. If there are more nodes than languages,
+    /// the list repeats.
     pub drivers: Vec<Driver>,
     folder: PathBuf,
     pool: &'a mut Pool,
@@ -71,7 +71,7 @@ impl<'a> Cluster<'a> {
         self.folder.join(format!("node-{node}"))
     }
 
-    /// The folder for the on-disk machine of a group on the node. Creates it.
+    /// The folder for the on-disk state machine of a group on the node. Creates it.
     pub fn state(&self, node: u64, group: &str) -> Outcome<PathBuf> {
         let folder = self.folder.join(format!("state-{node}-{group}"));
         std::fs::create_dir_all(&folder)?;
@@ -115,7 +115,7 @@ impl<'a> Cluster<'a> {
         self.process(node)?.call(request, TIMEOUT)
     }
 
-    /// Records what must be closed and destroyed in the end.
+    /// Records what must be closed and destroyed at the end.
     pub fn note(&mut self, node: u64, command: &str, answer: &Answer) -> Outcome<()> {
         match command {
             "open" if answer.ok => {
@@ -152,7 +152,8 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
-    /// Closes what is open, checks that every machine was destroyed once, and gives the processes back.
+    /// Closes what is open, checks that every state machine was destroyed once, and returns the
+    /// processes to the pool.
     pub fn clear(mut self) -> Outcome<()> {
         let mut closing = Vec::new();
         for node in std::mem::take(&mut self.opened) {
@@ -160,7 +161,7 @@ impl<'a> Cluster<'a> {
         }
         for (node, request) in closing {
             let answer = self.wait(node, request)?;
-            // A binding may report at the close what a callback threw. The node is closed all the same.
+            // A binding may report a callback's exception from close. The node is still closed.
             let code = answer.words.get("code").unwrap_or_default();
             if !answer.ok && !CALLBACK_FAILURES.contains(&code) {
                 return Err(format!("node {node} does not close: {}", describe(&answer)).into());
@@ -193,8 +194,9 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// Checks that each machine that was started is destroyed once. If a group could not be started, the
-/// library may or may not have taken over its machine, so the count has a range.
+/// Checks that each state machine that was started is destroyed once. If a group could not be
+/// started, the library may or may not have taken ownership of its state machine, so the
+/// count has a range.
 fn check_destroyed(process: &mut Process) -> Outcome<()> {
     let deadline = std::time::Instant::now() + TIMEOUT;
     loop {
@@ -203,7 +205,7 @@ fn check_destroyed(process: &mut Process) -> Outcome<()> {
         let (started, attempted) = (process.started, process.attempted);
         match count {
             Some(count) if (started..=attempted).contains(&count) => return Ok(()),
-            // A node that was forgotten may close a little later.
+            // An unreferenced node may close a little later.
             Some(count) if count < started && std::time::Instant::now() < deadline => {
                 std::thread::sleep(Duration::from_millis(20));
             }

@@ -1,4 +1,4 @@
-//! The drivers that take part: `drivers.toml`.
+//! The drivers listed in `drivers.toml`.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -12,19 +12,20 @@ use crate::Outcome;
 #[derive(Clone, Debug)]
 pub struct Driver {
     pub name: String,
-    /// Program and arguments. In all commands `{build}` is the folder of what cargo built, and `{root}` the top of
-    /// the repository, where they are run.
+    /// Program and arguments. In all commands, `{build}` is cargo's output folder and `{root}` the
+    /// repository root, where they run.
     pub command: Vec<String>,
-    /// The key-value program in this language, if the driver stands for it.
+    /// The key-value program in this language, if this driver represents the language.
     pub example: Option<Vec<String>>,
-    /// How the name of the running executable must begin, which proves that the state lives in the language.
+    /// The required prefix of the running executable's name, which proves that the state lives
+    /// in that language.
     pub runtime: String,
-    /// The language that the driver reports, if it is not the driver's name. Two drivers may have the same
-    /// language.
+    /// The language that the driver reports, if it is not the driver's name. Two drivers may have
+    /// the same language.
     pub language: Option<String>,
-    /// The member of the benchmark, if it is another program.
+    /// The benchmark member, if it is a separate program.
     pub bench: Option<Vec<String>>,
-    /// Mistakes that the language's compiler refuses.
+    /// Misuses that the language's compiler rejects.
     pub impossible: Vec<String>,
     /// A text that every stack trace of the language contains, if the language has stack traces.
     pub trace: String,
@@ -52,7 +53,7 @@ impl Driver {
     }
 }
 
-/// Takes a string, or a list of them, out of a table; none, if it is not there.
+/// Removes a string or a list of strings from a table; empty if the key is missing.
 fn words(table: &mut Table, key: &str) -> Outcome<Vec<String>> {
     let values = match table.remove(key) {
         None => Vec::new(),
@@ -75,7 +76,7 @@ fn parse(text: &str) -> Outcome<Vec<Driver>> {
     drivers.into_iter().map(driver).collect()
 }
 
-/// Reads the list; `only` leaves out all others, if it names any.
+/// Reads the list. If `only` is not empty, keeps just those drivers.
 pub fn read(path: &Path, profile: &str, only: &[String]) -> Outcome<Vec<Driver>> {
     let text = std::fs::read_to_string(path)
         .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
@@ -97,7 +98,7 @@ pub fn read(path: &Path, profile: &str, only: &[String]) -> Outcome<Vec<Driver>>
     Ok(drivers)
 }
 
-/// Where cargo puts what it builds with a profile, from the top of the repository.
+/// Cargo's output folder for a profile, relative to the repository root.
 pub fn build_folder(profile: &str) -> String {
     format!("target/{}", if profile == "dev" { "debug" } else { profile })
 }

@@ -1,5 +1,6 @@
-//! The exit matrix: however a program ends, it ends with the documented code and in time, and nothing that was
-//! acknowledged is lost. See PROTOCOL.md for the cases, `exit-codes.txt` for the codes.
+//! The exit matrix: however a program exits, it does so with the documented code and in
+//! time, and nothing that was acknowledged is lost. See PROTOCOL.md for the cases,
+//! `exit-codes.txt` for the codes.
 
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader};
@@ -22,17 +23,17 @@ use crate::Outcome;
 const START_LIMIT: Duration = Duration::from_secs(120);
 /// How many proposals a case acknowledges before it is killed.
 const BEFORE_KILL: usize = 130;
-/// The cell of a case that is ended by SIGKILL.
+/// The cell of a case that is killed by SIGKILL.
 const KILLED: &str = "killed";
 
 pub struct ExitMatrix {
     pub drivers: Vec<Driver>,
     /// The code of each case and language.
     pub codes: Table,
-    /// Cases to run; all, if there are none.
+    /// The cases to run; empty for all.
     pub only: Vec<String>,
     pub repetitions: usize,
-    /// From `ending` until the process has ended.
+    /// The time limit from `ending` until the process has exited.
     pub limit: Duration,
     pub jobs: usize,
     pub folder: PathBuf,
@@ -124,7 +125,7 @@ impl ExitMatrix {
         (passed, results.len() - passed)
     }
 
-    /// Runs one case; returns how long it took to end.
+    /// Runs one case; returns how long it took to exit.
     fn run_once(&self, run: &Run) -> Outcome<Duration> {
         let name = format!("{}-{}-{}", run.driver.name, run.case, run.repetition);
         let directory = self.folder.join(&name);
@@ -149,7 +150,7 @@ impl ExitMatrix {
         Ok(took)
     }
 
-    /// Reads the output until the process has ended.
+    /// Reads the output until the process has exited.
     fn watch(
         &self,
         run: &Run,
@@ -270,8 +271,8 @@ fn check_directory(directory: &Path, acknowledged: &[u64]) -> Outcome<()> {
     let last = numbers.last().copied().unwrap_or_default();
     let value = ledger.items.get(&b"k"[..]).map(|value| String::from_utf8_lossy(value));
     let value: u64 = value.and_then(|value| value.parse().ok()).ok_or("the last value is lost")?;
-    // The values are counted from 1, so the last one shows that none is missing and none was applied twice.
-    // One proposal that belongs to the case itself may have no such value.
+    // The values are counted from 1, so the last one shows that none is missing and none was
+    // applied twice. One proposal that belongs to the case itself may have no such value.
     if value < last || !(value..=value + 1).contains(&ledger.count) {
         return Err(format!(
             "{last} were acknowledged, and the directory holds {} with the last one {value}",

@@ -1,4 +1,5 @@
-//! What a scenario expects of an answer: `ok index>=2 value=green`, `error NOT_LEADER|NO_LEADER rejected leader=1`.
+//! What a scenario expects of an answer: `ok index>=2 value=green`, `error NOT_LEADER|NO_LEADER
+//! rejected leader=1`.
 
 use std::collections::HashMap;
 
@@ -12,7 +13,7 @@ pub type Variables = HashMap<String, String>;
 #[derive(Clone, Debug)]
 pub struct Expectation {
     ok: bool,
-    /// Of an error: the codes that it may have.
+    /// For an error: the acceptable codes.
     codes: Vec<String>,
     fields: Vec<Field>,
 }
@@ -70,8 +71,8 @@ impl Expectation {
         Ok(Expectation { ok, codes, fields })
     }
 
-    /// Checks whether the answer is the expected one, and says why if not. Variables without a value get
-    /// theirs here.
+    /// Checks an answer against the expectation, and explains any mismatch. Binds the
+    /// unbound variables.
     pub fn check(&self, answer: &Answer, variables: &mut Variables) -> Result<(), String> {
         if answer.ok != self.ok {
             return Err(format!("the answer is {}", describe(answer)));
@@ -121,14 +122,14 @@ fn field(word: &str) -> Result<Field, String> {
     Err(format!("'{word}' expects nothing"))
 }
 
-/// A field, readable; `None` if the answer has none of that name.
+/// A field in readable form; `None` if the answer has no field of that name.
 fn value_of(words: &Words, name: &str) -> Option<Result<String, String>> {
     let all = |word: &str| -> Vec<String> {
         let found = words.0.iter().filter(|(name, _)| name == word);
         found.map(|(_, value)| value.clone()).collect()
     };
     match name {
-        // Of a batch: how many entries were applied, and how many were not, with their codes.
+        // For a batch: how many entries were applied, and how many were not, with their codes.
         "applied_entries" => {
             let applied = all("r").into_iter().filter(|r| r.matches(':').count() == 2);
             Some(Ok(applied.count().to_string()))
@@ -161,7 +162,7 @@ fn value_of(words: &Words, name: &str) -> Option<Result<String, String>> {
     }
 }
 
-/// An answer in words, for people.
+/// A human-readable form of an answer.
 pub fn describe(answer: &Answer) -> String {
     let mut text = if answer.ok { "ok" } else { "error" }.to_string();
     for (name, value) in &answer.words.0 {

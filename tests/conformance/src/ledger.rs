@@ -1,4 +1,4 @@
-//! The ledger: the state of every driver's machine, as PROTOCOL.md describes it.
+//! The ledger: the state of every driver's state machine, as PROTOCOL.md describes it.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,8 @@ impl Default for Ledger {
 }
 
 impl Ledger {
-    /// Applies an entry and returns the count after it, or the message of a payload that asks for a failure.
+    /// Applies an entry and returns the count after it, or the message of a payload that
+    /// asks for a failure.
     pub fn apply(&mut self, index: u64, payload: &[u8]) -> Result<u64, String> {
         match payload.split_first() {
             Some((b's', rest)) => {
@@ -83,7 +84,7 @@ impl Ledger {
     }
 }
 
-/// A key behind its length, and what follows; `None` if the key is cut short.
+/// A length-prefixed key and the remaining bytes; `None` if the key is truncated.
 fn split_key(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first()?;
     rest.split_at_checked(usize::from(*length))

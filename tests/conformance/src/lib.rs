@@ -1,4 +1,5 @@
-//! One suite that holds all languages of libraft together: what its runner and the Rust driver share. See PROTOCOL.md.
+//! The conformance suite for all languages of libraft: code shared by its runner and the Rust
+//! driver. See PROTOCOL.md.
 
 pub mod ledger;
 pub mod words;

@@ -6,8 +6,9 @@
 //!     conformance demo          the demo, with the example of every language as one cluster
 //!     conformance bench         languages against Rust [--seconds N]
 //!
-//! Options of all: [--profile dev] [--driver NAME ...] [--drivers-file tests/conformance/drivers.toml] [--jobs N].
-//! `--accept` writes the results to the committed table.
+//! Common options: [--profile dev] [--driver NAME ...] [--jobs N]
+//! [--drivers-file tests/conformance/drivers.toml]. `--accept` writes the results to the committed
+//! table.
 
 mod bench;
 mod cluster;
@@ -48,7 +49,7 @@ struct Options {
     jobs: usize,
     accept: bool,
     repetitions: usize,
-    /// How long the end of a program may take.
+    /// How long a program may take to exit.
     limit: Duration,
     /// How long each measurement takes.
     seconds: f64,
@@ -117,7 +118,7 @@ fn drivers(options: &Options) -> Outcome<Vec<driver::Driver>> {
     driver::read(&options.drivers_file, &options.profile, &options.drivers)
 }
 
-/// Returns whether all results are those of the committed table.
+/// Returns whether all results match the committed table.
 fn run_scenarios(options: &Options) -> Outcome<bool> {
     let home = Path::new(HOME);
     let drivers = drivers(options)?;
@@ -168,7 +169,7 @@ fn run_exit_matrix(options: &Options) -> Outcome<bool> {
     Ok(failed == 0)
 }
 
-/// Replaces this process by the demo, so that the demo notices when the process that started this one ends.
+/// Replaces this process with the demo, so that the demo detects when the parent process exits.
 fn run_demo(options: &Options) -> Outcome<bool> {
     use std::os::unix::process::CommandExt;
     let demo = Path::new(&driver::build_folder(&options.profile)).join("demo");

@@ -1,5 +1,5 @@
-//! Keeps idle drivers for later scenarios, because starting a virtual machine for each would take most of the
-//! time.
+//! Keeps idle drivers for later scenarios, because starting a virtual machine for each would take
+//! most of the time.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ const IDLE_MAX: usize = 5;
 static STARTED: AtomicU64 = AtomicU64::new(0);
 
 impl Pool {
-    /// What the drivers write to their standard error goes to files in `folder`.
+    /// The drivers' standard error goes to files in `folder`.
     pub fn new(folder: PathBuf) -> Pool {
         Pool { folder, idle: HashMap::new() }
     }
@@ -35,7 +35,7 @@ impl Pool {
         Process::start(driver, errors)
     }
 
-    /// Ends the idle processes of other drivers, which would only take memory.
+    /// Stops the idle processes of other drivers, which would only waste memory.
     pub fn keep_only(&mut self, drivers: &[Driver]) {
         self.idle.retain(|name, _| drivers.iter().any(|driver| driver.name == *name));
     }

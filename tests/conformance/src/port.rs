@@ -1,11 +1,11 @@
-//! Ports of the loopback address that stay the same while a node is closed and opened again.
+//! Loopback ports that stay reserved while a node is closed and reopened.
 
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 
-/// A free port that stays reserved. Its socket is bound with SO_REUSEADDR but does not listen. So the kernel
-/// does not give the port away, but a listener that asks for it by number gets it.
+/// A free port that stays reserved. Its socket is bound with SO_REUSEADDR but does not listen. So
+/// the kernel does not give the port away, but a listener can still bind it explicitly.
 pub struct Port {
     pub address: SocketAddr,
     _socket: OwnedFd,

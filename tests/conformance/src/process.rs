@@ -1,4 +1,5 @@
-//! A driver as a process: requests go in, answers and events come out. It dies with the thread that started it.
+//! A driver process, which receives requests and sends answers and events. It dies with the thread
+//! that started it.
 
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Write};
@@ -14,13 +15,13 @@ use crate::cluster::TIMEOUT;
 use crate::driver::Driver;
 use crate::Outcome;
 
-/// The last lines of its standard error that are shown when something went wrong.
+/// How many lines of its standard error are shown after a failure.
 const LAST_LINES: usize = 12;
 
 pub struct Process {
     pub driver: Driver,
-    /// Groups that were started, and groups whose start was requested. At the end, the number of destroyed
-    /// machines must lie between the two.
+    /// Groups that were started, and groups whose start was requested. At the end, the number of
+    /// destroyed state machines must lie between the two.
     pub started: u64,
     pub attempted: u64,
     child: Child,
@@ -46,14 +47,14 @@ struct Output {
 #[derive(Default)]
 struct Lines {
     answers: HashMap<u64, String>,
-    /// The lines that are no answers, in order.
+    /// The lines that are not answers, in order.
     events: Vec<String>,
     ended: bool,
 }
 
 impl Process {
-    /// Starts a driver in the current folder, with its standard error in `errors`, and checks that it runs
-    /// the executable that it reports.
+    /// Starts a driver in the current folder, with its standard error in `errors`, and checks that
+    /// it runs the executable that it reports.
     pub fn start(driver: &Driver, errors: PathBuf) -> Outcome<Process> {
         let mut command = command(&driver.command)?;
         let log = std::fs::File::create(&errors)?;
@@ -111,7 +112,7 @@ impl Process {
         Ok(found.map_err(|why| self.explain(&format!("no such event: {why}")))?)
     }
 
-    /// Forgets the events so far: the next user of this process asks for its own.
+    /// Discards the events so far, because the next user of this process requests its own.
     pub fn forget_events(&self) {
         self.output.lock().events.clear();
     }
@@ -222,7 +223,7 @@ pub fn command(words: &[String]) -> Outcome<Command> {
     Ok(command)
 }
 
-/// The end of what a driver wrote to its standard error, or nothing.
+/// The tail of a driver's standard error, if any.
 pub fn last_lines(errors: &Path) -> String {
     let text = std::fs::read(errors).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);

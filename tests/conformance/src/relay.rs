@@ -29,7 +29,7 @@ impl Relay {
                     break;
                 }
                 if let Ok(connection) = connection {
-                    // If the node is down, the caller notices because its connection is closed.
+                    // If the node is down, the caller sees its connection close.
                     let _ = pass_on(&shared, connection, target);
                 }
             }
@@ -78,7 +78,7 @@ fn pass_on(state: &Mutex<State>, near: TcpStream, target: SocketAddr) -> io::Res
 }
 
 fn copy(mut from: TcpStream, mut to: TcpStream) {
-    // However the copy ends, the other side must notice it.
+    // However the copy ends, the other side must detect it.
     let _ = io::copy(&mut from, &mut to);
     let _ = from.shutdown(Shutdown::Both);
     let _ = to.shutdown(Shutdown::Both);

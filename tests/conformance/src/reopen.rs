@@ -19,7 +19,8 @@ impl StateMachine for Reader {
     fn apply(&mut self, request: Apply) {
         let mut ledger = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for entry in &request.entries {
-            // A payload that asks for a failure has already had its effect in the program that ended.
+            // A payload that asks for a failure has already had its effect in the
+            // program that exited.
             let _ = ledger.apply(entry.index, &entry.data);
         }
         request.reply.send(Ok(vec![Bytes::new(); request.entries.len()]));

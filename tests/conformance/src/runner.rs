@@ -73,7 +73,7 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    /// Compares an answer with what is expected, and asks again if the step says so.
+    /// Compares an answer with what is expected, and retries if the step says so.
     fn check_answer(
         &mut self,
         node: u64,
@@ -109,7 +109,7 @@ impl Runner<'_, '_> {
         call.command == "misuse" && what.is_some_and(|(_, what)| impossible.contains(what))
     }
 
-    /// A request as it is sent, with the arguments that the scenario left out.
+    /// A request as it is sent, with defaults for the arguments that the scenario omits.
     fn request(&mut self, node: u64, call: &Call, round: u64) -> Outcome<String> {
         let mut arguments = Vec::new();
         for (name, value) in &call.arguments {
@@ -152,7 +152,7 @@ impl Runner<'_, '_> {
                     add("advertise", self.cluster.address(node)?.to_string());
                 }
                 defaults.extend(self.cluster.settings.open.iter().cloned());
-                // Segments are written in advance, so a node with smaller ones opens sooner.
+                // Segments are preallocated, so a node with smaller ones opens faster.
                 defaults.push(("segment_bytes".to_string(), SEGMENT_BYTES.to_string()));
             }
             _ => add("group", "1".to_string()),
@@ -198,7 +198,7 @@ impl Runner<'_, '_> {
     fn substitute(&self, text: &str, round: u64) -> Outcome<String> {
         let mut text = text.replace('#', &round.to_string());
         let mut names: Vec<&String> = self.variables.keys().collect();
-        // The longer names first, since a name may begin with another one.
+        // Longer names first, since one name may be a prefix of another.
         names.sort_by_key(|name| std::cmp::Reverse(name.len()));
         for name in names {
             text = text.replace(&format!("${name}"), &self.variables[name]);
@@ -270,7 +270,8 @@ impl Runner<'_, '_> {
         Ok(())
     }
 
-    /// Waits until one of the nodes leads and the others know it: it becomes `$L`, the others `$F1`, `$F2`, ...
+    /// Waits until one of the nodes leads and the others know it: it becomes `$L`, the others
+    /// `$F1`, `$F2`, ...
     fn find_leader(&mut self, nodes: &str) -> Outcome<()> {
         let nodes = self.nodes(nodes)?;
         let leader = self.poll("a leader that all know", |runner| {
@@ -305,15 +306,16 @@ impl Runner<'_, '_> {
             }
             if let Some(leader) = runner.leader_known_to(to)?.filter(|leader| *leader != to) {
                 let line = format!("transfer_leadership node={leader} group=1 to={to}");
-                // A transfer is refused while another one, or an election, is under way. Then it is requested
-                // again.
+                // A transfer is refused while another one, or an election, is in progress. It
+                // is then retried.
                 runner.cluster.call(leader, &line)?;
             }
             Ok(None)
         })
     }
 
-    /// Waits until the machines of the nodes hold the same state, and compares that state with the fields.
+    /// Waits until the state machines of the nodes hold the same state, and compares that state
+    /// with the fields.
     fn agree(&mut self, nodes: &str, fields: &[String]) -> Outcome<()> {
         let nodes = self.nodes(nodes)?;
         let mut expected = vec!["ok".to_string()];
@@ -368,7 +370,7 @@ impl Runner<'_, '_> {
     }
 }
 
-/// Checks what every error promises: only a call without effect may be marked as retriable.
+/// Checks the contract of every error: only a call that had no effect may be marked as retriable.
 fn check_promise(answer: &Answer) -> Outcome<()> {
     let may_repeat = answer.words.get("retriable") == Some("1");
     if !answer.ok && may_repeat && answer.words.get("outcome") != Some("rejected") {

@@ -1,7 +1,7 @@
-//! A scenario is a text file that says what is done, and what every language must answer.
+//! A scenario is a text file of steps, with the answers that every language must give.
 //!
-//! It begins with lines that start with `#` and say what the scenario shows. Settings (`nodes: 3`) follow,
-//! then steps.
+//! It begins with lines that start with `#` and say what the scenario shows. Settings (`nodes: 3`)
+//! follow, then steps.
 
 use std::path::Path;
 
@@ -21,7 +21,7 @@ pub struct Settings {
     pub nodes: u64,
     /// All nodes in one process.
     pub together: bool,
-    /// Every node runs in another language.
+    /// Each node runs in a different language.
     pub mixed: bool,
     /// In a mixed scenario, the languages are in the opposite order.
     pub backwards: bool,
@@ -29,7 +29,7 @@ pub struct Settings {
     pub needs: Vec<String>,
     /// Nodes reach each other through relays that can be cut.
     pub relays: bool,
-    /// Arguments of every `open` and `start_group` that does not set them itself.
+    /// Default arguments for every `open` and `start_group`.
     pub open: Vec<(String, String)>,
     pub group: Vec<(String, String)>,
 }
@@ -61,7 +61,7 @@ pub struct Step {
 pub enum Action {
     /// A request to drivers.
     Call(Call),
-    /// Something that the suite itself does: a verb and its words.
+    /// An action of the suite itself: a verb and its arguments.
     Suite(Vec<String>),
     /// The answer of an earlier call.
     Await { label: String, expectation: Expectation },
@@ -88,7 +88,7 @@ pub enum Persistence {
     Retry,
 }
 
-/// What the suite does itself.
+/// The actions of the suite itself.
 const SUITE_VERBS: &[&str] = &[
     "form", "kill", "freeze", "thaw", "wipe", "damage", "renew", "lead", "leader", "agree",
     "event", "pending", "cut", "heal", "occupy",
@@ -123,8 +123,8 @@ fn parse(name: &str, text: &str) -> Result<Scenario, (usize, String)> {
     Ok(scenario)
 }
 
-/// The words of a line. They are separated by spaces, except within single quotes, which are removed. A `#`
-/// at the beginning of a word ends the line.
+/// The words of a line. They are separated by spaces, except within single quotes, which are
+/// removed. A `#` at the beginning of a word ends the line.
 fn split(line: &str) -> Result<Vec<String>, String> {
     let mut words = Vec::new();
     let mut word = String::new();

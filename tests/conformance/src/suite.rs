@@ -60,7 +60,7 @@ impl Suite {
         Report { table, passed: count - failures.len(), failed: failures.len() }
     }
 
-    /// Sorted by language, so that processes are used again.
+    /// Sorted by language, so that processes are reused.
     fn runs(&self) -> Vec<Run> {
         let mut runs = Vec::new();
         let mut add = |scenario: &Scenario, column: &str, drivers: Vec<Driver>| {
@@ -76,8 +76,8 @@ impl Suite {
         }
         let count = self.drivers.len();
         for scenario in self.scenarios.iter().filter(|scenario| scenario.settings.mixed) {
-            // Each language runs each node once. A backwards scenario reverses the order of the languages, so
-            // that neighbours also swap their roles.
+            // Each language runs each node once. A backwards scenario reverses the order of the
+            // languages, so that neighbours also swap their roles.
             for first in 0..if count > 1 { count } else { 0 } {
                 let mut drivers = self.drivers.clone();
                 if scenario.settings.backwards {

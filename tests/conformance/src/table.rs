@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::Outcome;
 
-/// Cells by row and column; both are shown in the order in which they first came.
+/// Cells by row and column; both are shown in order of first appearance.
 #[derive(Default)]
 pub struct Table {
     rows: Vec<String>,
@@ -17,7 +17,7 @@ pub struct Table {
 pub const OK: &str = "ok";
 
 impl Table {
-    /// Sets a cell. If it already holds a failure, that one stays.
+    /// Sets a cell, unless it already holds a failure.
     pub fn set(&mut self, row: &str, column: &str, cell: &str) {
         add(&mut self.rows, row);
         add(&mut self.columns, column);
@@ -74,8 +74,8 @@ impl Table {
         table
     }
 
-    /// How this table differs from the committed one: in the rows and columns that were run, or everywhere if
-    /// `whole`.
+    /// How this table differs from the committed one: in the rows and columns that were run, or
+    /// everywhere if `whole`.
     pub fn differences(&self, committed: &Table, whole: bool) -> Vec<String> {
         let mut differences = Vec::new();
         let mut rows = self.rows.clone();

@@ -7,7 +7,7 @@ use std::fmt::Write;
 pub struct Words(pub Vec<(String, String)>);
 
 impl Words {
-    /// Reads `name=value` words. An error names the word that has another form.
+    /// Reads `name=value` words. An error names the malformed word.
     pub fn parse<'a>(words: impl Iterator<Item = &'a str>) -> Result<Words, String> {
         let mut named = Vec::new();
         for word in words {
@@ -26,7 +26,7 @@ impl Words {
         self.0.push((name.to_string(), value.to_string()));
     }
 
-    /// The words as they follow the first ones of a line, each after a space.
+    /// The words as they appear at the end of a line, each preceded by a space.
     pub fn to_line(&self) -> String {
         self.0.iter().fold(String::new(), |mut line, (name, value)| {
             // Writing to a string cannot fail.

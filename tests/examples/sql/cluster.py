@@ -168,8 +168,8 @@ class Cluster:
         return wait_for("a leader", find)
 
     def ask(self, request: str | list, member: Member | None = None) -> list:
-        """Sends a request to any member, and retries unless it is known to have taken effect. The
-        request must be safe to repeat."""
+        """Sends a request to any member. Retries after a broken connection, a retriable error or an
+        unknown outcome, so the request must be safe to repeat."""
 
         def attempt() -> list | None:
             nonlocal member

@@ -87,7 +87,7 @@ static struct {
   int32_t failure;
 } load = {.mutex = PTHREAD_MUTEX_INITIALIZER, .idle = PTHREAD_COND_INITIALIZER};
 
-/* A call under way. */
+/* A call in flight. */
 struct call {
   uint64_t begun;
 };

@@ -22,7 +22,8 @@ void split_address(char *part, uint64_t *node_id, const char **address) {
   *address = at == NULL ? NULL : at + 1;
 }
 
-/* Answers a call that completes with an index. A `read` also gets the value of the item. */
+/* Replies to a call that completes with an index. For a `read`, the reply includes the
+ * item's value. */
 static void answer_read(const struct call *call, uint64_t index) {
   const struct request *request = call->request;
   if (is_command(request, "read")) {
@@ -159,7 +160,7 @@ static int32_t begin_call(struct call *call, libraft_completer *completer, libra
   return libraft_group_read_index(group, completer, call, error); /* read, too */
 }
 
-/* Makes the same calls in their waiting form. */
+/* Makes the same calls in their blocking form. */
 static void *call_and_wait(void *context) {
   struct call *call = context;
   struct request *request = call->request;

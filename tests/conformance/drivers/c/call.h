@@ -1,4 +1,4 @@
-/* Calls on a group that take time: by a callback, or waiting on a thread of their own. */
+/* Asynchronous calls on a group: with a callback, or blocking on a separate thread. */
 #ifndef DRIVER_CALL_H
 #define DRIVER_CALL_H
 
@@ -12,7 +12,7 @@ struct hosted_group {
   struct machine *machine;
 };
 
-/* A call under way. */
+/* A call in flight. */
 struct call {
   struct request *request;
   struct hosted_group hosted;
@@ -23,9 +23,9 @@ struct call {
 void make_call(struct request *request, const struct hosted_group *hosted);
 
 int is_command(const struct request *request, const char *name);
-/* The next part of a list `A,B,...`, which it cuts in place; NULL at its end. */
+/* Splits the next element off a list `A,B,...` in place; NULL at the end. */
 char *next_part(char **rest);
-/* Cuts `ID@ADDRESS`, or `ID`. */
+/* Splits `ID@ADDRESS`, or `ID`. */
 void split_address(char *part, uint64_t *node_id, const char **address);
 
 #endif

@@ -1,4 +1,4 @@
-/* The exit matrix: how a program may end, and what it then leaves behind. */
+/* The exit matrix: the ways a program can exit, and what it leaves behind. */
 #define _GNU_SOURCE
 #include <inttypes.h>
 #include <stdlib.h>
@@ -90,8 +90,8 @@ static pthread_mutex_t load_mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t load_changed = PTHREAD_COND_INITIALIZER;
 static uint64_t load_acknowledged;
 
-/* Only one thread proposes at a time, so the numbers are in the order of the log, wherever the program
- * ends. */
+/* Only one thread proposes at a time, so the numbers are in the order of the log, whenever the
+ * program exits. */
 static void propose_with(libraft_completion_callback callback) {
   static pthread_mutex_t order = PTHREAD_MUTEX_INITIALIZER;
   char payload[32];
@@ -266,7 +266,7 @@ static int exit_under_load(int in_thread) {
   exit(3);
 }
 
-/* The cases in which the program ends without closing the node. */
+/* The cases in which the program exits without closing the node. */
 static int leave_open(const char *name) {
   if (strcmp(name, "shutdown_in_callback") == 0) {
     propose_inside("stay");

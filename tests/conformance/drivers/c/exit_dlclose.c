@@ -1,4 +1,4 @@
-/* The case `dlclose`: a host that has loaded the library, and unloads it under load. */
+/* The case `dlclose`: a host loads the library, and unloads it under load. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <inttypes.h>

@@ -345,7 +345,7 @@ static void answer_count(const char *id, uint64_t count) {
   answer_end(&answer);
 }
 
-/* Commands that are answered at once. */
+/* Commands that are answered immediately. */
 static void serve_at_once(const struct request *request, libraft_node *node,
                           const struct hosted_group *hosted) {
   const char *id = request->id;

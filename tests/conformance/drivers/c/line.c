@@ -85,7 +85,8 @@ struct bytes request_bytes(const struct request *request, const char *name) {
   return unhex(text, strlen(text));
 }
 
-/* Does not use stdio: if another thread is writing when the program exits, stdio writes its buffer twice. */
+/* Does not use stdio: if another thread is writing when the program exits, stdio writes its
+ * buffer twice. */
 void print_line(const char *line, size_t length) {
   static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
   char *whole = present(malloc(length + 1));

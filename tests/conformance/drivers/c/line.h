@@ -7,7 +7,7 @@
 
 enum { ARGUMENTS_MAX = 32 };
 
-/* A request of the suite. The texts point into `line`. */
+/* A request of the suite. The strings point into `line`. */
 struct request {
   char *line;
   const char *id, *command;
@@ -20,7 +20,7 @@ struct bytes {
   size_t length;
 };
 
-/* Returns `memory`; ends the driver if it is NULL. */
+/* Returns `memory`; terminates the driver if it is NULL. */
 void *present(void *memory);
 
 /* The caller frees it with request_free. */
@@ -33,13 +33,13 @@ const char *request_find(const struct request *request, const char *name);
 const char *request_text(const struct request *request, const char *name);
 int request_is(const struct request *request, const char *name, const char *value);
 uint64_t request_number(const struct request *request, const char *name);
-/* Replaces a default, if the argument is there. */
+/* Overrides a default, if the argument is present. */
 void request_set(const struct request *request, const char *name, uint64_t *value);
 /* The argument's bytes, in hexadecimal; the caller frees `data`. */
 struct bytes request_bytes(const struct request *request, const char *name);
 struct bytes unhex(const char *text, size_t length);
 
-/* An answer that is being made: answer_begin, prints to `out`, answer_end. */
+/* An answer under construction: call answer_begin, print to `out`, then call answer_end. */
 struct answer {
   FILE *out;
   char *text;
@@ -51,7 +51,7 @@ void answer_end(struct answer *answer);
 void print_hex(FILE *out, const void *data, size_t length);
 void print_hex_text(FILE *out, const char *name, const char *text);
 
-/* Writes a whole line at once. */
+/* Writes a whole line atomically. */
 void print_line(const char *line, size_t length);
 void print_text(const char *text);
 
@@ -60,12 +60,12 @@ void answer_ok(const char *id);
 void answer_code(const char *id, int32_t code, libraft_error *error);
 /* Answers a call that failed. */
 void answer_error(const char *id, int32_t code, const libraft_error *error);
-/* A request that the driver cannot make sense of. */
+/* Answers a malformed request. */
 void answer_invalid_request(const char *id, const char *message);
 
 const char *outcome_name(int32_t outcome);
 
-/* Runs a function on a thread of its own. */
+/* Runs a function on a new thread. */
 void detach(void *(*body)(void *), void *context);
 
 #endif

@@ -55,7 +55,7 @@ void machine_before_next_apply(struct machine *machine, void (*action)(void *), 
   pthread_mutex_unlock(&machine->mutex);
 }
 
-/* A call of a callback, which may outlive the callback. */
+/* One invocation of a callback, whose work may outlive the callback. */
 struct task {
   struct machine *machine;
   libraft_request *request;
@@ -110,7 +110,7 @@ static void *run_later(void *context) {
   return NULL;
 }
 
-/* Answers on this thread, or from a new one. Takes over task.state. */
+/* Answers on this thread, or from a new one. Takes ownership of task.state. */
 static int32_t respond(struct task task) {
   if (!task.machine->is_async) {
     int32_t code = task.run(&task);
@@ -197,7 +197,7 @@ static int sync_path(const char *path) {
   return synced;
 }
 
-/* Writes the state into its file, completely or not at all. */
+/* Writes the state to its file atomically. */
 static int32_t write_file(struct machine *machine, libraft_request *request, int32_t code) {
   char path[4096], fresh[4096];
   struct bytes state = state_of(machine);
@@ -268,12 +268,12 @@ static void release(void *user_data, void *snapshot) {
   }
 }
 
-/* The length of the head of a state, which has a hash of all entries. */
+/* The length of a state's header, which contains a hash of all entries. */
 enum { HEAD_BYTES = 36 };
 
 static int32_t run_save(struct task *task) {
   int32_t code = behave(task->machine, task->request, "save", LIBRAFT_ERR_SAVE_FAILED);
-  /* If the state is only compared, its head does. */
+  /* For a comparison, the header is enough. */
   int is_comparison = libraft_snapshot_writer_is_comparison(task->writer);
   size_t length = is_comparison ? HEAD_BYTES : task->state.length;
   return code == LIBRAFT_OK

@@ -1,5 +1,5 @@
-/* The ledger as a state machine of libraft. It can be of every kind and style, and fails when the suite
- * asks for it. */
+/* The ledger as a libraft state machine. It supports every kind and style, and fails on the
+ * suite's request. */
 #ifndef DRIVER_MACHINE_H
 #define DRIVER_MACHINE_H
 
@@ -8,8 +8,8 @@
 
 #include "ledger.h"
 
-/* The ledger and its behaviour, shared by the callbacks and the driver's commands. It lives as long as the
- * driver. */
+/* The ledger and its behaviour, shared by the callbacks and the driver's commands. It lives as long
+ * as the driver. */
 struct machine {
   int32_t kind;
   int is_async; /* answers from another thread, after the callback has returned */
@@ -25,7 +25,7 @@ struct machine {
   void *before_context;
 };
 
-/* Machines that were destroyed since the driver started. */
+/* The number of state machines destroyed since the driver started. */
 extern atomic_uint_fast64_t destroyed;
 
 struct machine *machine_new(int32_t kind, int is_async, int is_quick, const char *folder);

@@ -1,4 +1,4 @@
-/* The driver of C: see tests/conformance/PROTOCOL.md. */
+/* The C driver: see tests/conformance/PROTOCOL.md. */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "host.h"
 #include "modes.h"
 
-/* Serves the lines of the input until it ends; then the process ends at once. */
+/* Serves input lines until end-of-file, and then exits immediately. */
 static void serve_lines(void) {
   char path[4096];
   ssize_t length = readlink("/proc/self/exe", path, sizeof path);

@@ -58,7 +58,7 @@ class Counter : public libraft::StateMachine {
   std::uint32_t crc_ = 0;
 };
 
-/// How many calls took how long, with 32 buckets for each doubling of the time.
+/// A latency histogram, with 32 buckets per power of two.
 class Histogram {
  public:
   void record(std::uint64_t nanoseconds, std::uint64_t count) {

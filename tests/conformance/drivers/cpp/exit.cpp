@@ -1,4 +1,4 @@
-// The exit matrix: how a program may end, and what it then leaves behind.
+// The exit matrix: the ways a program can exit, and what it leaves behind.
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -35,7 +35,7 @@ libraft::NodeOptions node_options(const std::string &directory) {
   return options;
 }
 
-/// What the cases work with. Destroying it closes the node.
+/// The fixture of the cases. Destroying it closes the node.
 struct Session {
   std::shared_ptr<Shared> machine;
   libraft::Node node;
@@ -108,8 +108,8 @@ class Load {
   }
 
  private:
-  /// Only one thread proposes at a time, so the numbers are in the order of the log, wherever the
-  /// program ends.
+  /// Only one thread proposes at a time, so the numbers are in the order of the log, whenever
+  /// the program exits.
   void propose() {
     const std::lock_guard<std::mutex> in_order(order_);
     (void)session_.group.propose(session_.payload(), [this](const libraft::Completion &done) {
@@ -167,8 +167,8 @@ int close_in_callback(Session &session) {
   return 0;
 }
 
-/// Makes a proposal whose apply still waits, in the callback or for its answer, while the program
-/// ends.
+/// Makes a proposal whose apply is still waiting, inside the callback or for its answer, when
+/// the program exits.
 void begin_and_stay(Session &session, std::function<void()> in_apply) {
   std::promise<void> inside;
   session.machine->before_next_apply([&inside, in_apply] {
@@ -199,7 +199,7 @@ int fork_case(Session &session, const std::string &directory) {
   return 0;
 }
 
-/// The cases in which the program ends without closing the node, which is never destroyed.
+/// The cases in which the program exits without closing the node, which is never destroyed.
 int leave_open(const std::string &name, const std::string &directory) {
   Session &session = *new Session(directory, name == "shutdown_pending" ? "async" : "sync");
   session.propose_a_hundred();

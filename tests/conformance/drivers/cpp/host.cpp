@@ -32,8 +32,8 @@ libraft::Result<Words> to_words(const libraft::Result<void> &nothing) {
   return nothing ? libraft::Result<Words>(Words()) : nothing.error();
 }
 
-/// Makes a call by the form that the request asks for: `by_future` makes it with a future, and
-/// `by_callback` with the callback that it gets.
+/// Makes a call in the requested form: `by_future` makes it with a future, and `by_callback` with
+/// the callback that it is given.
 template <typename ByFuture, typename ByCallback, typename Convert>
 void make(const Request &request, ByFuture by_future, ByCallback by_callback, Convert convert) {
   if (request.text("form") == "blocking") {

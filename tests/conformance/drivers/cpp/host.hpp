@@ -1,4 +1,4 @@
-// The nodes and groups of this process, and what the commands do with them.
+// The nodes and groups of this process, and the commands that operate on them.
 #ifndef DRIVER_HOST_HPP
 #define DRIVER_HOST_HPP
 
@@ -25,11 +25,11 @@ class Host {
   };
   using Node = std::shared_ptr<libraft::Node>;
 
-  /// Commands that are answered at once.
+  /// Commands that are answered immediately.
   libraft::Result<Words> at_once(const Request &request);
   libraft::Result<Words> open(const Request &request);
   libraft::Result<Words> start_group(const Request &request);
-  /// Commands for a group that take time.
+  /// Asynchronous commands for a group.
   void call(const Request &request);
   void propose(const Request &request, const Started &started);
   void propose_batch(const Request &request, const Started &started);

@@ -43,7 +43,7 @@ std::string Ledger::to_bytes() const {
 
 namespace {
 
-/// Takes a number, or a text with its length in front, from the beginning of bytes.
+/// Reads a number, or a length-prefixed string, from the front of `bytes`.
 bool take(libraft::bytes_view &bytes, std::uint64_t &value, std::size_t width) {
   if (bytes.size() < width) {
     return false;

@@ -32,7 +32,7 @@ struct Request {
   /// The bytes of an argument, which is written in hexadecimal.
   std::string bytes(const std::string &name) const { return unhex(text(name)); }
   std::uint64_t number(const std::string &name) const;
-  /// Replaces a default, if the argument is there.
+  /// Overrides a default, if the argument is present.
   void set(const std::string &name, std::uint64_t &value) const;
   void set(const std::string &name, std::chrono::milliseconds &value) const;
   bool is_on(const std::string &name) const { return text(name) == "1"; }
@@ -56,10 +56,10 @@ class Words {
   std::string line_;
 };
 
-/// Writes a whole line at once.
+/// Writes a whole line atomically.
 void print_line(const std::string &line);
 
-/// A request that the driver cannot make sense of.
+/// The error for a malformed request.
 libraft::Error invalid_request(const std::string &message);
 
 /// Answers a request.

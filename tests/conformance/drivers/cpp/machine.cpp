@@ -15,7 +15,7 @@ std::atomic<std::uint64_t> destroyed{0};
 
 namespace {
 
-/// Fails as a user's machine would: with an exception, if exceptions are enabled.
+/// Fails as a user's state machine would: with an exception, if exceptions are enabled.
 libraft::Error failure(libraft::Code code, const std::string &message) {
 #if LIBRAFT_EXCEPTIONS
   (void)code;
@@ -170,7 +170,7 @@ libraft::Result<Ledger> Shared::prepare() {
   return behaved ? libraft::Result<Ledger>(ledger()) : behaved.error();
 }
 
-/// The length of the head of a state, which has a hash of all entries.
+/// The length of a state's header, which contains a hash of all entries.
 constexpr std::size_t head_bytes = 36;
 
 libraft::Result<void> Shared::save(libraft::SnapshotWriter &writer, const Ledger &ledger) {
@@ -179,7 +179,7 @@ libraft::Result<void> Shared::save(libraft::SnapshotWriter &writer, const Ledger
     return behaved;
   }
   const std::string bytes = ledger.to_bytes();
-  // If the state is only compared, its head does.
+  // For a comparison, the header is enough.
   return writer.write(writer.is_comparison() ? bytes.substr(0, head_bytes) : bytes);
 }
 
@@ -225,7 +225,7 @@ libraft::Result<void> respond(const Form &form, Kind &request, Body body) {
   return {};
 }
 
-/// What machines of all kinds have in common.
+/// What state machines of all kinds have in common.
 template <typename Base>
 class Common : public Base {
  public:
@@ -265,7 +265,7 @@ class Memory final : public Common<libraft::StateMachine> {
   }
 };
 
-/// Machines that copy the state and save the copy.
+/// State machines that copy the state and save the copy.
 template <typename Base>
 class Preparing : public Common<Base> {
   using Common<Base>::Common;

@@ -1,5 +1,5 @@
-// The ledger as a state machine of libraft. It can be of every kind and style, and fails when the
-// suite asks for it.
+// The ledger as a libraft state machine. It supports every kind and style, and fails on the
+// suite's request.
 #ifndef DRIVER_MACHINE_HPP
 #define DRIVER_MACHINE_HPP
 
@@ -15,17 +15,17 @@
 
 namespace driver {
 
-/// The kind and the style of a machine.
+/// The kind and the style of a state machine.
 struct Form {
   std::string kind = "memory";
   /// Answers from another thread, after the callback has returned.
   bool is_async = false;
   bool is_quick = false;
-  /// The folder of an on-disk machine.
+  /// The folder of an on-disk state machine.
   std::string folder;
 };
 
-/// The ledger and its behaviour, shared by the machine and the driver's commands.
+/// The ledger and its behaviour, shared by the state machine and the driver's commands.
 class Shared {
  public:
   explicit Shared(Form form) : form_(std::move(form)) {}
@@ -62,7 +62,7 @@ class Shared {
   std::function<void()> before_apply_;
 };
 
-/// Machines that were destroyed since the driver started.
+/// The number of state machines destroyed since the driver started.
 extern std::atomic<std::uint64_t> destroyed;
 
 std::shared_ptr<libraft::AnyStateMachine> make_machine(const std::shared_ptr<Shared> &shared);

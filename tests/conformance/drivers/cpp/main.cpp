@@ -1,4 +1,4 @@
-// The driver of C++: see tests/conformance/PROTOCOL.md.
+// The C++ driver: see tests/conformance/PROTOCOL.md.
 #include <unistd.h>
 
 #include <cstdio>
@@ -16,7 +16,7 @@ std::string executable() {
   return length > 0 ? std::string(path, static_cast<std::size_t>(length)) : std::string();
 }
 
-/// Serves the lines of the input until it ends; then the process ends at once.
+/// Serves input lines until end-of-file, and then exits immediately.
 [[noreturn]] void serve() {
   const char *language = LIBRAFT_EXCEPTIONS ? "cpp" : "cpp-noexcept";
   driver::print_line(std::string("! driver language=") + language +

@@ -42,7 +42,7 @@ final class Behaviour {
         held.clear();
     }
 
-    /** Holds an answer back if callbacks of this kind must wait. Returns whether it did. */
+    /** Defers an answer if callbacks of this kind must wait. Returns whether it did. */
     synchronized boolean hold(String what, Runnable answer) {
         if (!pend.equals(what)) {
             return false;
@@ -57,7 +57,7 @@ final class Behaviour {
         return closed;
     }
 
-    /** Counted down by the next apply, from inside. */
+    /** Counted down from inside the next apply. */
     CountDownLatch inside() {
         inside = new CountDownLatch(1);
         return inside;

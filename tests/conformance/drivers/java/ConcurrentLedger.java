@@ -2,7 +2,7 @@ import io.libraft.ConcurrentStateMachine;
 
 import java.io.OutputStream;
 
-/** The ledger as a machine that applies entries while its snapshot is saved. */
+/** The ledger as a state machine that applies entries while its snapshot is saved. */
 class ConcurrentLedger extends MemoryLedger implements ConcurrentStateMachine<LedgerState> {
     ConcurrentLedger(Behaviour behaviour, boolean quick, boolean async) {
         super(behaviour, quick, async);
@@ -16,7 +16,7 @@ class ConcurrentLedger extends MemoryLedger implements ConcurrentStateMachine<Le
 
     @Override
     public void saveSnapshot(LedgerState view, OutputStream out) throws Exception {
-        // An answer that is held back blocks this thread, but it is used for snapshots only.
+        // A deferred answer blocks this thread, but the thread is used only for snapshots.
         answer(
                         "save",
                         () -> {

@@ -13,7 +13,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 
-/** The ledger as a machine that keeps its state in a file. */
+/** The ledger as a state machine that keeps its state in a file. */
 final class DiskLedger extends ConcurrentLedger implements OnDiskStateMachine<LedgerState> {
     private final Path folder;
 

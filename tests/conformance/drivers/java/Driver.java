@@ -44,7 +44,7 @@ public final class Driver {
         while ((line = in.readLine()) != null) {
             host.serve(new Words(line));
         }
-        // Ends at once, without the shutdown hook that would close the nodes.
+        // Exits immediately, without the shutdown hook that would close the nodes.
         Runtime.getRuntime().halt(0);
     }
 }

@@ -144,7 +144,8 @@ final class ExitCase {
     }
 
     /**
-     * Keeps proposals in flight. Returns after this many acknowledgements, while the load goes on.
+     * Keeps proposals in flight. Returns after this many acknowledgements, while
+     * the load continues.
      */
     private void load(int acknowledgements) throws InterruptedException {
         Semaphore places = new Semaphore(IN_FLIGHT);

@@ -22,7 +22,7 @@ import java.util.function.Function;
 
 /** The nodes and groups of this process, and the commands that work with them. */
 final class Host {
-    /** A group with its machine and the printer of its events. */
+    /** A group with its state machine and the printer of its events. */
     record HostedGroup(Group group, MemoryLedger ledger, EventPrinter events) {}
 
     private final Map<Long, Node> nodes = new ConcurrentHashMap<>();

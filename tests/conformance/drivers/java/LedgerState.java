@@ -54,7 +54,7 @@ final class LedgerState {
         return ByteBuffer.allocate(length).order(ByteOrder.LITTLE_ENDIAN);
     }
 
-    /** The head has a hash of all entries. */
+    /** The header contains a hash of all entries. */
     void writeHead(OutputStream out) throws IOException {
         out.write(MAGIC);
         ByteBuffer head = littleEndian(28).putLong(applied).putLong(count).putLong(hash);

@@ -14,7 +14,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** The ledger as a machine in memory. */
+/** The ledger as an in-memory state machine. */
 class MemoryLedger implements StateMachine {
     static final AtomicLong DESTROYED = new AtomicLong();
 
@@ -78,7 +78,7 @@ class MemoryLedger implements StateMachine {
         return answer("apply", () -> apply(entries));
     }
 
-    /** If the state is only compared, its head does, which has a hash of the rest. */
+    /** For a comparison the header is enough, because it contains a hash of the rest. */
     static void write(LedgerState state, OutputStream out) throws IOException {
         if (((SnapshotWriter) out).isComparison()) {
             state.writeHead(out);

@@ -5,8 +5,8 @@ final class RunningCrc {
     private final CRC32 crc = new CRC32();
 
     /**
-     * What the saved value adds to the checksum of everything after it. A CRC is linear, so this
-     * part can be computed on its own and then combined with `crc`.
+     * The contribution of the saved value to the checksum of everything after it. A CRC is linear,
+     * so this part can be computed on its own and then combined with `crc`.
      */
     private int base;
 

@@ -1,6 +1,6 @@
 'use strict';
 
-// The driver of Node.js: see tests/conformance/PROTOCOL.md.
+// The Node.js driver: see tests/conformance/PROTOCOL.md.
 
 const { createInterface } = require('node:readline');
 const { setImmediate: nextTurn } = require('node:timers/promises');
@@ -9,7 +9,7 @@ const { benchMember } = require('./bench.js');
 const { exitCase } = require('./exit.js');
 const { answer, hex, parse, printLine } = require('./line.js');
 
-/** Serves the lines of the input until it ends; then the process ends at once. */
+/** Serves input lines until end-of-file, and then exits immediately. */
 async function serve() {
   printLine(`! driver language=node runtime=${hex(process.execPath)} protocol=1`);
   const host = new Host();
@@ -20,7 +20,8 @@ async function serve() {
       (words) => answer(request.id, words),
       (error) => answer(request.id, error),
     );
-    // A call that needs only one turn of the event loop, such as starting a group, completes before the next.
+    // A call that needs only one turn of the event loop, such as starting a group, completes
+    // before the next.
     await nextTurn();
   }
   process.exit(0);

@@ -1,6 +1,6 @@
 'use strict';
 
-// The exit matrix: how a program with an open node may end. See tests/conformance/PROTOCOL.md.
+// The exit matrix: how a program with an open node may exit. See tests/conformance/PROTOCOL.md.
 
 const { once } = require('node:events');
 const { isMainThread, Worker, workerData } = require('node:worker_threads');
@@ -12,7 +12,7 @@ const GROUP = { groupId: 1n };
 const MEMBERS = [{ nodeId: 1n, address: '127.0.0.1:0' }];
 const TIMEOUT_MS = 60_000;
 
-/** A node with its group and machine, and the next value to propose. */
+/** A node with its group and state machine, and the next value to propose. */
 class Program {
   #next = 1;
 
@@ -40,7 +40,7 @@ class Program {
     this.group = await this.node.startGroup({ ...GROUP, initialMembers: MEMBERS }, this.machine);
   }
 
-  /** Proposes the next value, and says so when it is acknowledged. */
+  /** Proposes the next value, and prints its acknowledgement. */
   async propose() {
     const value = String(this.#next++);
     const { result } = await this.group.propose(Buffer.concat([Buffer.from('s\x01k'), Buffer.from(value)]));
@@ -150,7 +150,8 @@ const CASES = {
     const program = await Program.start(directory);
     program.load(64, 300, () => {
       printLine('ending');
-      // In a worker, `process.exit` ends only the worker. The main thread then exits with its status.
+      // In a worker, `process.exit` ends only the worker. The main thread then exits
+      // with its status.
       const worker = new Worker('process.exit(3)', { eval: true });
       worker.on('exit', (code) => process.exit(code));
     });
@@ -170,7 +171,7 @@ const CASES = {
     program.group.propose('sent, but never answered').catch(() => undefined);
     await asked;
     printLine('ending');
-    // The promise that is pending would keep the process alive until its deadline.
+    // The pending promise would keep the process alive until its deadline.
     process.exit();
   },
 

@@ -1,6 +1,6 @@
 'use strict';
 
-// The nodes and groups of this process, and what the commands do with them.
+// The nodes and groups of this process, and the commands that operate on them.
 
 const { LibraftError, Node, setLogger, version } = require('../../../../bindings/node');
 const { DriverError, hex, printLine, unhex } = require('./line.js');
@@ -11,11 +11,11 @@ const status = require('./status.js');
 class Host {
   /** Nodes by their number. */
   #nodes = new Map();
-  /** `{ group, machine, events }` by node and group. */
+  /** `{ group, state machine, events }` by node and group. */
   #started = new Map();
   #logged = 0;
 
-  /** Does what a line asks for; resolves to the named values of the answer. */
+  /** Executes a request; resolves to the named values of the answer. */
   async serve(request) {
     if (!COMMANDS.has(request.command)) {
       throw new DriverError(`there is no command '${request.command}'`);
@@ -182,7 +182,7 @@ class Host {
   async close(request) {
     const node = this.#node(request);
     if (request.get('how') !== 'forget') return node.close();
-    // A forgotten node stays open until the process ends, like other servers in Node.js.
+    // An unreferenced node stays open until the process exits, like other servers in Node.js.
     this.#nodes.delete(request.text('node'));
     for (const key of this.#started.keys()) {
       if (key.startsWith(`${request.text('node')}/`)) this.#started.delete(key);

@@ -1,6 +1,6 @@
 'use strict';
 
-// The state of the suite's machine; see "The machine: a ledger" in tests/conformance/PROTOCOL.md.
+// The replicated state; see "The machine: a ledger" in tests/conformance/PROTOCOL.md.
 
 const MAGIC = 'LEDGER01';
 const SET = 's'.charCodeAt(0);
@@ -16,7 +16,8 @@ class Fnv {
     let { high, low } = this;
     for (const byte of bytes) {
       low = (low ^ byte) >>> 0;
-      // Times 2^40 + 0x1b3: the first moves the low half, by eight bits, into the high one.
+      // Multiplies by 2^40 + 0x1b3. The first term shifts the low half into the high
+      // one, by eight bits.
       const product = low * 0x1b3;
       high = (high * 0x1b3 + low * 0x100 + Math.floor(product / 2 ** 32)) % 2 ** 32;
       low = product % 2 ** 32;
@@ -85,7 +86,7 @@ class Ledger {
     return Buffer.concat(parts);
   }
 
-  /** Throws unless `toBytes` made the bytes. */
+  /** Throws unless the bytes come from `toBytes`. */
   static fromBytes(bytes) {
     if (bytes.length < 36 || bytes.toString('latin1', 0, 8) !== MAGIC) {
       throw new Error('the snapshot is not a ledger');

@@ -3,7 +3,7 @@
 const { writeSync } = require('node:fs');
 const { LibraftError } = require('../../../../bindings/node');
 
-/** A request that makes no sense. */
+/** A malformed request. */
 class DriverError extends Error {}
 
 /** One line of input. */
@@ -32,13 +32,13 @@ class Request {
     return unhex(this.text(name));
   }
 
-  /** A text in hexadecimal, if it is there. */
+  /** A hex-encoded string, if present. */
   hexText(name) {
     const value = this.get(name);
     return value === undefined ? undefined : unhex(value).toString();
   }
 
-  /** A number, if it is there. */
+  /** A number, if present. */
   number(name) {
     const value = this.get(name);
     return value === undefined ? undefined : Number(value);
@@ -69,7 +69,7 @@ function unhex(text) {
   return text === '-' ? Buffer.alloc(0) : Buffer.from(text, 'hex');
 }
 
-/** Writes a line synchronously, so that it is out whatever happens next. */
+/** Writes a line synchronously, so that it is delivered whatever happens next. */
 function printLine(line) {
   let rest = Buffer.from(`${line}\n`);
   while (rest.length > 0) {

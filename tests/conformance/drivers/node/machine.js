@@ -1,17 +1,17 @@
 'use strict';
 
-// The ledger as a state machine of libraft. It can be of every kind and style, and fails when the
-// suite asks for it.
+// The ledger as a libraft state machine. It supports every kind and style, and fails on the
+// suite's request.
 
 const { open, readFile, rename, writeFile } = require('node:fs/promises');
 const { join } = require('node:path');
 const { setImmediate: nextTurn, setTimeout: sleep } = require('node:timers/promises');
 const { Ledger } = require('./ledger.js');
 
-/** The length of the head of a state, which has a hash of all entries. */
+/** The length of a state's header, which contains a hash of all entries. */
 const HEAD_BYTES = 36;
 
-/** Writes the state. If that is only compared, its head does. */
+/** Writes the state. For a comparison, the header is enough. */
 function write(writable, state) {
   writable.write(writable.isComparison ? state.subarray(0, HEAD_BYTES) : state);
 }
@@ -27,12 +27,12 @@ class LedgerMachine {
   /** The callback that does not answer, and the calls that wait to be released. */
   pend = 'none';
   #waiting = [];
-  /** Called by the next `apply`, from inside of it. */
+  /** Called from inside the next `apply`. */
   inApply = undefined;
   #asynchronous;
   #folder;
 
-  /** What the library gets: the callbacks of this kind of machine. */
+  /** The library receives the callbacks of this kind of state machine. */
   constructor({ machine, style, folder }) {
     this.kind = KINDS[machine];
     this.#asynchronous = style === 'async';
@@ -126,7 +126,7 @@ class LedgerMachine {
     if (this.fail === callback) throw new Error(`planned failure of ${callback}`);
   }
 
-  /** Writes the state into its file, whole or not at all. */
+  /** Writes the state to its file atomically. */
   async #write() {
     const path = join(this.#folder, 'state');
     await writeFile(`${path}.new`, this.ledger.toBytes(), { flush: true });

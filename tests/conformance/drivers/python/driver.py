@@ -24,7 +24,7 @@ Arguments = dict[str, str]
 
 
 class Group:
-    """A group that was started, its machine, and the task that listens to its events."""
+    """A group that was started, its state machine, and the task that listens to its events."""
 
     def __init__(self, group: libraft.Group, machine: ledger.Machine) -> None:
         self.group = group
@@ -72,7 +72,7 @@ def number(arguments: Arguments, name: str) -> int:
 
 
 def numbers(arguments: Arguments, *names: str) -> dict[str, Any]:
-    """The numeric options that the request has."""
+    """The numeric options present in the request."""
     return {name: int(arguments[name]) for name in names if name in arguments}
 
 
@@ -459,11 +459,11 @@ async def serve_all() -> None:
     print_line(f"! driver language=python runtime={to_hex(sys.executable)} protocol=1")
     running = set()
     while line := await reader.readline():
-        # Tasks begin in the order in which they are made.
+        # Tasks start in creation order.
         task = asyncio.create_task(serve(line.decode().rstrip("\n")))
         running.add(task)
         task.add_done_callback(running.discard)
-    # Ends at once, without closing anything.
+    # Exits immediately, without closing anything.
     os._exit(0)
 
 

@@ -153,7 +153,7 @@ def close_in_callback(directory: str) -> None:
     print_line("ending")
     run.machine.in_next_apply = inside
     future = run.group.propose(run.next())
-    # The node closes meanwhile, so the proposal may or may not be acknowledged.
+    # The node closes concurrently, so the proposal may or may not be acknowledged.
     if future.exception(TIMEOUT_S) is None:
         acknowledged(future.result())
     run.close()

@@ -11,7 +11,7 @@ from pathlib import Path
 import libraft
 
 MAGIC = b"LEDGER01"
-# The length of the head of a state, which has a hash of all entries.
+# The length of a state's header, which contains a hash of all entries.
 HEAD_BYTES = 36
 FNV_BASIS = 0xCBF29CE484222325
 FNV_PRIME = 0x100000001B3
@@ -76,7 +76,7 @@ class Ledger:
 
 
 class Behaviour:
-    """The state of a machine, and the behaviour that the suite has asked for."""
+    """The replicated state, and the behaviour that the suite has asked for."""
 
     def __init__(self, fail: str = "none", folder: "Path | None" = None) -> None:
         self.ledger = Ledger()
@@ -135,7 +135,7 @@ class Behaviour:
 
 
 def write(writer: libraft.SnapshotWriter, state: bytes) -> None:
-    """Writes the state. If that is only compared, its head does."""
+    """Writes the state. For a comparison, the header is enough."""
     writer.write(state[:HEAD_BYTES] if writer.is_comparison else state)
 
 
@@ -218,7 +218,7 @@ class OnDisk(Behaviour, libraft.OnDiskStateMachine[bytes]):
         return self.folder
 
     def store(self) -> None:
-        """Writes the state into its file, durably and completely, or not at all."""
+        """Writes the state to its file, atomically and durably."""
         new = self.place / "state.new"
         with new.open("wb") as file:
             file.write(self.saved())

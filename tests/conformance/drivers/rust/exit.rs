@@ -13,11 +13,11 @@ use libraft_conformance::words::hex;
 use crate::line::print_line;
 use crate::machine::{CloseInCallback, Form, LedgerMachine, Shared};
 
-/// How long a call may take before the case has failed.
+/// How long a call may take before the case fails.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const IN_FLIGHT: usize = 64;
 
-/// The node, its group and its machine.
+/// The node, its group and its state machine.
 struct Program {
     node: Node,
     group: Group,
@@ -61,7 +61,7 @@ pub fn run(case: &str, directory: &str) -> Result<ExitCode, Error> {
         "exit_under_load" => std::process::exit(3),
         "exit_in_thread" => {
             std::thread::spawn(|| std::process::exit(3));
-            // Never answered: the process ends first.
+            // Never answered: the process exits first.
             let _ = program.completions.iter().last();
         }
         "shutdown_in_callback" => {
@@ -110,12 +110,12 @@ fn close_in_callback(mut program: Program) -> Result<(), Error> {
     let node = program.node.clone();
     program.machine.close_in_next_apply(CloseInCallback { node, report });
     program.propose_next()?;
-    // The close came in between, so the proposal may or may not be acknowledged.
+    // The close raced with the proposal, which may or may not be acknowledged.
     let _ = program.completion();
     program.node.close()
 }
 
-/// In the child every call is refused; the parent goes on.
+/// In the child every call is refused; the parent keeps running.
 fn fork(mut program: Program, directory: &str) -> Result<(), Error> {
     // SAFETY: the child makes only calls that are to be refused, and prints.
     let child = unsafe { libc::fork() };
@@ -199,7 +199,8 @@ impl Program {
         self.acknowledge()
     }
 
-    /// Prints `count` acknowledgements, with a new proposal after each, and then says that the program ends.
+    /// Prints `count` acknowledgements, with a new proposal after each, and then announces
+    /// the program's exit.
     fn keep_in_flight(&mut self, count: u64) -> Result<(), Error> {
         for _ in 0..IN_FLIGHT {
             self.propose_next()?;

@@ -1,4 +1,4 @@
-//! The nodes and groups of this process, and what the commands do with them.
+//! The nodes and groups of this process, and the commands that operate on them.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -71,7 +71,7 @@ impl Host {
         }
     }
 
-    /// Commands that are answered at once.
+    /// Commands that are answered immediately.
     fn at_once(&self, request: &Request) -> Answer {
         let mut words = Words::default();
         match request.command.as_str() {
@@ -351,7 +351,7 @@ fn completing(
     (request.id.clone(), completer)
 }
 
-/// Answers if the call was refused: then its completer is never called.
+/// Answers if the call was rejected, because its completer is never called then.
 fn refused(id: &str, call: impl FnOnce() -> Result<(), line::Failure>) {
     if let Err(failure) = call() {
         answer(id, Err(failure));

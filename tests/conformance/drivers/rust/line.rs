@@ -1,4 +1,4 @@
-//! Requests as they come in, and answers as they go out.
+//! Parses requests and formats answers.
 
 use std::io::Write;
 use std::sync::Mutex;
@@ -12,7 +12,7 @@ pub type Answer = Result<Words, Failure>;
 pub enum Failure {
     /// The library's error.
     Library(Error),
-    /// The request makes no sense.
+    /// The request is malformed.
     Driver(String),
 }
 
@@ -59,7 +59,7 @@ impl Request {
         unhex(self.text(name)?)
     }
 
-    /// A text that is written as hexadecimal, if it is there.
+    /// A hex-encoded string, if present.
     pub fn hex_text(&self, name: &str) -> Result<Option<String>, String> {
         let Some(value) = self.get(name) else { return Ok(None) };
         let text = String::from_utf8(unhex(value)?);
@@ -98,7 +98,7 @@ static OUTPUT: Mutex<()> = Mutex::new(());
 pub fn print_line(line: &str) {
     let _whole = OUTPUT.lock();
     let mut output = std::io::stdout().lock();
-    // An error means that the suite is gone. Then this process ends, too.
+    // An error means that the suite has exited. Then this process exits too.
     let _ = writeln!(output, "{line}").and_then(|()| output.flush());
 }
 

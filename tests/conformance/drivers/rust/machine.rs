@@ -1,5 +1,5 @@
-//! The ledger as a state machine of libraft. It can be of every kind and style, and fails when the suite asks
-//! for it.
+//! The ledger as a libraft state machine. It supports every kind and style, and fails on the
+//! suite's request.
 
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -15,27 +15,27 @@ use libraft::machine::{
 use libraft::{Node, StateMachine};
 use libraft_conformance::ledger::Ledger;
 
-/// Machines that were dropped since the driver started.
+/// The number of state machines dropped since the driver started.
 pub static DESTROYED: AtomicU64 = AtomicU64::new(0);
 
-/// The kind and the style of a machine.
+/// The kind and the style of a state machine.
 #[derive(Clone, Default)]
 pub struct Form {
     pub kind: MachineKind,
     /// Answers from another thread, after the callback has returned.
     pub asynchronous: bool,
     pub quick: bool,
-    /// The folder of an on-disk machine.
+    /// The folder of an on-disk state machine.
     pub folder: PathBuf,
 }
 
-/// The machine, as the library holds it.
+/// The state machine, as the library holds it.
 pub struct LedgerMachine {
     form: Form,
     shared: Arc<Shared>,
 }
 
-/// Shared by the machine and the driver's commands.
+/// Shared by the state machine and the driver's commands.
 #[derive(Default)]
 pub struct Shared {
     ledger: Mutex<Ledger>,
@@ -70,11 +70,12 @@ impl LedgerMachine {
         (LedgerMachine { form, shared: shared.clone() }, shared)
     }
 
-    /// Runs `body` here or, in an asynchronous machine, on a thread of its own.
+    /// Runs `body` here or, in an asynchronous state machine, on a new thread.
     fn run(&self, body: impl FnOnce(&Shared) + Send + 'static) {
         let shared = self.shared.clone();
         if self.form.asynchronous {
-            // If no thread can be started, `body` is dropped together with its reply, and the group fails.
+            // If no thread can be started, `body` is dropped together with its reply, and
+            // the group fails.
             let _ = std::thread::Builder::new().spawn(move || body(&shared));
         } else {
             body(&shared);
@@ -179,7 +180,7 @@ impl Shared {
         }
     }
 
-    /// Writes the state into its file, whole or not at all.
+    /// Writes the state to its file atomically.
     fn sync(&self, folder: &Path) -> MachineResult<()> {
         let new = folder.join("state.new");
         let mut file = std::fs::File::create(&new)?;
@@ -269,10 +270,10 @@ impl PreparedSnapshot for Prepared {
     }
 }
 
-/// The length of the head of a state, which has a hash of all entries.
+/// The length of a state's header, which contains a hash of all entries.
 const HEAD_BYTES: usize = 36;
 
-/// Writes the state. If that is only compared, its head does.
+/// Writes the state. For a comparison, the header is enough.
 fn write(state: &[u8], writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
     let length = if writer.is_comparison() { HEAD_BYTES } else { state.len() };
     Ok(writer.write_all(&state[..length])?)

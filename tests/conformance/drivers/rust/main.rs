@@ -1,4 +1,4 @@
-//! The driver of Rust: see tests/conformance/PROTOCOL.md.
+//! The Rust driver: see tests/conformance/PROTOCOL.md.
 
 mod exit;
 mod host;
@@ -25,7 +25,7 @@ fn main() -> Result<ExitCode, libraft::Error> {
     }
 }
 
-/// Serves the lines of the input until it ends; then the process ends at once.
+/// Serves input lines until end-of-file, and then exits immediately.
 fn serve() -> ExitCode {
     let runtime = std::env::current_exe().unwrap_or_default();
     let runtime = hex(runtime.as_os_str().as_bytes());
