@@ -1,4 +1,5 @@
-//! Tests that a failing disk takes every group of its node out of service, even those that are still opening.
+//! Tests that a failing disk takes every group of its node out of service, even those that
+//! are still opening.
 
 mod support;
 
@@ -12,7 +13,7 @@ use support::{
     Folder, TIMEOUT,
 };
 
-/// A machine that opens when the test answers for it.
+/// A state machine that finishes opening when the test sends its reply.
 #[derive(Default)]
 struct Late {
     opening: Arc<Mutex<Option<Reply<Opened>>>>,
@@ -30,8 +31,8 @@ impl StateMachine for Late {
     fn restore_snapshot(&mut self, _: SnapshotReader, _: Reply<()>) {}
 }
 
-/// Makes every write to a file fail, or succeed again. The threads must block signals, or SIGXFSZ ends the
-/// process; the library's do.
+/// Makes every write to a file fail, or succeed again. The threads must block signals, or SIGXFSZ
+/// kills the process; the library's do.
 fn let_writes_fail(fail: bool) {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the struct is valid for writing and for reading.
@@ -70,14 +71,14 @@ fn groups_that_open_and_groups_that_are_started_later_are_told_that_the_disk_fai
     assert_eq!(failed.unwrap_err().code, Code::StorageFailed);
     assert_eq!(refused.unwrap().unwrap_err().code, Code::StorageFailed);
     assert_eq!(not_ready.unwrap_err().code, Code::StorageFailed);
-    // The machine opens after the disk has failed. The group must stay out of service.
+    // The state machine opens after the disk has failed. The group must stay out of service.
     reply.send(Ok(Opened::default()));
     assert_eq!(second.wait_ready(TIMEOUT).unwrap_err().code, Code::StorageFailed);
     // Wait ten ticks, in which nothing more may be logged.
     std::thread::sleep(Duration::from_millis(100));
     assert!(!node.status().unwrap().full);
     assert_eq!(node.close().unwrap_err().code, Code::StorageFailed);
-    // The log must say once that the disk failed, and must not say that it is full.
+    // The log must report the disk failure once, and must not report a full disk.
     let lines = support::log::lines();
     let has = |words: &str| lines.iter().filter(|line| line.contains(words)).count();
     assert_eq!(has("ERROR the node is out of service"), 1, "{lines:#?}");

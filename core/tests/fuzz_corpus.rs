@@ -1,5 +1,5 @@
-//! Runs the readers of the network on bytes that production code has written, on damaged copies of them, and on those that
-//! the fuzzer has found (`make fuzz`).
+//! Runs the network parsers on valid input from production code, on corrupted copies of it, and on
+//! the inputs that the fuzzer has found (`make fuzz`).
 
 use std::path::Path;
 

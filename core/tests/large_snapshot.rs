@@ -1,5 +1,5 @@
-//! Tests that a large state is saved, sent and restored with a constant amount of memory. This is a separate
-//! program because it measures the whole process.
+//! Tests that a large state is saved, sent and restored with a constant amount of memory. This is a
+//! separate program because it measures the whole process.
 
 #[path = "../../tests/src/allocated.rs"]
 mod allocated;
@@ -24,12 +24,13 @@ use support::{
 static ALLOCATOR: allocated::Counting = allocated::Counting;
 
 const STATE_BYTES: u64 = 64 << 20;
-/// How much more memory both ends together may use during the transfer, including all buffers and threads.
+/// How much more memory both ends together may use during the transfer, including all
+/// buffers and threads.
 const GROWTH_BYTES_MAX: usize = 40 << 20;
-/// Odd, so that blocks do not end at the borders of chunks.
+/// Odd, so that blocks do not end at chunk boundaries.
 const BLOCK_BYTES: usize = 60_001;
 
-/// A machine with a large state, which is generated while it is saved.
+/// A state machine with a large state, which is generated while it is saved.
 struct Bulky {
     kind: MachineKind,
     restored_bytes: Arc<AtomicU64>,

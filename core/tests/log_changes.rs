@@ -1,6 +1,6 @@
-//! Tests that the log tells afterwards how the members and the keys have changed.
+//! Tests that the log records changes of membership and keys.
 //!
-//! A process has one subscriber for the log, so this is a program of its own.
+//! A process has only one log subscriber, so this is a separate program.
 
 mod support;
 

@@ -1,5 +1,5 @@
-//! Tests the log that an operator reads when something is wrong: each problem is one sentence, and is not
-//! repeated all the time.
+//! Tests the log that an operator reads when something is wrong: each problem is one sentence, and
+//! is not repeated endlessly.
 
 mod support;
 
@@ -45,7 +45,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     wait_for(&["INFO this node leads the group", "group=1"], 1);
     wait_for(&["INFO the group has a new leader", "group=1"], 2);
 
-    // An operator asks a follower for a change, which passes it on.
+    // An operator sends a change to a follower, which forwards it.
     let leading = support::leader(&members) as u64 + 1;
     let follower = leading % 3 + 1;
     let words = ["transfer", "1", &leading.to_string()];
@@ -56,7 +56,8 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
         wait_for(&["INFO raftctl asks for a change", &asked_by, "transfer 1"], 1);
     }
 
-    // A stranger opens one connection more than may wait for a handshake. The oldest is dropped.
+    // An unauthenticated client exceeds the limit of pending handshakes by one. The
+    // oldest is dropped.
     let address = members[0].node.status().unwrap().address;
     let silent: Vec<_> = (0..=128).map(|_| TcpStream::connect(&address).unwrap()).collect();
     let oldest = format!("remote={}", silent[0].local_addr().unwrap());
@@ -64,14 +65,14 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     assert!(dropped[0].contains(&oldest), "{oldest} is the oldest: {dropped:?}");
     drop(silent);
 
-    // A node stops, and comes back.
+    // A node stops and restarts.
     close(&mut members);
     wait_for(&["WARN the connection is lost", "peer=3"], 2);
     members.push(reopen(&folder, 3, waiting(), Behaviour::default()));
     wait_for(&["INFO the group is recovered from its log", "group=1"], 1);
     wait_for(&["INFO connected again", "peer=3"], 2);
 
-    // A node whose directory was emptied is refused again and again, until a person replaces it.
+    // A node whose directory was emptied is refused repeatedly, until an operator replaces it.
     close(&mut members);
     std::fs::remove_dir_all(folder.node(3)).unwrap();
     members.push(reopen(&folder, 3, waiting(), Behaviour::default()));

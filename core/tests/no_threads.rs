@@ -5,8 +5,8 @@ mod support;
 use libraft::{Code, Node, NodeOptions};
 use support::{cluster, node_options, propose, Behaviour, Folder};
 
-/// Limits the address space of this process, and with it the number of thread stacks. `None` removes the
-/// limit.
+/// Limits the address space of this process, and with it the number of thread stacks. `None`
+/// removes the limit.
 fn limit_memory(bytes: Option<u64>) {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the struct is valid for writing and for reading.

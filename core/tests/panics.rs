@@ -1,4 +1,4 @@
-//! Tests what happens when the program's log callback panics on the library's event loop.
+//! Tests what happens when the application's log callback panics on the library's event loop.
 
 mod support;
 

@@ -1,7 +1,8 @@
-//! Counts the memory that a program has allocated. Neither the machine nor its load changes this measure,
-//! while resident memory also depends on what the allocator keeps, and on the number of threads.
+//! Counts the memory that a program has allocated. This measure is independent of the host and
+//! its load, whereas resident memory also depends on what the allocator retains, and on the
+//! number of threads.
 //!
-//! It counts in a program that has `#[global_allocator] static ALLOCATOR: Counting = Counting;`.
+//! To enable it, declare `#[global_allocator] static ALLOCATOR: Counting = Counting;`.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -11,8 +12,7 @@ static PEAK: AtomicUsize = AtomicUsize::new(0);
 
 pub struct Counting;
 
-/// The most that was allocated at once since the last call, or since the start. Then a new measurement
-/// begins.
+/// Returns the peak allocation since the last call, or since the start, and resets it.
 pub fn take_peak_bytes() -> usize {
     PEAK.swap(NOW.load(Relaxed), Relaxed)
 }

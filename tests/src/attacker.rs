@@ -1,4 +1,4 @@
-//! An attacker at a member's port, who breaks the protocol, or follows it and lies.
+//! An attacker at a member's port, which violates the protocol or sends well-formed lies.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -24,7 +24,7 @@ impl Attacker {
         Attacker { stream }
     }
 
-    /// Connects and introduces itself, whichever member is there.
+    /// Connects and completes the handshake with whichever member is listening.
     pub fn introduced(address: &str, own: &PeerInfo) -> Attacker {
         let mut attacker = Attacker::connect(address);
         let welcome = attacker.introduce(&Hello::new(own.clone(), Intent::Messages, any_node()));
@@ -32,7 +32,7 @@ impl Attacker {
         attacker
     }
 
-    /// What the member at an address reports of itself.
+    /// What the member at an address reports about itself.
     pub fn ask(address: &str, own: &PeerInfo) -> PeerInfo {
         let hello = Hello::new(own.clone(), Intent::Identity, any_node());
         Attacker::connect(address).introduce(&hello).expect("a question is answered").peer_info

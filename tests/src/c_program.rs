@@ -21,7 +21,7 @@ pub fn empty_folder(parent: &str, name: &str) -> PathBuf {
 /// Compiles `sources`, whose paths are relative to the checkout, to `program`. Warnings are errors,
 /// and libraft is linked statically.
 pub fn compile(sources: &[&str], program: &Path) {
-    // The library is that of this build, whose folder lies above this program's.
+    // Use the library of this build, whose folder is the parent of this program's.
     let test = env::current_exe().expect("this program");
     let build = test.parent().and_then(Path::parent).expect("the folder of the build");
     let profile = if build.ends_with("debug") { "dev" } else { "release" };

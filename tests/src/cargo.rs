@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
-/// cargo, without the variables that describe the package of this test. The build script of ring watches them. With them,
-/// ring and all that depends on it would be built anew, and again by the next command without them.
+/// cargo, without the environment variables that describe this test's package. ring's build
+/// script watches them, so ring and its dependents would be rebuilt, and again by the next
+/// command without them.
 pub fn command() -> Command {
     let mut command = Command::new(env!("CARGO"));
     for (name, _) in std::env::vars_os() {

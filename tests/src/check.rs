@@ -1,4 +1,4 @@
-//! Records the proposals and their answers, and checks what the members hold against them.
+//! Records proposals and their outcomes, and checks the members' contents against them.
 
 use std::collections::{HashMap, HashSet};
 
@@ -64,8 +64,8 @@ impl History {
         &self.acknowledgements
     }
 
-    /// The group is recovered from a log that ends at this entry. From now on no member may hold what was
-    /// acknowledged after it. Returns how many proposals that is.
+    /// Records that the group is recovered from a log that ends at this entry. From now on no
+    /// member may hold a proposal acknowledged after it. Returns the number of such proposals.
     pub fn discard_after(&mut self, term: u64, index: u64) -> usize {
         let all = self.acknowledgements.iter();
         let later = all.filter(|done| (done.term, done.index) > (term, index));
@@ -102,8 +102,8 @@ impl History {
         self.entries.values().filter(|outcome| **outcome == Outcome::Done).count()
     }
 
-    /// Panics unless `held` has every acknowledged entry, no rejected one, none twice, and none that was
-    /// never proposed.
+    /// Panics unless `held` has every acknowledged entry, no rejected one, none twice, and none
+    /// that was never proposed.
     pub fn check(&self, held: &[String], who: &str) {
         let mut seen = HashSet::new();
         for text in held {

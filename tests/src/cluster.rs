@@ -1,4 +1,4 @@
-//! Members that are processes: starts, loads, stops, kills and queries them.
+//! A cluster of member processes: starts, loads, stops, kills and queries them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,7 +21,8 @@ pub struct Cluster {
     next_entry: u64,
 }
 
-/// Makes the command that runs a member, given its position. The member's arguments are added to it.
+/// Makes the command that runs a member, given its position. The member's arguments
+/// are added to it.
 pub type Launch = Box<dyn Fn(usize) -> Command>;
 
 #[derive(Clone, Copy)]
@@ -38,7 +39,7 @@ impl Default for Settings {
     }
 }
 
-/// What a member reports of its replica.
+/// What a member reports about its replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaStatus {
     pub role: String,
@@ -50,7 +51,7 @@ pub struct ReplicaStatus {
     pub formation: String,
 }
 
-/// What a member reports of its node.
+/// What a member reports about its node.
 #[derive(Clone, Debug)]
 pub struct NodeStatus {
     pub refused_frames: u64,
@@ -58,16 +59,16 @@ pub struct NodeStatus {
     pub is_full: bool,
     /// The code of the error that put the node out of service, or `-`.
     pub failure: String,
-    /// The most that was allocated at once since the previous query.
+    /// The peak allocation since the previous query.
     pub peak_kib: u64,
 }
 
-/// How long a healed cluster may take to answer. It is far more than it needs, because the machine may be
-/// busy.
+/// How long a healed cluster may take to answer. This is generous, because the host may be busy.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Cluster {
-    /// `program` is the path of `list_member`; the members' directories are made below `directory`.
+    /// `program` is the path of `list_member`; the members' directories are created
+    /// under `directory`.
     pub fn start(program: &str, directory: &Path, settings: Settings) -> Cluster {
         let program = program.to_string();
         Cluster::launch(Box::new(move |_| Command::new(&program)), directory, settings)
@@ -124,7 +125,7 @@ impl Cluster {
         self.former_ports.push(std::mem::replace(&mut self.ports[member], port));
     }
 
-    /// Starts or stops the client inside a member, which proposes all the time.
+    /// Starts or stops the client inside a member, which proposes continuously.
     pub fn set_client(&mut self, member: usize, is_on: bool) {
         self.ask(member, if is_on { "client on" } else { "client off" });
     }
@@ -143,12 +144,12 @@ impl Cluster {
         assert!(process.send_line(&format!("put {text} 0")), "member {} is gone", member + 1);
     }
 
-    /// Proposes `count` entries at a member, each with a text of its own.
+    /// Proposes `count` entries at a member, each with a unique text.
     pub fn put(&mut self, member: usize, count: u64) {
         self.put_padded(member, count, 0);
     }
 
-    /// Does the same, with this many more bytes after each text.
+    /// Like `put`, with this many bytes of padding after each text.
     pub fn put_padded(&mut self, member: usize, count: u64, padding_bytes: u64) {
         let Some(process) = &mut self.members[member] else { return };
         for _ in 0..count {
@@ -179,20 +180,20 @@ impl Cluster {
         }
     }
 
-    /// Asks one member to end, and returns the last line that it prints; `None` if it prints nothing for a
-    /// minute.
+    /// Asks one member to exit, and returns the last line that it prints; `None` if it prints
+    /// nothing for a minute.
     pub fn close(&mut self, member: usize) -> Option<String> {
         let mut process = self.members[member].take()?;
         process.end();
         process.read_line(TIMEOUT)
     }
 
-    /// Asks all members to end, and waits until they have.
+    /// Asks all members to exit, and waits until they have.
     pub fn finish(&mut self) {
         (0..self.members.len()).for_each(|member| self.stop(member));
     }
 
-    /// Asks one member to end, and waits until it has.
+    /// Asks one member to exit, and waits until it has.
     pub fn stop(&mut self, member: usize) {
         if let Some(process) = self.members[member].take() {
             for line in process.finish() {
@@ -255,7 +256,7 @@ impl Cluster {
         }
     }
 
-    /// Repeats a check until it succeeds. If it never does, fails with the message `wanted`.
+    /// Retries a check until it succeeds. If it never does, fails with the message `wanted`.
     pub fn until(&mut self, wanted: &str, mut is_so: impl FnMut(&mut Cluster) -> bool) {
         let deadline = Instant::now() + TIMEOUT;
         while !is_so(self) {
@@ -263,7 +264,7 @@ impl Cluster {
         }
     }
 
-    /// What a member reports of its replica.
+    /// What a member reports about its replica.
     pub fn status(&mut self, member: usize) -> ReplicaStatus {
         let words = self.ask(member, "status");
         let [role, term, leader, first_index, _last, applied_index, formation] = &words[..] else {
@@ -279,7 +280,7 @@ impl Cluster {
         }
     }
 
-    /// What a member reports of its node.
+    /// What a member reports about its node.
     pub fn node_status(&mut self, member: usize) -> NodeStatus {
         let words = self.ask(member, "node");
         let [_connected, frames, connections, full, failure, peak_kib] = &words[..] else {
@@ -294,7 +295,7 @@ impl Cluster {
         }
     }
 
-    /// Sends a question, and returns the words that follow its first word in the answer.
+    /// Sends a query, and returns the words of the answer after the first.
     fn ask(&mut self, member: usize, question: &str) -> Vec<String> {
         let deadline = Instant::now() + TIMEOUT;
         let process = self.members[member].as_mut().expect("the member is running");
@@ -312,14 +313,15 @@ impl Cluster {
         }
     }
 
-    /// Waits until all running members follow one leader in one term. Returns the leader's position and the
-    /// term.
+    /// Waits until all running members follow one leader in one term. Returns the leader's
+    /// position and the term.
     pub fn leader(&mut self) -> (usize, u64) {
         let alive: Vec<usize> = (0..self.members.len()).filter(|m| self.is_running(*m)).collect();
         self.leader_of(&alive)
     }
 
-    /// Waits until these members follow one of them in one term. Returns the leader's position and the term.
+    /// Waits until these members follow one of them in one term. Returns the leader's
+    /// position and the term.
     pub fn leader_of(&mut self, members: &[usize]) -> (usize, u64) {
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -369,16 +371,17 @@ impl Cluster {
         }
     }
 
-    /// Checks that all members hold the same entries, and that the history allows them. Returns how many
-    /// there are.
+    /// Checks that all members hold the same entries, and that the history allows them. Returns
+    /// how many there are.
     pub fn check(&mut self) -> usize {
         self.check_at(&Vec::from_iter(0..self.members.len()))
     }
 
-    /// Does the same for these members.
+    /// Like `check`, for these members only.
     pub fn check_at(&mut self, members: &[usize]) -> usize {
-        // A proposal that has timed out may still be committed between two reads. So each read must continue the one
-        // before it, and the reads go on until all members in a row have given the same answer.
+        // A proposal that has timed out may still be committed between two reads. So each read
+        // must extend the previous one, and the reads continue until all members in a row have
+        // given the same answer.
         let (mut last, mut agreeing) = (Vec::new(), 0);
         let mut turns = members.iter().cycle();
         while agreeing < members.len() {

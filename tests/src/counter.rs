@@ -36,7 +36,8 @@ impl StateMachine for Counter {
     }
 }
 
-/// Makes a counter on a single node add `count` entries of `bytes` each, `rounds` times. Returns the sum.
+/// Makes a counter on a single node add `count` entries of `bytes` each, `rounds` times.
+/// Returns the sum.
 pub fn count(directory: &Path, rounds: usize, count: usize, bytes: usize) -> u64 {
     count_watched(node_options(directory), [rounds, count, bytes], || {})
 }
@@ -56,7 +57,7 @@ pub fn alone() -> GroupOptions {
     GroupOptions { group_id: 1, initial_members: vec![alone], ..GroupOptions::default() }
 }
 
-/// Does the same, and calls `watch` after every round.
+/// Like `count`, but calls `watch` after every round.
 pub fn count_watched(
     options: NodeOptions,
     [rounds, count, bytes]: [usize; 3],

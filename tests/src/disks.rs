@@ -1,5 +1,5 @@
-//! Makes the disk of one member slow, broken or full. Either its calls fail (see `tests/shim/disk.c`), or the
-//! disk is a small one that really is full.
+//! Makes the disk of one member slow, broken or full. Either its calls fail (see
+//! `tests/shim/disk.c`), or the disk is a small one that is really full.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,7 +17,7 @@ pub enum DiskFault {
     Slow {
         ms: u64,
     },
-    /// No sync ends until the fault does.
+    /// Every sync blocks until the fault ends.
     Hung,
     /// Every sync fails with EIO.
     Broken,
@@ -36,8 +36,8 @@ pub struct Disks {
 const SMALL_DISK_BYTES: u64 = 96 << 20;
 
 impl Disks {
-    /// A small file system for each of `members`. Their only fault can be that they are full. Works only
-    /// inside [`in_own_namespace`](crate::tmpfs::in_own_namespace).
+    /// A small file system for each of `members`. Their only fault can be that they are full. Works
+    /// only inside [`in_own_namespace`](crate::tmpfs::in_own_namespace).
     pub fn small(directory: &Path, members: usize) -> Disks {
         let mount = |member: usize| {
             Tmpfs::mount(&directory.join(format!("node-{}", member + 1)), SMALL_DISK_BYTES)

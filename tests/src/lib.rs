@@ -1,4 +1,4 @@
-//! What the tests of whole processes share: members as processes, the check of their entries, and ways to
+//! Shared by the multi-process tests: member processes, the check of their entries, and ways to
 //! observe a process from outside.
 
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub fn fresh_directory(parent: &str, name: &str) -> PathBuf {
     directory
 }
 
-/// The time of a clock that all processes of this machine share.
+/// The time of a clock that all processes of this host share.
 pub fn monotonic_ms() -> u64 {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: the call writes only to `time`.

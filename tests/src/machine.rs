@@ -1,5 +1,5 @@
-//! A state machine that keeps every entry in order, so that a test notices lost, duplicated and swapped
-//! entries.
+//! A state machine that keeps every entry in order, so that a test detects lost, duplicated and
+//! reordered entries.
 
 use std::io::{Read, Write};
 use std::sync::{Arc, Mutex};
@@ -69,7 +69,8 @@ impl StateMachine for List {
                 return request.reply.send(Err(MachineError::new("a defect of the program")));
             }
             results.push(Bytes::copy_from_slice(&(applied.len() as u64).to_le_bytes()));
-            // A copy, because the entry is a slice of a larger buffer, which would otherwise stay in memory.
+            // A copy, because the entry is a slice of a larger buffer, which would
+            // otherwise stay in memory.
             applied.push(Bytes::copy_from_slice(&entry.data));
         }
         drop(applied);

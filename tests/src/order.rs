@@ -1,5 +1,5 @@
-//! Finds out from the trace of a member in which order things happened: when each entry became durable, and
-//! when it was acknowledged.
+//! Derives the order of events from a member's trace: when each entry became durable, and when it
+//! was acknowledged.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -14,25 +14,25 @@ const DIGITS: usize = 8;
 const TEXT_BYTES: usize = DIGITS + 2;
 const FRAME_BYTES_MAX: usize = 64 << 20;
 
-/// An answer to the leader: "I have everything up to this index".
+/// An append response to the leader, which acknowledges all entries up to an index.
 #[derive(Debug)]
 pub struct AppendAcknowledgement {
     pub index: u64,
     pub began: Moment,
-    /// The entries that this answer is the first to acknowledge: their indexes and texts, taken from the
-    /// appends that were received before.
+    /// The entries that this answer is the first to acknowledge: their indexes and texts, taken
+    /// from the appends that were received before.
     pub new_entries: Vec<(u64, String)>,
 }
 
-/// An answer to the client: "this is done".
+/// A success response to the client.
 #[derive(Debug)]
 pub struct ClientAcknowledgement {
     pub text: String,
     pub began: Moment,
 }
 
-/// When each text became durable: a `fdatasync` of its journal file, which began after the write, has
-/// returned.
+/// When each text became durable: a `fdatasync` of its journal file, which began after the
+/// write, has returned.
 pub fn durable(calls: &[Call]) -> HashMap<String, Moment> {
     let is_journal = |call: &&Call| call.target.contains("/log/journal/");
     let syncs: Vec<&Call> = calls
@@ -45,7 +45,7 @@ pub fn durable(calls: &[Call]) -> HashMap<String, Moment> {
     for write in calls.iter().filter(is_journal).filter(is_write) {
         let covers =
             |sync: &&&Call| sync.target == write.target && sync.began.line > write.ended.line;
-        // The calls are sorted by their ends, so the first one is the earliest.
+        // The calls are sorted by end time, so the first one is the earliest.
         let Some(sync) = syncs.iter().find(covers) else { continue };
         for text in texts(&write.data) {
             durable.entry(text).or_insert(sync.ended);
@@ -54,7 +54,8 @@ pub fn durable(calls: &[Call]) -> HashMap<String, Moment> {
     durable
 }
 
-/// The answers that a member sent to leaders. Each has the entries that it is the first to acknowledge.
+/// The answers that a member sent to leaders. Each has the entries that it is the
+/// first to acknowledge.
 pub fn append_acknowledgements(calls: &[Call]) -> Vec<AppendAcknowledgement> {
     let received = envelopes(calls, &["recvfrom"])
         .into_iter()
@@ -111,8 +112,8 @@ pub fn client_acknowledgements(calls: &[Call]) -> Vec<ClientAcknowledgement> {
     acknowledgements
 }
 
-/// The envelopes that these calls sent or received. The first moment is the beginning of the call with the
-/// first byte of the frame, and the second one the end of the call with its last byte.
+/// The envelopes that these calls sent or received. The first moment is the beginning of the call
+/// with the first byte of the frame, and the second one the end of the call with its last byte.
 fn envelopes(calls: &[Call], names: &[&str]) -> Vec<(Moment, Moment, Envelope)> {
     let mut streams: HashMap<&str, Vec<&Call>> = HashMap::new();
     for call in calls {

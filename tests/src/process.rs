@@ -8,7 +8,7 @@ use std::time::Duration;
 
 pub struct Process {
     child: Child,
-    /// `None` once it was asked to end.
+    /// `None` once it was asked to exit.
     input: Option<ChildStdin>,
     lines: Receiver<String>,
 }
@@ -37,13 +37,13 @@ impl Process {
         Process { child, input, lines }
     }
 
-    /// Sends a line. Returns false if the process has ended.
+    /// Sends a line. Returns false if the process has exited.
     pub fn send_line(&mut self, line: &str) -> bool {
         let Some(input) = &mut self.input else { return false };
         writeln!(input, "{line}").and_then(|()| input.flush()).is_ok()
     }
 
-    /// The next line that it prints; `None` if it has ended or prints nothing in time.
+    /// The next line that it prints; `None` if it has exited or prints nothing in time.
     pub fn read_line(&mut self, timeout: Duration) -> Option<String> {
         self.lines.recv_timeout(timeout).ok()
     }
@@ -58,8 +58,7 @@ impl Process {
     }
 
     pub fn signal(&self, signal: i32) {
-        // SAFETY: the child has not been waited for, so its id cannot have been given to another
-        // process.
+        // SAFETY: the child has not been waited for, so its id cannot have been reused.
         unsafe { libc::kill(self.child.id() as i32, signal) };
     }
 
@@ -68,18 +67,18 @@ impl Process {
         matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// Closes its input, which asks it to end.
+    /// Closes its input, which asks it to exit.
     pub fn end(&mut self) {
         self.input = None;
     }
 
-    /// Asks it to end, and returns the lines that were not read yet.
+    /// Asks it to exit, and returns the lines that were not read yet.
     pub fn finish(mut self) -> Vec<String> {
         self.end();
         self.reap()
     }
 
-    /// Waits until it has ended, and returns the lines that were not read yet.
+    /// Waits until it has exited, and returns the lines that were not read yet.
     pub fn reap(mut self) -> Vec<String> {
         let _ = self.child.wait();
         self.lines.iter().collect()
@@ -107,8 +106,8 @@ impl Drop for Process {
 /// Set in the process that runs a single test.
 const ALONE: &str = "LIBRAFT_TESTS_ALONE";
 
-/// Runs `test` in a separate process, because it measures a whole process. `name` is its name among the tests
-/// of this program.
+/// Runs `test` in a separate process, because it measures a whole process. `name` is its name among
+/// the tests of this program.
 pub fn in_own_process(name: &str, test: impl FnOnce()) {
     if std::env::var_os(ALONE).is_some() {
         return test();

@@ -1,4 +1,4 @@
-//! Small file systems in memory, one for each member, in a mount namespace that only the test can see.
+//! Small in-memory file systems, one per member, in a mount namespace that is private to the test.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -14,9 +14,10 @@ const INSIDE: &str = "LIBRAFT_TESTS_MOUNT_NAMESPACE";
 /// Ways to get a mount namespace: the first needs privileges, the second does not.
 const WAYS: [&[&str]; 2] = [&["--mount"], &["--user", "--map-root-user", "--mount"]];
 
-/// Runs `test` in a separate process with its own mount namespace. `name` is its name among the tests of this
-/// program. This needs no privileges if the system allows everybody to create namespaces. If it allows
-/// nobody, as in most containers, this function prints a message and the test does not run.
+/// Runs `test` in a separate process with its own mount namespace. `name` is its name among the
+/// tests of this program. This needs no privileges if the system allows unprivileged namespaces.
+/// If namespaces are unavailable, as in most containers, this function prints a message and the
+/// test does not run.
 pub fn in_own_namespace(name: &str, test: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return test();

@@ -7,8 +7,8 @@ use std::process::Command;
 /// The calls that carry data out of a process or to a disk.
 const CALLS: &str = "pwrite64,pwritev,write,writev,sendto,sendmsg,recvfrom,fdatasync,fsync";
 
-/// A moment in a trace. Line numbers give the exact order within one process, seconds the order between
-/// processes.
+/// A moment in a trace. Line numbers give the exact order within one process, seconds the order
+/// between processes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Moment {
     pub line: usize,
@@ -20,7 +20,7 @@ pub struct Moment {
 pub struct Call {
     pub name: String,
     pub descriptor: u32,
-    /// What the descriptor is: a path, or the ends of a connection.
+    /// What the descriptor refers to: a path, or the endpoints of a connection.
     pub target: String,
     /// The bytes that were sent or received.
     pub data: Vec<u8>,
@@ -29,8 +29,8 @@ pub struct Call {
     pub ended: Moment,
 }
 
-/// The command that runs `program` and writes its trace to `file`. If strace is missing, it panics and says
-/// how to install it.
+/// The command that runs `program` and writes its trace to `file`. If strace is missing, it panics
+/// and says how to install it.
 pub fn command(program: &str, file: &Path) -> Command {
     let found = Command::new("strace").arg("--version").output();
     assert!(
@@ -39,14 +39,14 @@ pub fn command(program: &str, file: &Path) -> Command {
          run `apt-get install strace`"
     );
     let mut command = Command::new("strace");
-    // -xx: all strings in hexadecimal; -T: how long each call took; -s: strings are not cut.
+    // -xx: all strings in hexadecimal; -T: how long each call took; -s: strings are not truncated.
     command.args(["-f", "--seccomp-bpf", "-ttt", "-T", "-yy", "-xx", "-s", "100000000", "-e"]);
     command.arg(format!("trace={CALLS}")).arg("-o").arg(file).arg(program);
     command
 }
 
-/// The calls of a trace, in the order in which they ended. Calls that never returned are left out, because
-/// their effect is not known.
+/// The calls of a trace, in the order in which they ended. Calls that never returned are omitted,
+/// because their effect is not known.
 pub fn read(file: &Path) -> Vec<Call> {
     let text = std::fs::read_to_string(file).expect("strace has written its trace");
     let mut unfinished: HashMap<&str, (Moment, &str)> = HashMap::new();

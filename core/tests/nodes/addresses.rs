@@ -1,4 +1,5 @@
-//! Tests of members that move to other addresses, and of connections to them, through the public API.
+//! Tests of members that move to other addresses, and of connections to them,
+//! through the public API.
 
 use std::io::Read;
 use std::net::{TcpListener, TcpStream};
@@ -11,7 +12,7 @@ use crate::support::{
 };
 use libraft::{Change, GroupOptions, InitialMember, Node, NodeOptions};
 
-/// Opens a node again at another address.
+/// Reopens a node at another address.
 fn reopen_elsewhere(folder: &Folder, node_id: u64, options: GroupOptions) -> Member {
     let listen_address = folder.address(node_id + 100);
     let node_options = NodeOptions { listen_address, ..node_options(folder, node_id) };
@@ -79,8 +80,8 @@ fn two_members_that_moved_at_once_find_each_other_when_the_leader_is_told() {
     members[1..].iter().for_each(|member| member.node.close().unwrap());
     let moved = [2, 3].map(|node_id| reopen_elsewhere(&folder, node_id, waiting()));
     let members: Vec<Member> = members.into_iter().take(1).chain(moved).collect();
-    // Both have connected to the first member and advertised their addresses, so there is a leader. But they
-    // may not know each other's.
+    // Both have connected to the first member and advertised their addresses, so there is a leader.
+    // But they may not know each other's.
     let steps = [2, 3].map(|node_id| {
         let address = folder.address(node_id + 100);
         Change::set_address(node_id, address)
@@ -130,7 +131,7 @@ fn a_handshake_may_take_as_long_as_the_election_timeout() {
     let mut slow = TcpStream::connect(folder.address(1)).expect("it listens");
     slow.set_read_timeout(Some(TIMEOUT)).expect("the timeout is set");
     slow.read_to_end(&mut Vec::new()).expect("the node ends the connection");
-    // A busy machine only makes it longer. With the default election timeout it is 2 s.
+    // A busy host only makes it longer. With the default election timeout it is 2 s.
     assert!(begun.elapsed() > Duration::from_secs(3), "it was ended after {:?}", begun.elapsed());
 }
 

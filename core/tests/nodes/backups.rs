@@ -1,4 +1,5 @@
-//! Tests of backups through the public API: made from any replica while the group goes on, found, checked and removed.
+//! Tests of backups through the public API: created from any replica while the group is running,
+//! found, verified and removed.
 
 use std::path::Path;
 use std::process::Command;
@@ -110,7 +111,7 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     assert_eq!(error.code, Code::Corrupted);
     assert!(error.message.contains(block.to_str().unwrap()), "{error}");
 
-    // Whoever restores may have no group left to back up again.
+    // After a disaster, there may be no group left to take another backup from.
     let node = Node::open(node_options(&folder, 2)).unwrap();
     let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
     let restored = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
@@ -125,7 +126,7 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     backup::find(&*archive, 1, 0, true).unwrap();
 }
 
-/// The options of a new cluster's group that begins with a backup.
+/// The group options for a new cluster that is restored from a backup.
 fn restoring(archive: &Arc<dyn Storage>, options: GroupOptions) -> GroupOptions {
     GroupOptions { restore_from: Some(archive.clone()), ..keeping_nothing(options) }
 }
@@ -254,7 +255,7 @@ fn a_group_that_cannot_get_its_backup_says_what_is_wrong() {
     assert!(error.message.contains("the archive has no backup of group 1"), "{error}");
 }
 
-/// An archive that fails as soon as the other end of the channel is dropped, and not before.
+/// An archive that blocks until the other end of the channel is dropped, and then fails.
 struct Silent {
     asked: mpsc::Sender<()>,
     end: Mutex<mpsc::Receiver<()>>,
@@ -290,14 +291,14 @@ impl Storage for Silent {
     }
 }
 
-/// Programs often do both at once: stop the group, and end what it reads from.
+/// Applications often stop the group and shut down its archive at the same time.
 #[test]
 fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {
     for closes in [false, true] {
         let folder = Folder::new();
         let node = Node::open(node_options(&folder, 1)).unwrap();
         let own = || members_of(std::slice::from_ref(&node));
-        // While this machine applies, the event loop takes no commands.
+        // While this state machine applies, the event loop takes no commands.
         let ((applying, is_applying), (go_on, may_go_on)) = (mpsc::channel(), mpsc::channel());
         let before_apply: Hook = Box::new(move || {
             let _ = applying.send(());
@@ -524,7 +525,7 @@ fn recover_node_3(folder: &Folder) {
     stopped.close().unwrap();
 }
 
-/// What a new group has that is restored from the newest backup.
+/// The contents of a new group that is restored from the newest backup.
 fn newest_texts(archive: &Arc<dyn Storage>) -> Vec<String> {
     let restore = |options| GroupOptions { restore_from: Some(archive.clone()), ..options };
     let folder = Folder::new();
@@ -549,7 +550,7 @@ fn a_state_that_is_known_to_be_wrong_does_not_become_the_backup() {
     let archive = open_archive(&folder.node(9));
     assert_eq!(back_up(&wrong.group, &archive).unwrap_err().code, Code::Corrupted);
     back_up(&members[leads].group, &archive).unwrap();
-    // An earlier backup of this index may be that of the wrong member.
+    // An earlier backup at this index may come from the wrong member.
     back_up(&members[leads].group, &archive).unwrap();
     assert_eq!(backup::list(&*archive).unwrap().len(), 2);
     assert_eq!(newest_texts(&archive), ["a", "b"]);
@@ -579,7 +580,7 @@ fn the_backup_of_a_deposed_leader_does_not_displace_a_newer_one() {
     back_up(&others[0].group, &archive).unwrap();
     others.iter().for_each(|member| member.node.close().unwrap());
 
-    // The hourly backup on node 1, which still reaches no other.
+    // The hourly backup on node 1, which is still isolated.
     let first = again(&folder, 1);
     eventually("its state", || (!first.probe.texts().is_empty()).then_some(()));
     assert_eq!(back_up(&first.group, &archive).unwrap_err().code, Code::Busy);

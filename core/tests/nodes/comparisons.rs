@@ -1,4 +1,5 @@
-//! Tests of the comparison of states: members with equal states say so, and one with another state is named.
+//! Tests of state comparison: members with equal states confirm it, and a diverged
+//! member is identified.
 
 use std::sync::{mpsc, Arc, Mutex};
 
@@ -63,7 +64,7 @@ fn a_member_that_lagged_when_the_states_were_compared_is_compared_later_although
     let (entered, is_saving) = mpsc::channel();
     let (go_on, may_go_on) = mpsc::channel::<()>();
     let may_go_on = Arc::new(Mutex::new(may_go_on));
-    // The first comparison of node 3 takes until the others have gone on.
+    // Node 3's first comparison blocks until the others have advanced.
     let behaviour = |node_id| {
         let (entered, may_go_on) = (entered.clone(), may_go_on.clone());
         let before_save: Hook = Box::new(move || {

@@ -1,5 +1,5 @@
-//! Tests that every call completes exactly once, and that completions not yet delivered count against the
-//! limits.
+//! Tests that every call completes exactly once, and that completions not yet delivered count
+//! against the limits.
 
 use std::net::TcpListener;
 use std::sync::{mpsc, Arc, Mutex};
@@ -15,8 +15,8 @@ use libraft::machine::{
 };
 use libraft::{BatchCompleter, Change, Code, Completer, GroupOptions, Node, Outcome, StateMachine};
 
-/// Answers `apply` at once. Answers `open` at once if `opens` is set; otherwise it leaves the reply in
-/// `opening` for the test.
+/// Answers `apply` at once. Answers `open` at once if `opens` is set; otherwise it leaves the reply
+/// in `opening` for the test.
 #[derive(Default)]
 struct Sluggard {
     opens: bool,
@@ -84,8 +84,8 @@ fn a_membership_change_that_still_asks_the_new_node_completes_when_its_group_sto
 
 #[test]
 fn a_membership_change_that_still_asks_the_new_node_completes_when_its_node_closes() {
-    // If the close did not cut these connections, each would block for the five seconds that a node has to
-    // answer. A busy machine may be that slow now and then, but not every time.
+    // If the close did not cut these connections, each would block for the five seconds that a node
+    // has to answer. A busy host may occasionally be that slow, but not every time.
     let mut trials = (0..10).map(|_| time_to_close_while_a_new_node_is_asked());
     assert!(trials.any(|took| took < Duration::from_secs(4)));
 }
@@ -132,7 +132,8 @@ fn completions_that_nobody_takes_count_against_the_limit_on_what_is_pending() {
     eventually("the first entry to be applied", || (probe.texts().len() == 1).then_some(()));
     let mut accepted = Vec::new();
     let started = Instant::now();
-    // Entries are applied at once, but the completion thread is blocked, so no completion is delivered.
+    // Entries are applied at once, but the completion thread is blocked, so no
+    // completion is delivered.
     while started.elapsed() < Duration::from_millis(500) {
         let (completer, receiver) = completer();
         if group.propose(b"x", completer).is_ok() {
@@ -195,9 +196,9 @@ fn calls_to_a_group_whose_machine_does_not_open_time_out_and_do_not_wait_for_eve
     let machine = Box::new(Sluggard { opens: false, opening: opening.clone() });
     let options = GroupOptions { proposal_timeout_ms: 50, ..group_options(&members) };
     let group = node.start_group(options, machine).unwrap();
-    // The group accepts the proposal, and applies it once the machine is open, so the outcome is unknown. But
-    // if the timeout ends before a leader was elected, the proposal was never appended and is rejected. Then
-    // try again.
+    // The group accepts the proposal, and applies it once the state machine is open, so the outcome
+    // is unknown. But if the timeout expires before a leader was elected, the proposal was never
+    // appended and is rejected. In that case, retry.
     eventually("a proposal to be taken", || {
         let error = propose(&group, "x").unwrap_err();
         assert_eq!(error.code, Code::Timeout);

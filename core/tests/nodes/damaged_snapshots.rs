@@ -1,4 +1,5 @@
-//! What a node does when its own copy of a snapshot is damaged or lost: it asks another member, if there is one.
+//! Tests of a node whose own copy of a snapshot is damaged or lost: it fetches one from another
+//! member, if there is one.
 
 use std::fs;
 use std::path::PathBuf;
@@ -61,7 +62,7 @@ fn a_member_whose_snapshot_is_damaged_gets_the_state_from_another_one() {
         take_snapshot(&again.group).unwrap();
         members.push(again);
     }
-    // What it has now is whole: it starts again without the others.
+    // Its snapshot is intact now: it restarts without the others.
     let last = members.pop().unwrap();
     last.node.close().unwrap();
     let again = reopen(&folder, 3, keeping_nothing(group_options(&[])), Behaviour::default());
@@ -83,7 +84,7 @@ fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_go_on()
     assert!(error.message.contains(&damaged.display().to_string()), "{error}");
     assert!(error.message.contains("no other member has the state"), "{error}");
     again.node.close().unwrap();
-    // Nothing was deleted: with the file from a copy of the disk, the group is back.
+    // Nothing was deleted: restoring the file from a copy of the disk brings the group back.
     fs::write(damaged, whole).unwrap();
     let third = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
     third.group.wait_ready(TIMEOUT).unwrap();

@@ -31,7 +31,7 @@ impl StateMachine for Dreamer {
     }
 }
 
-/// Reads a byte of its snapshot now and then.
+/// Reads its snapshot slowly, one byte at a time.
 struct Slow;
 
 const SLOW_BYTES: usize = 20;
@@ -70,7 +70,7 @@ fn a_restore_that_goes_on_reading_takes_as_long_as_it_needs() {
     result.recv_timeout(TIMEOUT).unwrap().unwrap();
     group.stop().unwrap();
 
-    // A busy machine may let a trial fail. If the whole restore had this time, all would.
+    // A trial may fail on a busy host. If the timeout applied to the whole restore, all would fail.
     let snapshot_restore_timeout_ms = (SLOW_BYTES as u64 / 2) * SLOW_PAUSE.as_millis() as u64;
     let options =
         GroupOptions { group_id: 1, snapshot_restore_timeout_ms, ..GroupOptions::default() };

@@ -1,5 +1,5 @@
-//! Tests of copied data directories. A member must not forget what it has acknowledged, and must not run
-//! twice.
+//! Tests of copied data directories. A member must not forget what it has acknowledged, and
+//! must not run twice.
 
 use std::fs;
 use std::path::Path;
@@ -31,8 +31,8 @@ fn failure_of(node: &Node) -> Error {
     eventually("the failure of the node", || node.status().unwrap().failure)
 }
 
-/// Nodes 1 and 3 acknowledge an entry while node 2 is down. Then the directory of node 3 is replaced by a copy from before, and
-/// node 1 tells it so. Returns when all are closed.
+/// Nodes 1 and 3 acknowledge an entry while node 2 is down. Then the directory of node 3 is
+/// replaced by an earlier copy, and node 1 reports the rollback to it. Returns when all are closed.
 fn roll_back_node_3(folder: &Folder) {
     let first = put_node_3_back(folder);
     let old = reopen(folder, 3, group_options(&[]), Behaviour::default());
@@ -43,7 +43,7 @@ fn roll_back_node_3(folder: &Folder) {
     first.node.close().unwrap();
 }
 
-/// The first half of that. Returns node 1, which still runs.
+/// The first half of `roll_back_node_3`. Returns node 1, which is still running.
 fn put_node_3_back(folder: &Folder) -> Member {
     let mut members = cluster(folder, 3, |_| Behaviour::default());
     propose(&members[0].group, "old").unwrap();
@@ -99,7 +99,7 @@ fn a_node_notices_that_a_second_start_has_claimed_its_emptied_directory() {
     let folder = Folder::new();
     let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
     Node::open(node_options(&folder, 2)).unwrap().close().unwrap();
-    // In one step, so that the node never finds the file missing.
+    // Atomically, so that the node never finds the file missing.
     fs::rename(folder.node(2).join("identity"), folder.node(1).join("identity")).unwrap();
     assert!(failure_of(&member.node).message.contains("while the node was running"));
 }
@@ -340,7 +340,7 @@ fn a_former_member_cannot_stop_a_node_that_recovered_one_group_and_forgot_the_ot
 
 #[test]
 fn a_node_whose_directory_is_replaced_by_a_copy_while_it_runs_stops_acknowledging() {
-    // The node tells a copy of the data directory, and of the log, by these files.
+    // The node uses these files to detect a copy of the data directory or of the log.
     for name in ["lock", "log/identity"] {
         let folder = Folder::new();
         let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);

@@ -53,12 +53,12 @@ fn fifty_groups_on_one_node_keep_their_data_apart_through_stops_and_restarts() {
     assert_eq!(node.status().unwrap().groups, GROUPS);
     propose_everywhere(&groups, "first");
     propose_everywhere(&groups, "second");
-    // Some groups take a snapshot and compact, so that the shared log drops old entries of some groups but
-    // not of others.
+    // Some groups take a snapshot and compact, so that the shared log drops old entries of some
+    // groups but not of others.
     for (group, _) in groups.iter().step_by(5) {
         take_snapshot(group).unwrap();
     }
-    // Some are stopped and started again, while the others continue.
+    // Some are restarted, while the others continue.
     for (group, probe) in groups.iter().step_by(3) {
         group.stop().unwrap();
         assert!(probe.is_dropped());

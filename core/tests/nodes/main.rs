@@ -1,6 +1,6 @@
-//! Tests of nodes and groups through the public Rust API. They are one test program, since each further one
-//! takes seconds to link. Tests that limit or measure the whole process are separate files beside this
-//! folder.
+//! Tests of nodes and groups through the public Rust API. They are one test program, since each
+//! further one takes seconds to link. Tests that limit or measure the whole process are separate
+//! files beside this folder.
 
 #[path = "../support/mod.rs"]
 mod support;

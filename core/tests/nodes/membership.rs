@@ -1,4 +1,5 @@
-//! Tests of adding, promoting and replacing members and of transferring leadership, through the public API.
+//! Tests of adding, promoting and replacing members, and of transferring leadership,
+//! through the public API.
 
 use crate::support::membership::{
     add_learner, add_voter, change_at_leader, restart_all, roles, same_everywhere, waiting,
@@ -75,11 +76,11 @@ fn a_wiped_node_is_refused_under_its_old_identity_and_replaced_in_one_change() {
     members.pop().unwrap().node.close().unwrap();
     std::fs::remove_dir_all(folder.node(3)).unwrap();
 
-    // It comes back with an empty directory and the same configuration.
+    // It restarts with an empty directory and the same configuration.
     let node = Node::open(node_options(&folder, 3)).unwrap();
     let (machine, _probe) = recorder(Behaviour::default());
     let group = node.start_group(keeping_nothing(group_options(&initial)), machine).unwrap();
-    // The advice is another one while the others elect a leader.
+    // The advice differs while the others elect a leader.
     let has_advice = |warning: &libraft::Error| warning.message.contains("remove the old one");
     let failure = eventually("the refusal", || status(&group).warning.filter(has_advice));
     assert_eq!(failure.code, Code::InitialMembersConflict);
@@ -222,7 +223,7 @@ fn a_node_that_formed_its_group_alone_adds_members_and_restarts_only_without_tha
     let refused = first.group.wait_ready(TIMEOUT).unwrap_err();
     assert_eq!(refused.code, Code::InitialMembersConflict, "{refused}");
 
-    // The refusal has cost nothing.
+    // The refusal has lost no data.
     first.group.stop().unwrap();
     let first = start(first.node, waiting(), Behaviour::default());
     eventually("its state", || (first.probe.texts() == ["kept"]).then_some(()));

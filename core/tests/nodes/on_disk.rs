@@ -1,5 +1,5 @@
-//! Tests of on-disk machines, which keep their own state: where they continue after a restart, how their log
-//! is compacted, and how their state is sent to a peer.
+//! Tests of on-disk state machines, which keep their own state: where they resume after a restart,
+//! how their log is compacted, and how their state is sent to a peer.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -64,14 +64,14 @@ fn cluster(folder: &Folder, count: u64) -> Vec<OnDisk> {
     members.into_iter().map(OnDisk::ready).collect()
 }
 
-/// A group of one that takes further members.
+/// A group of one that accepts more members.
 fn to_grow(folder: &Folder) -> OnDisk {
     let node = Node::open(node_options(folder, 1)).unwrap();
     let options = form_alone(&node, keeping_nothing(group_options(&[])));
     OnDisk::start(folder, node, options).ready()
 }
 
-/// Cuts a machine's file to what was synced, as a power failure may do.
+/// Truncates a state machine's file to the synced length, as a power failure may do.
 fn lose_what_was_not_synced(member: &OnDisk) {
     let bytes = member.seen.lock().unwrap().synced_bytes;
     std::fs::OpenOptions::new().write(true).open(&member.path).unwrap().set_len(bytes).unwrap();
@@ -105,7 +105,8 @@ fn what_a_power_cut_took_from_the_machine_is_applied_again_from_the_log() {
     let folder = Folder::new();
     let member = cluster(&folder, 1).pop().unwrap();
     propose_many(&member.group, "synced", 5);
-    // For an on-disk machine a snapshot is a sync and a small manifest. After it the log may be compacted.
+    // For an on-disk state machine a snapshot is a sync and a small manifest. After it the log
+    // may be compacted.
     let snapshot = take_snapshot(&member.group).unwrap();
     eventually("compaction", || (status(&member.group).first_index == snapshot + 1).then_some(()));
     propose_many(&member.group, "not synced", 5);
@@ -151,7 +152,7 @@ fn a_group_whose_last_entries_were_the_librarys_own_starts_again_when_they_are_c
     let folder = Folder::new();
     let member = cluster(&folder, 1).pop().unwrap();
     propose(&member.group, "the last one that the machine sees").unwrap();
-    // A membership change is two entries, which are never passed to the machine.
+    // A membership change is two entries, which are never passed to the state machine.
     let address = folder.address(1);
     change(&member.group, vec![Change::set_address(1, address)]).unwrap();
     read(&member.group).unwrap();
@@ -186,7 +187,7 @@ fn a_machine_in_memory_never_starts_from_a_snapshot_that_holds_no_state() {
     assert!(failure.message.contains("state ends before the log begins"), "{failure}");
     assert_eq!((again.probe.texts().len(), again.probe.restores()), (0, 0));
     again.node.close().unwrap();
-    // With an on-disk machine, as before, nothing is missing.
+    // With an on-disk state machine, as before, nothing is missing.
     let back = OnDisk::reopen(&folder, 1).ready();
     assert_eq!(back.texts().len(), 4);
 }
@@ -206,8 +207,8 @@ fn a_joiner_is_streamed_the_state_of_now_and_starts_from_it_the_next_time() {
     assert_eq!(joiner.restores(), 1);
     assert!(members[0].seen.lock().unwrap().streams >= 1);
     joiner.node.close().unwrap();
-    // The last entries before its state added it to the group. They are never passed to the machine, so its
-    // index is lower.
+    // The last entries before its state added it to the group. They are never passed to the state
+    // machine, so its index is lower.
     let joiner = OnDisk::reopen(&folder, 2).ready();
     assert_eq!((joiner.restores(), joiner.applied()), (0, vec![]));
     assert_eq!(joiner.texts(), members[0].texts());
@@ -244,7 +245,7 @@ fn a_machine_beyond_the_log_is_refused() {
     let member = cluster(&folder, 1).pop().unwrap();
     propose(&member.group, "entry").unwrap();
     member.node.close().unwrap();
-    // The data directory is lost, but the machine's file is still there.
+    // The data directory is lost, but the state machine's file is still there.
     std::fs::remove_dir_all(folder.node(1)).unwrap();
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let options = group_options(&members_of(std::slice::from_ref(&node)));
@@ -265,7 +266,7 @@ fn a_machine_whose_file_is_an_older_copy_fetches_the_state_although_nobody_write
     fetches_the_state_after(|path, older| std::fs::write(path, older).unwrap());
 }
 
-/// `lose` gets the file of a member's state, and what was in it earlier.
+/// `lose` receives the path of a member's state file, and its earlier contents.
 fn fetches_the_state_after(lose: impl FnOnce(&Path, &[u8])) {
     let folder = Folder::new();
     folder.expect_elections();
@@ -310,7 +311,7 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
     let joiner = OnDisk::reopen(&folder, 2);
     change(&leader.group, vec![Change::add_learner(2, folder.address(2))]).unwrap();
     let joiner = joiner.ready();
-    // The leader keeps the log until the joiner has caught up with it.
+    // The leader retains the log until the new member has caught up.
     eventually("the leader forgets the log", || {
         let index = propose(&leader.group, "seen by both").unwrap().index;
         take_snapshot(&leader.group).unwrap();
@@ -320,7 +321,7 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
     propose(&leader.group, "missed").unwrap();
     take_snapshot(&leader.group).unwrap();
 
-    // A connection that carries more than 4 MiB is cut, and the state has 20.
+    // A connection that carries more than 4 MiB is cut, and the state is 20 MiB.
     let proxy = Proxy::start(&folder.address(102), &folder.address(2), usize::MAX, 4 << 20);
     let options =
         NodeOptions { advertised_address: proxy.address.clone(), ..node_options(&folder, 2) };

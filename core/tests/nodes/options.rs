@@ -1,4 +1,5 @@
-//! Tests that any number in any option either works, or is refused with an error that names the option.
+//! Tests that any number in any option either works, or is refused with an error that
+//! names the option.
 
 use std::time::Duration;
 
@@ -55,7 +56,8 @@ fn check_refusal(name: &str, number: u64, error: &Error) {
     assert!(is_named, "{name} = {number}: {error}");
 }
 
-/// Starts a group with one member twice. The second time its machine may be restored from a snapshot.
+/// Starts a group with one member twice. The second time its state machine may be restored
+/// from a snapshot.
 fn use_group(node: &Node, options: &GroupOptions) -> Result<(), Error> {
     for _ in 0..2 {
         let (machine, _) = recorder(Behaviour::default());

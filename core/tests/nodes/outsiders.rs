@@ -1,4 +1,4 @@
-//! Tests of nodes that have a certificate of the cluster, but are no members of a group.
+//! Tests of nodes that have a valid cluster certificate but are not members of a group.
 
 use libraft::ids::{Uuid, FEATURE_LEVEL};
 use libraft::message::PeerIdentity;

@@ -1,5 +1,5 @@
-//! Tests of machines that answer requests later, from another thread. With this an event loop or an
-//! interpreter with a global lock needs no library thread for each callback.
+//! Tests of state machines that answer requests later, from another thread. This way an event loop,
+//! or an interpreter with a global lock, does not need a library thread for each callback.
 
 use std::io::{Read, Write};
 use std::sync::{mpsc, Arc, Mutex};
@@ -83,8 +83,8 @@ struct Program {
 }
 
 impl Program {
-    /// Answers all requests in order, until the machine is dropped. `state` and `applied_index` are what an
-    /// on-disk machine has kept.
+    /// Answers all requests in order, until the state machine is dropped. `state` and
+    /// `applied_index` are what an on-disk state machine has kept.
     fn start(requests: mpsc::Receiver<Request>, state: Vec<Bytes>, applied_index: u64) -> Program {
         let names = Arc::new(Mutex::new(Vec::new()));
         let of_thread = names.clone();
@@ -103,7 +103,7 @@ impl Program {
         self.names.lock().unwrap().contains(&name)
     }
 
-    /// Returns the final state. The machine must have been dropped, or this waits for ever.
+    /// Returns the final state. The state machine must have been dropped, or this blocks forever.
     fn end(self) -> Vec<Bytes> {
         self.thread.join().unwrap()
     }
@@ -309,16 +309,18 @@ fn a_request_that_is_dropped_fails_its_group_and_no_other() {
     assert_eq!(program.end().len(), 1);
 }
 
-/// A quick machine, so `apply` runs on the event loop. It blocks the loop there until the test releases it.
+/// A quick state machine, so `apply` runs on the event loop. It blocks the loop there until the
+/// test releases it.
 struct Gate {
     entered: mpsc::Sender<()>,
     go: mpsc::Receiver<()>,
 }
 
-/// A reply for another thread to send, and its results.
+/// A reply to be sent by another thread, and its results.
 type HandedOver = (Reply<Vec<Bytes>>, Vec<Bytes>);
 
-/// A quick machine that leaves its first request to another thread, and answers the others at once.
+/// A quick state machine that leaves its first request to another thread, and answers
+/// the others at once.
 struct Hasty {
     applied: u64,
     first: Option<mpsc::Sender<HandedOver>>,
@@ -378,8 +380,8 @@ fn an_answer_from_another_thread_is_not_overtaken_by_that_of_the_next_request() 
         group.wait_ready(TIMEOUT).unwrap();
         group
     };
-    // One blocking group has a lower id than the tested one, and one a higher id. So the loop blocks before
-    // it reaches the tested group, in whichever order it handles them.
+    // One blocking group has a lower id than the tested one, and one a higher id. So the loop
+    // blocks before it reaches the tested group, in whichever order it handles them.
     let (entered, entering) = mpsc::channel();
     let mut gates = Vec::new();
     let mut gate = |group_id| {
@@ -395,7 +397,8 @@ fn an_answer_from_another_thread_is_not_overtaken_by_that_of_the_next_request() 
     hasty.propose(b"first", done).unwrap();
     let (reply, results) = handed_over.recv_timeout(TIMEOUT).unwrap();
 
-    // While the loop is blocked, make all the proposals that it will then commit and apply in one turn.
+    // While the loop is blocked, make all the proposals that it will then commit and
+    // apply in one turn.
     gates[0].0.propose(b"x", completer().0).unwrap();
     entering.recv_timeout(TIMEOUT).unwrap();
     for (gate, _) in &gates {

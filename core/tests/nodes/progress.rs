@@ -1,5 +1,5 @@
-//! Tests of progress reports: what the leader says about each member, and the events during a snapshot
-//! transfer.
+//! Tests of progress reports: what the leader reports about each member, and the events during a
+//! snapshot transfer.
 
 use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
@@ -101,7 +101,7 @@ fn a_transfer_that_stands_still_is_reported_with_what_it_has_moved_and_then_goes
 #[test]
 fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
     let folder = Folder::new();
-    // Such a machine is saved on a background thread.
+    // Such a state machine is saved on a background thread.
     let concurrent = || Behaviour { kind: MachineKind::Concurrent, ..Behaviour::default() };
     let patient = |options| GroupOptions {
         snapshot_transfer_timeout_ms: 3_600_000,
@@ -110,7 +110,7 @@ fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
     let sender = cluster_to_grow(&folder, concurrent(), patient).remove(0);
     propose(&sender.group, &large(1)).unwrap();
     take_snapshot(&sender.group).unwrap();
-    // Each holds one of the four threads that send, until the test ends.
+    // Each occupies one of the four sender threads until the test ends.
     let slow = [2, 3, 4, 5].map(|node_id| {
         let proxy =
             Proxy::holding(&folder.address(100 + node_id), &folder.address(node_id), 900 << 10);

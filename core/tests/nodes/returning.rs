@@ -1,4 +1,4 @@
-//! Tests of nodes that lost their data directory, and of learners that stand by.
+//! Tests of nodes that lost their data directory, and of standby learners.
 
 use crate::backups::{back_up, open_archive};
 use crate::support::membership::{
@@ -12,7 +12,7 @@ use crate::support::{
 use libraft::stopped::StoppedNode;
 use libraft::{Change, Code, GroupOptions, MemberRole, Node};
 
-/// Closes a node, deletes its directory, and starts it again as it was started the first time.
+/// Closes a node, deletes its directory, and restarts it with its original options.
 fn empty(folder: &Folder, members: &mut [Member], at: usize) {
     empty_with(folder, members, at, |options| options);
 }
@@ -134,7 +134,7 @@ fn an_emptied_node_returns_although_restore_from_is_left_in_its_options() {
     for restore_from in [archive.clone(), vanished] {
         let leading = leader(&members);
         propose_many(&members[leading].group, "before", 20);
-        // The backup is a copy of the very snapshot that the leader is going to send.
+        // The backup is a copy of the same snapshot that the leader is going to send.
         back_up(&members[leading].group, &archive).unwrap();
         let at = (leading + 1) % 3;
         let restore_from = Some(restore_from);
@@ -160,7 +160,7 @@ fn a_node_that_forms_its_group_a_second_time_stops_and_returns_once_it_has_forgo
         assert!(failure.message.contains("formed the group a second time"), "{failure}");
         assert!(!members[0].node.health().unwrap().healthy);
 
-        // As the error says.
+        // Follow the advice in the error.
         members[0].node.close().unwrap();
         let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
         stopped.forget_group(1, true).unwrap();
@@ -210,7 +210,7 @@ fn a_node_that_has_returned_to_one_of_two_groups_counts_as_connected_in_that_gro
         eventually("the transfer", || transfer(&group[leader(group)].group, node_id).ok());
     }
     empty(&folder, &mut members, 2);
-    // A leader looks for emptied nodes once per election timeout.
+    // A leader checks for emptied nodes once per election timeout.
     let timing = node_options(&folder, 2);
     eventually("that the leader of group 2 has missed node 3 for a while", || {
         let missed = others[1].group.members().unwrap().remove(2);

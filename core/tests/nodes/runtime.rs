@@ -132,7 +132,8 @@ fn what_exceeds_the_pending_limit_is_answered_busy_and_accepted_again_later() {
     let (machine, _probe) = recorder(Behaviour::default());
     let options = GroupOptions { pending_count_max: 1, ..group_options(&single_member(&node)) };
     let group = node.start_group(options, machine).unwrap();
-    // Most of these calls are made before the machine has answered the one before, so they exceed the limit.
+    // Most of these calls are made before the state machine has answered the one before, so they
+    // exceed the limit.
     let mut busy = 0;
     for _ in 0..1000 {
         match propose_later(&group) {
@@ -160,7 +161,7 @@ fn propose_later(group: &libraft::Group) -> Result<Later, libraft::Error> {
 
 #[test]
 fn an_apply_that_blocks_for_twenty_election_timeouts_costs_no_election() {
-    // A busy machine may cause an election now and then, but not every time.
+    // A busy host may cause an occasional election, but not every time.
     assert!(
         (0..10).any(|_| an_apply_blocks_without_an_election()),
         "it costs an election each time"
@@ -202,7 +203,7 @@ fn an_apply_blocks_without_an_election() -> bool {
     }
     let no_election = same_term();
     release.store(true, Ordering::SeqCst);
-    // After an election the proposal may be lost, so only without one it must succeed.
+    // An election may lose the proposal, so it must succeed only if there was none.
     let completed = waiting.recv_timeout(TIMEOUT).expect("it completes");
     assert!(!no_election || completed.is_ok(), "{completed:?}");
     no_election
@@ -287,7 +288,7 @@ fn blocking_calls_on_the_librarys_own_threads_are_refused() {
     members[0].group.propose(b"x", completer).unwrap();
     let codes = receiver.recv_timeout(TIMEOUT).unwrap();
     assert_eq!(codes, (Code::WouldDeadlock, Code::WouldDeadlock));
-    // The refused call has started the close all the same. This one waits for its end.
+    // The refused call has still started the close. This call waits for it to finish.
     members[0].node.close().unwrap();
 }
 

@@ -1,6 +1,6 @@
-//! Tests of snapshots of in-memory machines through the public API: when they are taken, which part of the
-//! log is deleted after them, how a node starts from one, how one is sent to a peer, and what happens when
-//! saving, sending or restoring fails.
+//! Tests of snapshots of in-memory state machines through the public API: when they are taken,
+//! which part of the log is deleted after them, how a node starts from one, how one is sent to a
+//! peer, and what happens when saving, sending or restoring fails.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{mpsc, Arc, Condvar, Mutex};
@@ -124,8 +124,8 @@ fn a_restarted_node_starts_from_its_snapshot_and_applies_only_the_tail() {
     }
 }
 
-/// Closes node `away` of three, and lets the others compact the entries that it missed. Returns the two
-/// others.
+/// Closes node `away` of three, and lets the others compact the entries that it missed.
+/// Returns the other two.
 fn leave_behind(folder: &Folder, away: u64, kind: MachineKind) -> Vec<Member> {
     let mut members = cluster_with(folder, 3, |_| of_kind(kind), keeping_nothing);
     propose(&members[0].group, "seen by all").unwrap();
@@ -278,7 +278,8 @@ fn a_transfer_that_is_cut_in_the_middle_is_made_again() {
         propose(&members[0].group, &text).unwrap();
     }
     take_snapshot(&members[0].group).unwrap();
-    // The connection to the joiner goes through a proxy, which cuts it twice after two of the four megabytes.
+    // The connection to the new member goes through a proxy, which cuts it twice after two of
+    // the four megabytes.
     let proxy = Proxy::start(&folder.address(102), &folder.address(2), 2, 2 << 20);
     let options = libraft::NodeOptions {
         advertised_address: proxy.address.clone(),
@@ -363,7 +364,8 @@ fn snapshots_under_load_never_disturb_what_is_replicated() {
     for member in &again {
         member.group.wait_ready(TIMEOUT).unwrap();
         assert_eq!(member.probe.texts(), members[leading].probe.texts());
-        // The log began behind index 200 before, so the snapshot has at least the entries up to there.
+        // The log already began after index 200, so the snapshot covers at least the
+        // entries up to there.
         assert!(member.probe.applied().len() < 110, "it started from its snapshot");
     }
 }
@@ -399,7 +401,7 @@ fn a_quick_machine_answers_in_order_when_snapshots_take_it_to_another_thread_and
     }
 }
 
-/// Whether a prepared snapshot is released while the machine applies an entry.
+/// Whether a prepared snapshot is released while the state machine applies an entry.
 #[derive(Default)]
 struct Overlap {
     is_applying: Mutex<bool>,
@@ -412,7 +414,7 @@ struct Overlapping(Arc<Overlap>);
 struct View(Arc<Overlap>);
 
 impl SnapshotSaver for View {
-    /// Ends while an entry is applied.
+    /// Finishes while an entry is being applied.
     fn save(&mut self, _: Box<dyn SnapshotWriter>, reply: Reply<()>) {
         let is_applying = self.0.is_applying.lock().unwrap();
         drop(self.0.changed.wait_while(is_applying, |is_applying| !*is_applying).unwrap());
@@ -442,7 +444,7 @@ impl RequestHandler for Overlapping {
             Request::Open(reply) => reply.send(Ok(Opened::default())),
             Request::PrepareSnapshot(reply) => reply.send(Ok(Box::new(View(self.0.clone())))),
             Request::Apply(Apply { entries, reply }) => {
-                // Gives the snapshot thread the time to save and release.
+                // Gives the snapshot thread time to save and release.
                 let mut is_applying = self.0.is_applying.lock().unwrap();
                 *is_applying = true;
                 self.0.changed.notify_all();

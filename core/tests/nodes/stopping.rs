@@ -9,7 +9,8 @@ use crate::support::{
 };
 use libraft::{Code, GroupOptions, Node};
 
-/// A machine that blocks in `apply`. The receiver reports when it is there, and the sender releases it.
+/// A state machine that blocks in `apply`. The receiver signals that it has entered, and the
+/// sender releases it.
 fn held_up() -> (Behaviour, mpsc::Receiver<()>, mpsc::Sender<()>) {
     let (entered, has_entered) = mpsc::channel();
     let (release, released) = mpsc::channel::<()>();
@@ -36,7 +37,8 @@ fn every_stop_of_a_group_ends_when_its_machine_is_gone_and_not_before() {
         let sender = sender.clone();
         group.stop_async(Box::new(move |result| sender.send(result).unwrap()));
     }
-    // The event loop handles calls in order, so it has seen all three stops once this later call completes.
+    // The event loop handles calls in order, so it has seen all three stops once this
+    // later call completes.
     let (machine, _other) = recorder(Behaviour::default());
     let options = GroupOptions { group_id: 2, ..group_options(&members) };
     node.start_group(options, machine).unwrap().wait_ready(TIMEOUT).unwrap();
@@ -142,7 +144,7 @@ fn the_last_handle_may_go_inside_a_callback_and_the_directory_is_free_afterwards
     let completer = libraft::Completer::new(move |_| drop(inside));
     group.propose(b"x", completer).unwrap();
     drop((node, group));
-    // The callback held the last handles: the node closes after it and drops the machine.
+    // The callback held the last handles: the node closes after it and drops the state machine.
     crate::support::eventually("the machine to go", || probe.is_dropped().then_some(()));
     let node = crate::support::eventually("the directory to be free", || {
         Node::open(node_options(&folder, 1)).ok()
@@ -184,7 +186,8 @@ fn a_group_that_could_not_start_holds_up_nobody_who_found_it() {
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let members = members_of(std::slice::from_ref(&node));
     node.close().unwrap();
-    // One thread starts groups on the closed node, and another one stops those that it finds in the meantime.
+    // One thread starts groups on the closed node, and another one stops those that it finds
+    // in the meantime.
     let (sender, found) = mpsc::channel();
     let stopping = std::thread::spawn({
         let node = node.clone();

@@ -1,4 +1,4 @@
-//! Tests of nodes that keep their snapshots in a storage of the program.
+//! Tests of nodes that keep their snapshots in an application storage.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -13,7 +13,7 @@ use crate::support::{
     recorder, same_texts, status, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
 };
 
-/// A storage that answers only while the test lets it.
+/// A storage that responds only while the test allows it.
 struct Gate {
     storage: DirectoryStorage,
     is_shut: Mutex<bool>,
@@ -69,7 +69,7 @@ impl Storage for Gate {
     }
 }
 
-/// Where the nodes of a test keep their snapshots together.
+/// The snapshot location that the nodes of a test share.
 fn bucket(folder: &Folder) -> PathBuf {
     folder.node(0)
 }
@@ -164,7 +164,8 @@ fn while_the_storage_hangs_a_node_opens_and_votes_and_only_machines_that_need_it
     members.remove(0).node.close().unwrap_or_else(|error| panic!("{error}"));
     eventually("a leader of two", || propose(&members[0].group, "meanwhile").ok());
     assert_eq!(again.probe.restores(), 0);
-    // A group without a snapshot needs no storage, nor does a machine that keeps its own state.
+    // A group without a snapshot needs no storage, nor does a state machine that
+    // keeps its own state.
     for (group_id, kind) in [(2, MachineKind::InMemory), (3, MachineKind::OnDisk)] {
         let (machine, _probe) = recorder(Behaviour { kind, ..Behaviour::default() });
         let alone = members_of(std::slice::from_ref(&again.node));
@@ -209,7 +210,7 @@ fn a_node_is_not_healthy_while_its_storage_hangs() {
     let storage = Gate::new(&folder);
     let node = open(&folder, 1, &storage);
     let alone = members_of(std::slice::from_ref(&node));
-    // It goes on applying while it is saved, so nothing else shows the trouble.
+    // It keeps applying while it is saved, so nothing else reveals the problem.
     let member = start(node, &alone, MachineKind::Concurrent);
     propose(&member.group, "kept").unwrap();
     let health = || member.node.health().unwrap();
@@ -234,7 +235,7 @@ fn a_node_closes_although_its_storage_hangs() {
     propose(&member.group, "kept").unwrap();
     take_snapshot(&member.group).unwrap();
     storage.set_shut(true);
-    // `save_snapshot` hangs in the storage, and with it the machine.
+    // `save_snapshot` hangs in the storage, which blocks the state machine.
     let (completer, _result) = crate::support::completer();
     propose(&member.group, "in the log").unwrap();
     member.group.take_snapshot(completer).unwrap();

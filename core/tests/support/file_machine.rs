@@ -1,7 +1,8 @@
-//! A state machine that keeps its state in a file: the simplest correct on-disk machine.
+//! A state machine that keeps its state in a file: the simplest correct on-disk state machine.
 //!
-//! The file is a sequence of records (index, length, bytes), so an entry is never stored without its index. A
-//! crash may lose records that were not synced. An incomplete record at the end is dropped at the next start.
+//! The file is a sequence of records (index, length, bytes), so an entry is never stored without
+//! its index. A crash may lose records that were not synced. An incomplete record at the end is
+//! dropped at the next start.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, Write};
@@ -22,10 +23,10 @@ pub struct FileMachine {
     seen: Arc<Mutex<Seen>>,
 }
 
-/// What a test can observe of a machine.
+/// What a test can observe of a state machine.
 #[derive(Default)]
 pub struct Seen {
-    /// The indexes of the entries that were passed to `apply` since the machine was opened.
+    /// The indexes of the entries that were passed to `apply` since the state machine was opened.
     pub applied: Vec<u64>,
     pub opened_at: u64,
     pub restores: usize,
@@ -134,7 +135,7 @@ impl StateMachine for FileMachine {
     }
 }
 
-/// The file up to its length at one moment. That part never changes, because the file only grows at its end.
+/// A prefix of the file, fixed at one moment. It never changes, because the file is append-only.
 struct View(std::io::Take<File>);
 
 impl PreparedSnapshot for View {
@@ -166,7 +167,7 @@ fn parse(bytes: &[u8]) -> (Vec<(u64, String)>, usize) {
     (records, bytes.len() - rest.len())
 }
 
-/// Returns the index and text of each entry in a machine's file.
+/// Returns the index and text of each entry in a state machine's file.
 pub fn records(path: &Path) -> Vec<(u64, String)> {
     parse(&std::fs::read(path).expect("the machine's file can be read")).0
 }

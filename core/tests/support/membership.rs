@@ -19,14 +19,14 @@ pub fn add_learner(folder: &Folder, node_id: u64) -> Change {
     Change::add_learner(node_id, folder.address(node_id))
 }
 
-/// The node id and role of every member, as this member knows them.
+/// The node id and role of every member, as seen by this member.
 pub fn roles(group: &Group) -> Vec<(u64, MemberRole)> {
     let members = group.members().unwrap();
     members.into_iter().map(|member| (member.node_id, member.role)).collect()
 }
 
-/// Repeats a change at the current leader until it succeeds. It may fail because the leader changes or a
-/// learner lags behind.
+/// Retries a change at the current leader until it succeeds. It may fail because the leader changes
+/// or a learner lags behind.
 pub fn change_at_leader(members: &[Member], changes: &[Change]) {
     eventually("the change", || {
         let leading = leader(members);

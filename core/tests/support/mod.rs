@@ -23,11 +23,11 @@ use libraft::{
     InitialMember, Node, NodeOptions, Role, StateMachine,
 };
 
-/// A timeout far longer than any operation needs, since the machine may be busy.
+/// A timeout far longer than any operation needs, since the host may be busy.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// An election timeout of 20 s, so that a busy machine or a slow sync does not move the leadership. A new group does not
-/// wait for it, and neither does one whose leader closes.
+/// An election timeout of 20 s, so that a busy host or a slow sync does not cause a leader change.
+/// A new group does not wait for it, and neither does one whose leader closes.
 const LONG_ELECTION_TICKS: u64 = 2000;
 /// For tests that wait for an election timeout. They must expect a new leader at any time.
 const SHORT_ELECTION_TICKS: u64 = 50;
@@ -57,7 +57,7 @@ impl Folder {
         }
     }
 
-    /// For nodes whose connections are protected.
+    /// For nodes with encrypted connections.
     pub fn with_key() -> Folder {
         let cluster_key = libraft::generate_cluster_key().expect("the system has random numbers");
         let mut folder = Folder::new();
@@ -74,8 +74,8 @@ impl Folder {
         self.path.join(format!("node-{node_id}"))
     }
 
-    /// The address of a node, which stays the same after a restart. All of 127.0.0.0/8 is this machine, so
-    /// each test process can have an address that no other one uses.
+    /// The address of a node, which stays the same after a restart. All of 127.0.0.0/8 is local to
+    /// this host, so each test process can have a unique address.
     pub fn address(&self, node_id: u64) -> String {
         let process = u64::from(std::process::id());
         let (high, low) = (1 + (process >> 8) % 250, process & 255);
@@ -103,23 +103,24 @@ pub fn node_options(folder: &Folder, node_id: u64) -> NodeOptions {
     }
 }
 
-/// Called by a test's machine at a certain point. An error makes the callback fail.
+/// Called by a test's state machine at a certain point. An error makes the callback fail.
 pub type Hook = Box<dyn FnMut() -> MachineResult<()> + Send>;
 
-/// What a test's machine does besides recording entries.
+/// What a test's state machine does besides recording entries.
 #[derive(Default)]
 pub struct Behaviour {
     pub kind: MachineKind,
     pub quick: bool,
     /// Called before each apply.
     pub before_apply: Option<Hook>,
-    /// Called before the state is written to a snapshot; at the same time as `apply` if the machine is
-    /// concurrent.
+    /// Called before the state is written to a snapshot; concurrently with `apply` if the state
+    /// machine is concurrent.
     pub before_save: Option<Arc<Mutex<Hook>>>,
     pub before_restore: Option<Hook>,
 }
 
-/// A machine that keeps all applied entries in memory. The result of an entry is the entry itself.
+/// A state machine that keeps all applied entries in memory. The result of an entry is
+/// the entry itself.
 pub struct Recorder {
     state: Arc<Mutex<State>>,
     behaviour: Behaviour,
@@ -128,14 +129,14 @@ pub struct Recorder {
 
 #[derive(Default)]
 pub struct State {
-    /// All entries that the machine's state consists of.
+    /// All entries that the state machine's state consists of.
     pub entries: Vec<Bytes>,
     /// The indexes of the entries that were applied since the last restore.
     pub applied: Vec<u64>,
     pub restores: usize,
 }
 
-/// What a test can observe of a machine.
+/// What a test can observe of a state machine.
 pub struct Probe {
     state: Arc<Mutex<State>>,
     dropped: mpsc::Receiver<()>,
@@ -159,12 +160,12 @@ impl Probe {
         self.state.lock().expect("no machine panics while it holds its state")
     }
 
-    /// Takes the last entry out of the machine's state, as broken memory or a mistake in `apply` could.
+    /// Removes the last entry from the state, as memory corruption or a bug in `apply` could.
     pub fn lose_last(&self) {
         self.state().entries.pop();
     }
 
-    /// Whether the machine was dropped.
+    /// Whether the state machine was dropped.
     pub fn is_dropped(&self) -> bool {
         matches!(self.dropped.try_recv(), Err(mpsc::TryRecvError::Disconnected))
     }
@@ -243,7 +244,7 @@ impl Recorder {
     }
 }
 
-/// The state of a recorder as it was at one moment.
+/// A point-in-time copy of a recorder's state.
 struct View {
     entries: Vec<Bytes>,
     before_save: Option<Arc<Mutex<Hook>>>,
@@ -293,7 +294,7 @@ pub fn propose_many(group: &Group, name: &str, count: usize) {
     }
 }
 
-/// An entry of a MiB, whose bytes have no pattern.
+/// A 1 MiB entry of pseudorandom bytes.
 pub fn large(seed: u64) -> String {
     let mut state = seed;
     let mut next = || {
@@ -329,7 +330,7 @@ pub fn status(group: &Group) -> GroupStatus {
     group.status().expect("the process did not fork")
 }
 
-/// Repeats an attempt until it succeeds, as a program would.
+/// Retries an attempt until it succeeds, as an application would.
 pub fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT;
     loop {
@@ -401,7 +402,8 @@ pub fn cluster_with(
     members
 }
 
-/// Forms a group on one node, and stops it. Returns the options without initial members, with which it may grow.
+/// Forms a group on one node, and stops it. Returns the options without initial members, with
+/// which it may grow.
 pub fn form_alone(node: &Node, options: GroupOptions) -> GroupOptions {
     let initial_members = members_of(std::slice::from_ref(node));
     let alone = GroupOptions { initial_members, ..options.clone() };
@@ -411,7 +413,7 @@ pub fn form_alone(node: &Node, options: GroupOptions) -> GroupOptions {
     GroupOptions { initial_members: Vec::new(), ..options }
 }
 
-/// Like [`cluster_with`] for one node, but its group takes further members.
+/// Like [`cluster_with`] for one node, but its group accepts more members.
 pub fn cluster_to_grow(
     folder: &Folder,
     behaviour: Behaviour,
@@ -441,8 +443,8 @@ pub fn start(node: Node, options: GroupOptions, behaviour: Behaviour) -> Member 
     Member { node, group, probe }
 }
 
-/// Changes the options so that the group takes snapshots only on request, and then keeps no older log
-/// entries.
+/// Changes the options so that the group takes snapshots only on request, and then keeps no
+/// older log entries.
 pub fn keeping_nothing(options: GroupOptions) -> GroupOptions {
     GroupOptions { snapshot_entries: 0, snapshot_log_bytes: 0, retained_entries: 0, ..options }
 }

@@ -1,4 +1,4 @@
-//! A proxy between two nodes that cuts connections, or holds them up.
+//! A proxy between two nodes that cuts or stalls connections.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -20,19 +20,20 @@ struct Shared {
     cuts: AtomicUsize,
     cuts_max: usize,
     cut_after_bytes: usize,
-    /// The connections stand still instead of being cut, until this is false.
+    /// While this is true, connections stall instead of being cut.
     holds: Mutex<bool>,
     released: Condvar,
 }
 
 impl Proxy {
-    /// Listens on `address` and forwards to `target`. Cuts the first `cuts_max` connections that have carried
-    /// `cut_after_bytes`.
+    /// Listens on `address` and forwards to `target`. Cuts the first `cuts_max` connections that
+    /// have carried `cut_after_bytes`.
     pub fn start(address: &str, target: &str, cuts_max: usize, cut_after_bytes: usize) -> Proxy {
         Proxy::with(address, target, cuts_max, cut_after_bytes, false)
     }
 
-    /// As `start`, but the first connection that has carried `hold_after_bytes` stands still until `release` is called.
+    /// Like `start`, but the first connection that has carried `hold_after_bytes` stalls until
+    /// `release` is called.
     pub fn holding(address: &str, target: &str, hold_after_bytes: usize) -> Proxy {
         Proxy::with(address, target, 1, hold_after_bytes, true)
     }
@@ -46,7 +47,8 @@ impl Proxy {
     ) -> Proxy {
         let listener = TcpListener::bind(address).expect("the address is free");
         if holds {
-            // The system may grow a buffer to tens of MiB. The sender would be done before it stands still.
+            // The system may grow a buffer to tens of MiB, and the sender would finish
+            // before it stalls.
             socket2::SockRef::from(&listener)
                 .set_recv_buffer_size(256 << 10)
                 .expect("the size is set");
@@ -65,7 +67,7 @@ impl Proxy {
         Proxy { address: address.to_string(), shared, thread: Some(thread) }
     }
 
-    /// What stands still goes on.
+    /// Resumes the stalled connections.
     pub fn release(&self) {
         *self.shared.holds.lock().expect("it is not poisoned") = false;
         self.shared.released.notify_all();
@@ -86,7 +88,7 @@ impl Drop for Proxy {
     fn drop(&mut self) {
         self.release();
         self.shared.ended.store(true, Ordering::SeqCst);
-        // This connection ends the thread's `accept`.
+        // This connection unblocks the thread's `accept`.
         let _ = TcpStream::connect(&self.address);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();

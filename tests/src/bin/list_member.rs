@@ -1,26 +1,27 @@
-//! A member whose state is the list of everything it has applied. It reads commands from its standard
-//! input:
+//! A member whose state is the list of everything it has applied. It reads commands from
+//! its standard input:
 //!
-//! `put <text> <n>`: proposes the text, a space and n bytes more; prints `done <text> <index> <term> <ms>`,
-//! `rejected <text> <code>` or `unknown <text> <code>`.
-//! `dump`: after a linearizable read prints `entry <text>` for all, then `end <count>`; or `failed
-//! <why>`.
-//! `status`: prints `status <role> <term> <leader> <first index> <last index> <applied index>
-//! <formation>`; the leader is 0 if it is unknown.
-//! `node`: prints `node <connected peers> <refused frames> <refused connections> <full> <failure>
-//! <memory>`; the failure is `-` or a code, the memory the most that was allocated at once since the
-//! last `node`, in KiB.
-//! `client on`, `client off`: starts or stops a client that proposes all the time; prints `client`. The client
-//! prints `proposed <text>` before each proposal.
-//! `keys <keys>`: sets the cluster keys; prints `keys`.
+//! - `put <text> <n>`: proposes the text, a space and n more bytes; prints
+//!   `done <text> <index> <term> <ms>`, `rejected <text> <code>` or `unknown <text> <code>`.
+//! - `dump`: after a linearizable read, prints `entry <text>` for each entry and then
+//!   `end <count>`; or `failed <why>`.
+//! - `status`: prints
+//!   `status <role> <term> <leader> <first index> <last index> <applied index> <formation>`. The
+//!   leader is 0 if it is unknown.
+//! - `node`: prints
+//!   `node <connected peers> <refused frames> <refused connections> <full> <failure> <memory>`. The
+//!   failure is `-` or a code, and the memory is the peak allocation since the last `node`, in KiB.
+//! - `client on`, `client off`: starts or stops a client that proposes continuously; prints
+//!   `client`. The client prints `proposed <text>` before each proposal.
+//! - `keys <keys>`: sets the cluster keys; prints `keys`.
 //!
-//! It reads these variables of its environment:
+//! It reads these environment variables:
 //!
-//! `LIST_MEMBER_SIGPIPE=default`: SIGPIPE kills it, as it does a C program.
-//! `LIST_MEMBER_KEY`: the cluster key.
-//! `LIST_MEMBER_JOINS`: it starts the group without initial members.
-//! `LIST_MEMBER_DEFECT`: its state machine fails at a poisoned entry.
-//! `LIST_MEMBER_LOG`: it writes the log of level info to standard error.
+//! - `LIST_MEMBER_SIGPIPE=default`: SIGPIPE kills it, as it does a C program.
+//! - `LIST_MEMBER_KEY`: the cluster key.
+//! - `LIST_MEMBER_JOINS`: it starts the group without initial members.
+//! - `LIST_MEMBER_DEFECT`: its state machine fails on a poisoned entry.
+//! - `LIST_MEMBER_LOG`: it logs at level info to standard error.
 
 use std::io::BufRead;
 use std::path::PathBuf;
@@ -74,7 +75,7 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
         initial_members.clear();
     }
     if is_set("LIST_MEMBER_LOG") {
-        // This panics on a full disk, as it does in many programs. The node must go on.
+        // This panics on a full disk, as it does in many programs. The node must keep running.
         let print = |record: &LogRecord| eprintln!("{:?} {}", record.level, record.message);
         set_log_listener(LogLevel::Info, Some(Arc::new(print)))?;
     }
@@ -138,7 +139,8 @@ fn serve(node: &Node, group: &Group, applied: &Applied) -> Result<(), Box<dyn st
     Ok(())
 }
 
-/// Proposes without waiting for answers, so that one slow proposal does not hide that the group works again.
+/// Proposes without waiting for answers, so that one slow proposal does not hide that the
+/// group works again.
 struct Client {
     running: mpsc::Sender<()>,
     thread: JoinHandle<()>,

@@ -1,4 +1,4 @@
-//! Runs clusters whose members are of two builds, as during an upgrade: this one and an older one.
+//! Runs clusters with members of two builds, as during an upgrade: this build and an older one.
 //!
 //!     mixed_builds OLDER NEWER FOLDER
 //!
@@ -17,7 +17,7 @@ const MORE_THAN_A_LOG: u64 = 1_000;
 
 struct Mixed {
     cluster: Cluster,
-    /// The program that each member runs from its next start on.
+    /// The program that each member runs at its next start.
     programs: Rc<RefCell<Vec<PathBuf>>>,
     older: PathBuf,
     newer: PathBuf,
@@ -95,7 +95,8 @@ impl Mixed {
         mixed
     }
 
-    /// Restarts a member with another program while the others work, and checks that nothing is lost.
+    /// Restarts a member with another program while the others work, and checks that
+    /// nothing is lost.
     fn change(&mut self, member: usize, program: &Path) {
         for other in (0..MEMBERS).filter(|other| *other != member) {
             self.cluster.put(other, 50);
@@ -106,8 +107,8 @@ impl Mixed {
         self.work();
     }
 
-    /// Lets the others go on until their logs have no more what a member lacks, and starts it again with
-    /// another program.
+    /// Advances the others until they have compacted entries that a member lacks, and restarts it
+    /// with another program.
     fn leave_behind(&mut self, member: usize, program: &Path) {
         let applied_index = self.cluster.status(member).applied_index;
         self.cluster.kill(member);
@@ -123,7 +124,7 @@ impl Mixed {
         self.work();
     }
 
-    /// All members take proposals, and hold the same afterwards.
+    /// All members accept proposals, and hold the same entries afterwards.
     fn work(&mut self) {
         self.cluster.leader();
         let before = self.cluster.history.done();

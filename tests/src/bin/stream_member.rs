@@ -1,11 +1,12 @@
-//! A member with an on-disk state machine that generates its state while it streams it. The state can have
-//! any size, and none of it is in memory. So it shows how much memory the library itself needs for a
-//! transfer.
+//! A member with an on-disk state machine that generates its state while it streams it. The state
+//! can have any size, and none of it is in memory. So it shows how much memory the library itself
+//! needs for a transfer.
 //!
-//! Arguments: node id, directory, size of the state in bytes, `first` to form the group, or else `joins` or `again`. Then, if
-//! wanted, the address to listen on, that to advertise, and how many bytes of snapshots it may send in a second.
-//! Prints its address. `add <node id>=<address>` adds a voter and prints `added <index>`; `memory` prints the most
-//! that was allocated at once, in KiB; `restored` waits for a restore and prints its length and checksum.
+//! Arguments: node id, directory, state size in bytes, and `first` to form the group, or else
+//! `joins` or `again`. Optionally also the listen address, the advertised address, and the snapshot
+//! rate limit in bytes per second. Prints its address. `add <node id>=<address>` adds a voter and
+//! prints `added <index>`; `memory` prints the peak allocation in KiB; `restored` waits for a
+//! restore and prints its length and checksum.
 
 use std::io::{BufRead, Read};
 use std::path::PathBuf;
@@ -77,7 +78,7 @@ impl Streamed {
         Ok(blocks * BLOCK as u64)
     }
 
-    /// Tests kill the process, but never the machine. So the file need not be synced.
+    /// Tests kill the process but never cut the power, so the file need not be synced.
     fn keep(&mut self, applied_index: u64) -> std::io::Result<()> {
         self.applied_index = applied_index;
         std::fs::write(&self.file, applied_index.to_le_bytes())
@@ -115,7 +116,7 @@ impl StateMachine for Streamed {
             Ok(bytes) => format!("restored {bytes}"),
             Err(error) => format!("failed {error}"),
         };
-        // If nobody receives this, the test has ended.
+        // If the receiver is gone, the test has ended.
         let _ = self.restored.send(line);
         reply.send(restored.map(|_| ()).map_err(MachineError::from));
     }

@@ -1,7 +1,8 @@
-//! Rounds of load in which random members are killed with `kill -9` or stopped with SIGSTOP. After each
-//! round, every acknowledged write must be on all members, once and in the same order.
+//! Rounds of load in which random members are killed with `kill -9` or stopped with SIGSTOP. After
+//! each round, every acknowledged write must be on all members, once and in the same order.
 //!
-//! `LIBRAFT_CRASH_ROUNDS` (20) sets the number of rounds, and `LIBRAFT_CRASH_SEED` chooses the faults.
+//! `LIBRAFT_CRASH_ROUNDS` (20) sets the number of rounds, and `LIBRAFT_CRASH_SEED`
+//! chooses the faults.
 
 use libraft_tests::cluster::{Cluster, Settings};
 use libraft_tests::fresh_directory;

@@ -1,9 +1,9 @@
-//! Proves that a write is durable before it is acknowledged: three members run under strace, and the test
-//! reads the traces.
+//! Proves that a write is durable before it is acknowledged: three members run under strace, and
+//! the test reads the traces.
 //!
-//! A write is durable once an `fdatasync` of the same journal file, which began after the write, has
-//! succeeded. No acknowledgement may begin before that, neither the one to the leader nor the one to the
-//! client.
+//! A write is durable once an `fdatasync` of the same journal file, which began after the write,
+//! has succeeded. No acknowledgement may begin before that, neither the one to the leader nor the
+//! one to the client.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use libraft_tests::{fresh_directory, order, trace};
 
 const MEMBERS: usize = 3;
 const ROUNDS: u64 = 60;
-/// Proposals at each member in a round: fewer than the possible number of acknowledgements.
+/// Proposals at each member per round: fewer than the possible number of acknowledgements.
 const PROPOSALS: u64 = 3;
 const PADDING_BYTES: u64 = 6_000;
 
@@ -45,8 +45,8 @@ fn nothing_is_acknowledged_to_a_peer_or_a_client_before_the_journal_is_synced() 
     let _ = std::fs::remove_dir_all(&directory);
 }
 
-/// Runs load on members under strace until they have ended by themselves. Returns the files with their
-/// traces.
+/// Runs load on members under strace until they exit by themselves. Returns the files
+/// with their traces.
 fn traced_load(directory: &std::path::Path) -> Vec<PathBuf> {
     for member in 0..MEMBERS {
         let made = std::fs::create_dir(directory.join(format!("node-{}", member + 1)));
@@ -74,8 +74,8 @@ fn traced_load(directory: &std::path::Path) -> Vec<PathBuf> {
     traces
 }
 
-/// Checks that the folder above a member's directory is synced before anything in the journal. Whoever
-/// created the directory (here this test) may not have made its name durable.
+/// Checks that the parent of a member's directory is synced before anything in the journal. The
+/// directory's creator (here this test) may not have made its name durable.
 fn check_name_of_directory(calls: &[Call], parent: &std::path::Path) {
     let parent = parent.to_str().expect("the path is UTF-8");
     let named = calls.iter().position(|call| call.name == "fsync" && call.target == parent);
@@ -111,7 +111,8 @@ fn check_append_acknowledgements(
     looked_at
 }
 
-/// Checks that an entry is durable on the member that tells a client that it is done, and on a majority.
+/// Checks that an entry is durable on the member that acknowledges it to a client,
+/// and on a majority.
 fn check_client_acknowledgements(
     member: usize,
     calls: &[Call],

@@ -1,4 +1,4 @@
-//! A disk that breaks takes its node out of service.
+//! A failing disk takes its node out of service.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ fn start(name: &str) -> (PathBuf, Disks, Cluster) {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), name);
     let disks = Disks::new(&directory);
     let launch = disks.launch(env!("CARGO_BIN_EXE_list_member"));
-    // Long ticks, so that even a busy machine causes no election.
+    // Long ticks, so that even a busy host causes no election.
     let settings = Settings { tick_ms: 100, ..Settings::default() };
     let mut cluster = Cluster::launch(launch, &directory, settings);
     cluster.leader();

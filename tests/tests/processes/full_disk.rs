@@ -1,9 +1,9 @@
-//! A disk that is full at the worst moments: when a member first starts, under proposals, while it saves or
-//! receives a snapshot, and when it closes. Nothing may be lost, and proposals are refused until there is
-//! space. Only the first start has to be repeated.
+//! A disk that is full at the worst moments: when a member first starts, under proposals, while it
+//! saves or receives a snapshot, and when it closes. Nothing may be lost, and proposals are refused
+//! until there is space. Only the first start has to be repeated.
 //!
-//! Each test runs twice: with calls that fail as on a full disk, and on a small file system that really is
-//! full.
+//! Each test runs twice: with calls that fail as on a full disk, and on a small file system
+//! that really is full.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -60,7 +60,7 @@ fn start(
 ) -> (PathBuf, Disks, Cluster) {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), name);
     let disks = kind(&directory, members);
-    // Long ticks, so that even a busy machine causes no election.
+    // Long ticks, so that even a busy host causes no election.
     let settings = Settings { members, tick_ms: 100, snapshot_entries, quick: true };
     let mut cluster = Cluster::launch(disks.launch(PROGRAM), &directory, settings);
     cluster.leader();
@@ -195,7 +195,7 @@ fn snapshots(cluster: &Cluster, member: usize) -> Vec<String> {
     let manifests = cluster.directory(member).join("snapshots/manifests");
     let entries = std::fs::read_dir(manifests).into_iter().flatten().flatten();
     let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
-    // While a manifest is written, its name has an ending.
+    // While a manifest is being written, its name has a suffix.
     let mut names: Vec<String> = names.filter(|name| !name.contains('.')).collect();
     names.sort();
     names
@@ -215,7 +215,7 @@ fn a_snapshot_that_finds_the_disk_full_is_taken_when_there_is_space_and_a_close_
         cluster.put(0, SNAPSHOT_ENTRIES);
         cluster.settle();
     }
-    // The space that was allocated before is enough for so few entries.
+    // The preallocated space is enough for these few entries.
     assert_eq!(cluster.history.done(), done + 6 * SNAPSHOT_ENTRIES as usize);
     assert_eq!(snapshots(&cluster, 0), before, "the disk was not full at all");
     assert_eq!(cluster.node_status(0).failure, "-", "a full disk is no failure");
@@ -245,7 +245,8 @@ fn a_follower_that_has_no_room_for_the_snapshot_it_needs_gets_it_when_it_has(kin
     let before = cluster.status(leader).applied_index;
     cluster.kill(late);
     cluster.history.lost(late);
-    // No number of entries is sure to be enough: after a slow snapshot, the next one is put off.
+    // No fixed number of entries is guaranteed to be enough: after a slow snapshot, the next
+    // one is postponed.
     let others: Vec<usize> = (0..3).filter(|member| *member != late).collect();
     cluster.until("the others forget the entries that it lacks", |cluster| {
         cluster.put(leader, SNAPSHOT_ENTRIES);

@@ -1,5 +1,5 @@
-//! Hostile connections to the members' ports, while load goes on. Each must be dropped and counted, the
-//! cluster must go on, and memory must stay bounded.
+//! Hostile connections to the members' ports, under load. Each must be dropped and counted, the
+//! cluster must keep serving, and memory must stay bounded.
 
 use libraft::chain::Chain;
 use libraft::ids::Uuid;
@@ -15,9 +15,9 @@ use raft::eraftpb::{Message, MessageType};
 const CLUSTER: &str = "tests";
 const GROUP: u64 = 7;
 const ROUNDS: u64 = 10;
-/// Silent connections at each member: more than it keeps.
+/// Idle connections to each member: more than its limit.
 const SILENT: usize = 200;
-/// How much a member may grow in total. The load itself is small.
+/// The limit on a member's total memory growth. The load itself is small.
 const GROWTH_KIB_MAX: u64 = 32 << 10;
 
 #[test]
@@ -111,7 +111,7 @@ fn half_frames(address: &str) -> Vec<Attacker> {
     (100..150).map(announce).collect()
 }
 
-/// Sends frames that no member would send. Each must end its connection and be counted.
+/// Sends frames that no member would send. Each must close its connection and be counted.
 fn count_bad_frames(cluster: &mut Cluster, member: usize, random: &mut Random) {
     let address = cluster.addresses()[member].clone();
     let hello = Hello::new(unknown_node(CLUSTER, 9), Intent::Messages, any_node()).encode();
@@ -202,8 +202,8 @@ fn formation(cluster: &mut Cluster, member: usize) -> Uuid {
     Uuid(std::array::from_fn(|at| byte(at).expect("a formation is hexadecimal")))
 }
 
-/// Sends valid frames with messages that would break a replica, in the name of a member or of the unknown
-/// node 9.
+/// Sends valid frames with messages that would break a replica, in the name of a member or of
+/// the unknown node 9.
 fn lie(cluster: &Cluster, member: usize, term: u64, formation: Uuid, from: u64) {
     let address = cluster.addresses()[member].clone();
     let own = unknown_node(CLUSTER, 9);
@@ -213,11 +213,11 @@ fn lie(cluster: &Cluster, member: usize, term: u64, formation: Uuid, from: u64) 
         None => own,
     };
     let mut attacker = Attacker::introduced(&address, &claimed);
-    // All lies are sent at once, because the real member reconnects soon.
+    // All forged messages are sent at once, because the real member reconnects soon.
     let lies = impossible(term).into_iter();
     let lies = lies.map(|lie| addressed(&target, formation, from, member as u64 + 1, lie));
     let mut bytes = frame::encode(FrameKind::Messages, &lies.collect::<Vec<_>>().concat());
-    // This invalid frame ends the connection. By then the member has read the lies.
+    // This invalid frame closes the connection. By then the member has read the forged messages.
     bytes.extend_from_slice(&[0; HEADER_BYTES]);
     attacker.send(&bytes);
     attacker.is_dropped("lies");

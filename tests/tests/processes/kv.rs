@@ -1,5 +1,5 @@
-//! Tests `examples/c/kv.c` alone: values of any bytes, clear errors, and a state that outlives the process.
-//! `make demo` tests it as one node of four.
+//! Tests `examples/c/kv.c` alone: values of any bytes, clear errors, and a state that outlives the
+//! process. `make demo` tests it as one node of four.
 
 #[path = "../../demo/client.rs"]
 #[allow(dead_code, reason = "the demo uses all of it")]
@@ -55,7 +55,7 @@ impl Kv {
         Client::connect(self.port.address).expect("kv listens")
     }
 
-    /// Asks it to end. It must close its node in order.
+    /// Asks it to exit. It must close its node gracefully.
     fn stop(self) {
         self.process.signal(libc::SIGTERM);
         let lines = self.process.reap();
@@ -125,7 +125,8 @@ fn requests_that_make_no_sense_are_refused_and_the_next_is_served() {
     let folder = built("kv-errors");
     let kv = Kv::start(&folder);
     let mut client = kv.client();
-    // Once an entry is applied there is a leader, and only a leader can answer questions about members.
+    // Once an entry is applied there is a leader, and only a leader can answer
+    // questions about members.
     client.put("key", b"value").expect("put");
     assert!(refused(client.order("brew coffee")).contains("there are get, put"));
     assert_refusal(client.order("get"), "INVALID_ARGUMENT rejected final");
@@ -134,7 +135,8 @@ fn requests_that_make_no_sense_are_refused_and_the_next_is_served() {
     assert_refusal(client.order("remove 1"), "MEMBERSHIP_INVALID rejected final");
     assert_eq!(client.status().expect("status").number("keys").expect("keys"), 1);
 
-    // After such a request nobody can know where the value ends, so the connection ends with the answer.
+    // After such a request the end of the value is unknown, so the connection is closed
+    // after the answer.
     let mut stream = TcpStream::connect(kv.port.address).expect("kv listens");
     stream.write_all(b"put 99999999999 key\n").expect("write");
     let mut answer = String::new();

@@ -1,4 +1,4 @@
-//! Tests with members that are processes: killed, stopped, traced, with faulty disks, and under attack.
+//! Tests with member processes that are killed, stopped, traced, given faulty disks, and attacked.
 
 mod crash;
 mod durability;

@@ -1,5 +1,5 @@
-//! How much of the host's memory a node takes: when it is idle, and with a log that does not fit into its
-//! journal.
+//! How much of the host's memory a node takes: when it is idle, and with a log that does not fit
+//! into its journal.
 
 use libraft::NodeOptions;
 use libraft_tests::cluster::{Cluster, Settings};
@@ -8,8 +8,8 @@ use libraft_tests::process::in_own_process;
 use libraft_tests::{fresh_directory, process_status};
 
 /// In an optimised program, all resident memory counts: it must be less than 30 MiB. The code of an
-/// unoptimised program is several times as large, so there only allocated memory counts, and 4 MiB are
-/// reserved for the code.
+/// unoptimised program is several times as large, so there only allocated memory counts, and 4 MiB
+/// are reserved for the code.
 const MEASURE: (&str, u64) =
     if cfg!(debug_assertions) { ("RssAnon", 26 << 10) } else { ("VmRSS", 30 << 10) };
 
@@ -34,8 +34,8 @@ fn a_node_with_one_idle_group_has_less_than_30_mib_resident() {
     }
 }
 
-/// With small segments and large entries, most of the log is moved into sled. If nothing limited sled, it
-/// would take memory as fast as it gets work, and the allocator gives little of it back.
+/// With small segments and large entries, most of the log is moved into sled. Without a limit, sled
+/// would allocate memory as fast as it gets work, and the allocator returns little of it.
 #[test]
 fn a_log_of_gigabytes_that_is_moved_into_sled_takes_less_than_200_mib() {
     in_own_process(

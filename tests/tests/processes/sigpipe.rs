@@ -1,5 +1,5 @@
-//! In a C program, SIGPIPE has its default action, which ends the process. Writing to a peer that is gone
-//! must not raise it.
+//! In a C program, SIGPIPE has its default action, which kills the process. Writing to a peer that
+//! is gone must not raise it.
 
 use std::process::Command;
 

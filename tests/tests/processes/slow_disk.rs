@@ -13,7 +13,7 @@ const SYNC_MS: u64 = 5 * 20 * TICK_MS;
 
 #[test]
 fn a_sync_of_seconds_on_a_follower_costs_no_election_and_the_others_go_on() {
-    // A busy machine may cause an election, but not every time.
+    // A busy host may cause an election, but not every time.
     assert!((0..5).any(|_| costs_no_election()), "it costs an election each time");
 }
 
@@ -54,7 +54,7 @@ fn a_node_whose_disk_hangs_for_ever_closes_all_the_same_and_says_so() {
     let last = cluster.close(leader).expect("the node closes, whatever its disk does");
     assert!(last.contains("the disk of this node has not answered for"), "{last}");
     assert!(last.contains("its directory stays in use until"), "{last}");
-    // The other members go on.
+    // The other members make progress.
     let others: Vec<usize> = (0..3).filter(|member| *member != leader).collect();
     cluster.settle_at(&others);
     drop(cluster);

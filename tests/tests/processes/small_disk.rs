@@ -1,5 +1,4 @@
-//! How little disk space is enough: a node with a small state takes little, and keeps serving on a disk of 64
-//! MiB.
+//! Minimum disk space: a node with a small state needs little, and keeps serving on a 64 MiB disk.
 
 use std::fs;
 use std::path::Path;
@@ -37,7 +36,7 @@ fn a_disk_of_64_mib_is_never_full_for_good() {
     in_own_namespace("small_disk::a_disk_of_64_mib_is_never_full_for_good", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "small-disk").join("member");
         let _disk = Tmpfs::mount(&directory, 64 * MIB);
-        // Six times as much as the disk has room for, and the same again after a restart.
+        // Six times the disk's capacity, and the same again after a restart.
         let once = 400 * MIB;
         assert_eq!(count(&directory, 400, 64, 16 << 10), once);
         assert_eq!(count(&directory, 400, 64, 16 << 10), 2 * once);

@@ -1,8 +1,8 @@
-//! A state that reaches a new member although both sides are killed again and again. Each transfer goes on where the one before
-//! stopped.
+//! A state reaches a new member although both sides are killed repeatedly. Each transfer resumes
+//! where the previous one stopped.
 //!
-//! `LIBRAFT_KILLED_MIB` (192) is the size of the state, `LIBRAFT_KILLS` (4) how often a member is killed, and
-//! `LIBRAFT_KILLED_BYTES_PER_SECOND` (0, no limit) what the leader may send.
+//! `LIBRAFT_KILLED_MIB` (192) is the size of the state, `LIBRAFT_KILLS` (4) how often a member is
+//! killed, and `LIBRAFT_KILLED_BYTES_PER_SECOND` (0, no limit) the leader's send rate.
 
 #[path = "../../../core/tests/support/proxy.rs"]
 #[allow(dead_code)]
@@ -16,8 +16,8 @@ use libraft_tests::random::Random;
 use proxy::Proxy;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// What one interruption may cost: a block, and what the system had buffered. Much more is sent again if either side forgets what
-/// has arrived.
+/// The allowed cost of one interruption: a block, plus what the system had buffered. Much more is
+/// resent if either side forgets what has arrived.
 const LOST_BYTES_MAX: u64 = 20 << 20;
 
 fn number(name: &str, default: u64) -> u64 {
@@ -44,7 +44,7 @@ impl Members<'_> {
             _ => (0, "joins", 0),
         };
         let directory = directory.display().to_string();
-        // The new member is reached through the proxy, which counts.
+        // The new member is reached through the proxy, which counts the bytes.
         let advertised = if node_id == 1 { address(1) } else { address(3) };
         let (node_id, listens, how) = (node_id.to_string(), address(node_id), how.to_string());
         let arguments =

@@ -1,5 +1,5 @@
-//! A peer that catches up with a large snapshot. The memory that this takes on both sides must not depend on
-//! the size of the snapshot.
+//! A peer that catches up with a large snapshot. The memory that this takes on both sides must not
+//! depend on the size of the snapshot.
 //!
 //! `LIBRAFT_SNAPSHOT_MIB` (256) is the size of the state.
 

@@ -1,4 +1,4 @@
-//! What a flood of strangers leaves behind in the process of a node with TLS.
+//! Tests that a flood of unauthenticated connections leaks nothing in a node with TLS.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -16,9 +16,10 @@ static ALLOCATOR: Counting = Counting;
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 const STRANGERS: usize = 5000;
-/// More than a node keeps, so that it drops the oldest.
+/// More than a node's limit, so that it drops the oldest.
 const AT_ONCE: usize = 240;
-/// The table of connections stays at its largest size. A leak of 53 bytes for each stranger exceeds this.
+/// The table of connections stays at its largest size. A leak of 53 bytes per
+/// connection exceeds this.
 const KEPT_BYTES_MAX: usize = 256 << 10;
 
 #[test]
@@ -48,7 +49,7 @@ fn memory_and_descriptors_come_back_after_a_flood() {
     });
 }
 
-/// Waits for a condition, which also says what it has seen.
+/// Waits for a condition, which also describes what it observed.
 fn until(condition: impl Fn() -> (bool, String)) {
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
@@ -61,7 +62,8 @@ fn until(condition: impl Fn() -> (bool, String)) {
     }
 }
 
-/// Strangers stay silent, begin a handshake, or send garbage. Returns when the node has dropped them all.
+/// The clients stay silent, begin a handshake, or send garbage. Returns when the node has
+/// dropped them all.
 fn flood(address: &str) {
     let credentials = Credentials::ClusterKey(generate_cluster_key().unwrap());
     let session = Security::new(&credentials, "", "tests", 2).unwrap().dialed().unwrap();
@@ -87,7 +89,7 @@ fn open_sockets() -> usize {
 }
 
 fn allocated_bytes() -> usize {
-    // A new measurement begins with what is allocated now.
+    // Resets the peak to the current allocation.
     take_peak_bytes();
     take_peak_bytes()
 }

@@ -1,6 +1,7 @@
 //! Evaluates the conditions of `ops/alerts.yml` on the metrics of a node that has one group.
 //!
-//! It understands only comparisons of current values. `tests/metrics` tests the rules with the real Prometheus.
+//! It understands only comparisons of current values. `tests/metrics` tests the rules with the
+//! real Prometheus.
 
 const RULES: &str = include_str!("../../../../ops/alerts.yml");
 

@@ -1,4 +1,5 @@
-//! The nodes: processes with a cluster key and the default election timeout, each with a client that writes.
+//! The nodes: processes with a cluster key and the default election timeout, each with a
+//! client that writes.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -26,7 +27,7 @@ pub struct Deployment {
     disks: Rc<Disks>,
 }
 
-/// What the programs get at their next start.
+/// The options that the programs get at their next start.
 pub struct Options {
     pub cluster_key: String,
     pub is_defective: bool,
@@ -73,7 +74,7 @@ impl Deployment {
         self.start(node);
     }
 
-    /// Ends a program in the planned way, with `close`.
+    /// Stops a program gracefully, with `close`.
     pub fn stop(&mut self, node: usize) {
         self.cluster.set_client(node - 1, false);
         self.cluster.stop(node - 1);
@@ -141,8 +142,8 @@ impl Deployment {
         times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
     }
 
-    /// Stops the clients. Checks that all running nodes hold the same: every acknowledged write once, and no
-    /// rejected one.
+    /// Stops the clients. Checks that all running nodes hold the same entries: every acknowledged
+    /// write once, and no rejected one.
     pub fn check(&mut self) {
         let members: Vec<usize> = self.running().iter().map(|node| node - 1).collect();
         members.iter().for_each(|member| self.cluster.set_client(*member, false));

@@ -1,9 +1,11 @@
-//! Performs each repair of `docs/operations.md` on a real cluster, while a client in every node writes. It checks
-//! what the operator sees, and that no acknowledged write is lost. Times are shown, but never judged.
+//! Performs each repair of `docs/operations.md` on a real cluster, while a client in every node
+//! writes. It checks what the operator sees, and that no acknowledged write is lost. Times are
+//! shown, but never asserted.
 //!
 //!     repairs PROGRAMS FOLDER [TEXT]
 //!
-//! PROGRAMS is the folder with `list_member` and `raftctl`. With TEXT, only repairs whose name contains it run.
+//! PROGRAMS is the folder with `list_member` and `raftctl`. With TEXT, only repairs whose name
+//! contains it run.
 
 mod alerts;
 mod deployment;

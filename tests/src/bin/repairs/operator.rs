@@ -1,4 +1,4 @@
-//! The operator has `raftctl`, the alerts and the logs, and notes what was seen and done.
+//! The operator uses `raftctl`, the alerts and the logs, and records its observations and actions.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub struct Operator {
     raftctl: PathBuf,
     folder: PathBuf,
-    /// The alerts that were seen. They must end after the repair.
+    /// The alerts that fired. They must clear after the repair.
     alerts: Vec<&'static str>,
     pub seen: Vec<String>,
     pub done: Vec<String>,
@@ -37,7 +37,7 @@ impl Operator {
         self.sees(&format!("`{alert}`"));
     }
 
-    /// Waits until `raftctl health` fails with this text. Returns all that it printed.
+    /// Waits until `raftctl health` fails with this text. Returns its output.
     pub fn sees_problem(&mut self, node: usize, text: &str) -> String {
         self.sees(&format!("`health`: \"{text}\""));
         wait_for(text, || match self.run(node, "health", "") {
@@ -56,7 +56,8 @@ impl Operator {
         self.sees(&format!("log: \"{text}\""));
     }
 
-    /// Waits until exactly these nodes are members, all vote and are healthy, and the alerts have ended.
+    /// Waits until exactly these nodes are members, all are healthy voters, and the
+    /// alerts have cleared.
     pub fn sees_all_well(&self, nodes: &[usize]) {
         for node in nodes.iter().copied() {
             wait_for(&format!("node {node} to be well"), || {
@@ -68,7 +69,7 @@ impl Operator {
         }
     }
 
-    /// Succeeds if `raftctl members` reaches the leader, and shows these voters and nobody else.
+    /// Succeeds if `raftctl members` reaches the leader, and shows exactly these voters.
     pub fn check_voters(&self, node: usize, voters: &[usize]) -> Result<(), String> {
         let said = self.run(node, "members", "")?;
         let id_and_role = |row: &str| Vec::from_iter(row.split_whitespace().take(2)).join(" ");
@@ -78,15 +79,15 @@ impl Operator {
         (said.contains("led by node") && members == expected).then_some(()).ok_or(said)
     }
 
-    /// Types a command, and the answers to its questions. It must succeed. Returns what it printed.
+    /// Runs a command, with the answers to its prompts. It must succeed. Returns its output.
     pub fn types(&mut self, node: usize, command: &str, answers: &str) -> String {
         self.note_command(command);
         let said = self.run(node, command, answers);
         said.unwrap_or_else(|said| panic!("raftctl {command}, on node {node}: {said}"))
     }
 
-    /// Types a command that needs a leader. On a busy machine an election can interrupt it. So it is
-    /// repeated until it succeeds, or until `is_done` finds that it took effect.
+    /// Runs a command that needs a leader. On a busy host an election can interrupt it, so it is
+    /// retried until it succeeds, or until `is_done` finds that it took effect.
     pub fn types_until(
         &mut self,
         node: usize,
@@ -109,7 +110,7 @@ impl Operator {
         note(&mut self.done, what);
     }
 
-    /// Runs `raftctl` on a node. Returns what it printed, as an error unless the exit code is 0.
+    /// Runs `raftctl` on a node. Returns its output, as an error unless the exit code is 0.
     pub fn run(&self, node: usize, command: &str, answers: &str) -> Result<String, String> {
         let mut raftctl = Command::new(&self.raftctl);
         raftctl.args(command.split(' '));
@@ -117,7 +118,7 @@ impl Operator {
         raftctl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         dies_with_parent(&mut raftctl);
         let mut child = raftctl.spawn().expect("raftctl starts");
-        // It may end before it asks. Then its output says why.
+        // It may exit before it prompts. Its output then says why.
         let _ = child.stdin.take().expect("its input is a pipe").write_all(answers.as_bytes());
         let output = child.wait_with_output().expect("raftctl ends");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
@@ -144,7 +145,7 @@ fn note(notes: &mut Vec<String>, what: &str) {
     }
 }
 
-/// Repeats an attempt until it succeeds. If it never does, fails with its last error.
+/// Retries an attempt until it succeeds. If it never does, fails with its last error.
 pub fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
     let deadline = Instant::now() + TIMEOUT;
     loop {

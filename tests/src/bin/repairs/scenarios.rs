@@ -68,7 +68,8 @@ fn machine_gone(nodes: &mut Deployment, operator: &mut Operator) {
 
 fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
     let (leader, others) = nodes.roles();
-    // Both survivors miss the last writes, and one misses more. So the choice matters, and something is lost.
+    // Both survivors miss the last writes, and one misses more. So the choice matters, and
+    // something is lost.
     let survivors @ [behind, ahead] = [others[0], others[1]];
     for node in survivors {
         nodes.kill(node);
@@ -114,7 +115,7 @@ fn last_entry(operator: &mut Operator, node: usize) -> (u64, u64) {
     position.unwrap_or_else(|| panic!("no last entry in: {said}"))
 }
 
-/// Types a command after which the running nodes are the voters.
+/// Runs a command after which the running nodes are the voters.
 fn change_voters(nodes: &Deployment, operator: &mut Operator, node: usize, command: &str) {
     let is_done = |operator: &Operator| operator.check_voters(node, &nodes.running()).is_ok();
     operator.types_until(node, command, "", is_done);
@@ -146,7 +147,8 @@ fn disk_hangs(nodes: &mut Deployment, operator: &mut Operator) {
     nodes.set_disk(leader, DiskFault::Hung);
     operator.sees_problem(leader, "the disk has not answered");
     operator.sees_alert(&[leader], "LibraftDiskHangs");
-    // The operator comes later than the handover. Killing a leader would cost an election.
+    // The operator acts only after the leadership transfer, because killing a leader would
+    // cost an election.
     nodes.cluster.leader_of(&[others[0] - 1, others[1] - 1]);
     nodes.wait_for_writes(&others);
     operator.does("kill it, and start it on an empty disk");
@@ -225,7 +227,7 @@ fn poison_skipped(nodes: &mut Deployment, operator: &mut Operator) {
     let index: u64 = index.parse().expect("an index is a number");
     for node in nodes.running() {
         wait_for("a node to pass the entry", || {
-            // On a busy machine a node may start before it has heard of the skip.
+            // On a busy host a node may start before it has learned of the skip.
             if operator.run(node, "health", "").is_err_and(|said| said.contains("not be applied")) {
                 operator.does("restart one again");
                 nodes.restart(node);
@@ -237,7 +239,7 @@ fn poison_skipped(nodes: &mut Deployment, operator: &mut Operator) {
     assert!(!holds_poison(nodes), "nobody may apply the command");
 }
 
-/// Has the group commit a command that stops all state machines, in the middle of others.
+/// Commits a command that stops all state machines, between other commands.
 fn poison(nodes: &mut Deployment, operator: &mut Operator) {
     let member = nodes.roles().0 - 1;
     nodes.cluster.put(member, 10);
