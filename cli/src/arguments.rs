@@ -1,4 +1,4 @@
-//! The command line, and its help.
+//! The command-line arguments and their help texts.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,10 +6,11 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
-/// Looks at libraft nodes, repairs them, and measures what a machine can do.
+/// Inspects and repairs libraft nodes, and benchmarks a host.
 ///
-/// Most commands speak to a running node: name its data directory with --directory, or once with the variable
-/// LIBRAFT_DIRECTORY. Any node of a group will do. Changes are passed on to the leader.
+/// Most commands connect to a running node: specify its data directory with --directory, or
+/// once with the variable LIBRAFT_DIRECTORY. Any node of a group will do. Changes are
+/// forwarded to the leader.
 #[derive(Parser)]
 #[command(name = "raftctl", version, infer_subcommands = true)]
 #[command(after_help = "Examples:
@@ -20,10 +21,11 @@ use clap_complete::Shell;
 pub struct Arguments {
     #[command(subcommand)]
     pub command: Command,
-    /// Give up after so many seconds, with exit code 1
+    /// Give up after this many seconds, with exit code 1
     ///
-    /// By default 10 for status, health, members, metrics, events, and each screen of top. Changes, snapshots and backups may take
-    /// as long as they make progress: the node ends them by its own timeouts, and raftctl gives up on a node that is silent for 30 s.
+    /// The default is 10 for status, health, members, metrics, events, and each screen of top.
+    /// Changes, snapshots and backups run for as long as they make progress: the node applies its
+    /// own timeouts, and raftctl gives up on a node that is silent for 30 s.
     #[arg(long, global = true, env = "LIBRAFT_TIMEOUT", value_name = "SECONDS", value_parser = timeout)]
     pub timeout: Option<Duration>,
 }
@@ -34,7 +36,7 @@ pub struct Target {
     /// The data directory of the node
     #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
     pub directory: PathBuf,
-    /// Print JSON, for programs
+    /// Print machine-readable JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -49,19 +51,19 @@ pub struct GroupTarget {
     pub group: Option<u64>,
 }
 
-/// A node that does not run.
+/// A stopped node.
 #[derive(Args)]
 pub struct StoppedTarget {
     /// The data directory of the node
     #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
     pub directory: PathBuf,
-    /// Its `log_directory`, if the program sets one
+    /// Its `log_directory`, if the application sets one
     #[arg(long, value_name = "DIR")]
     pub log_directory: Option<PathBuf>,
-    /// Its `snapshot_directory`, if the program sets one
+    /// Its `snapshot_directory`, if the application sets one
     #[arg(long, value_name = "DIR")]
     pub snapshot_directory: Option<PathBuf>,
-    /// Print JSON, for programs
+    /// Print machine-readable JSON
     #[arg(long)]
     pub json: bool,
 }
@@ -72,35 +74,36 @@ pub enum Command {
     Status(Target),
     /// Exit with 0 if the node and its groups work, and with 1 if not
     ///
-    /// Says what is wrong. Use it to decide whether a node gets requests (readiness), not whether it is started again: a group
-    /// without a majority is no better after a restart.
+    /// Prints any problems. Use it as a readiness check, not to decide whether to restart a node: a
+    /// restart does not help a group without a majority.
     #[command(after_help = "Example, for each node of a rolling restart:
   raftctl health --can-stop && systemctl restart orders
   until raftctl health; do sleep 1; done")]
     Health {
         #[command(flatten)]
         target: Target,
-        /// Exit with 0 if every group goes on without this node, whether or not the node itself works
+        /// Exit with 0 if every group stays available without this node, whether or not the
+        /// node itself works
         #[arg(long)]
         can_stop: bool,
     },
-    /// Show the members of a group, and how far each is
+    /// Show the members of a group and their replication progress
     Members(GroupTarget),
     /// Show the node and its groups again and again, until Ctrl-C
     Top {
         #[command(flatten)]
         target: Target,
-        /// How long to wait in between
+        /// The refresh interval
         #[arg(long, default_value_t = 1.0)]
         seconds: f64,
-        /// How often to show it; 0 means until Ctrl-C
+        /// The number of refreshes; 0 means until Ctrl-C
         #[arg(long, default_value_t = 0)]
         times: u64,
     },
     /// Add a node to a group
     ///
-    /// The node must be running, with the group started and without initial members. It gets the state and the log first, and
-    /// votes once it has caught up.
+    /// The node must be running, with the group started and without initial members. It receives
+    /// the state and the log first, and becomes a voter once it has caught up.
     #[command(after_help = "Example:\n  raftctl add 4 10.0.0.4:4001")]
     Add {
         #[command(flatten)]
@@ -109,11 +112,11 @@ pub enum Command {
         node: u64,
         /// The address at which the others reach it
         address: String,
-        /// It gets all entries, but never votes
+        /// Add it as a learner, which receives all entries but does not vote
         #[arg(long)]
         learner: bool,
     },
-    /// Make a learner a voter
+    /// Promote a learner to voter
     Promote {
         #[command(flatten)]
         group: GroupTarget,
@@ -125,32 +128,36 @@ pub enum Command {
         #[command(flatten)]
         group: GroupTarget,
         node: u64,
-        /// Which of the node's two members is meant, if its data directory was emptied and it was added again
+        /// Which of the node's two members to remove, if its data directory was emptied and
+        /// it was added again
         #[arg(long, value_name = "ID")]
         incarnation: Option<String>,
-        /// Do it although fewer than a majority of the others answer. The group may stop for good
+        /// Remove it even if fewer than a majority of the others respond. The group may
+        /// stop permanently
         #[arg(long)]
         force: bool,
     },
     /// Replace a node by another one in a single step
     ///
-    /// The old node keeps its vote until the new one has caught up. So the group never has fewer working voters than before.
+    /// The old node keeps its vote until the new one has caught up. So the group never has fewer
+    /// working voters than before.
     #[command(after_help = "Examples:
   raftctl replace 3 4 10.0.0.4:4001    node 4 takes the place of node 3
   raftctl replace 3 3 10.0.0.3:4001    node 3 comes back with an empty data directory")]
     Replace {
         #[command(flatten)]
         group: GroupTarget,
-        /// The node that leaves
+        /// The node to remove
         old: u64,
-        /// The node that takes its place
+        /// The node that replaces it
         new: u64,
         /// The address at which the others reach the new node
         address: String,
     },
     /// Record the new address of a member that has moved
     ///
-    /// Start the node at its new address first. Afterwards the others find it there, also after their own restarts.
+    /// Start the node at its new address first. Afterwards the others use that address, even
+    /// after they restart.
     #[command(after_help = "Example:\n  raftctl set-address 3 10.0.1.3:4001")]
     SetAddress {
         #[command(flatten)]
@@ -160,27 +167,28 @@ pub enum Command {
         /// The address at which the others reach it now
         address: String,
     },
-    /// Make another node the leader of a group
+    /// Transfer the leadership of a group to another node
     Transfer {
         #[command(flatten)]
         group: GroupTarget,
         node: u64,
     },
-    /// Have a group skip an entry that makes `apply` fail on all members
+    /// Skip an entry that makes `apply` fail on all members of a group
     ///
-    /// The error of the group names the entry. Every member skips it from then on, also after restarts. Start the programs again
-    /// afterwards. If a new version of the program can apply the entry, install that instead: then nothing is lost.
+    /// The group's error names the entry. Every member skips it from then on, even after restarts.
+    /// Restart the applications afterwards. If a new version of the application can apply the
+    /// entry, install that instead, so that nothing is lost.
     Skip {
         #[command(flatten)]
         group: GroupTarget,
         /// The index of the entry
         #[arg(long)]
         index: u64,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
     },
-    /// Take a snapshot of the node's state, or look after the backups in an archive
+    /// Take a snapshot of the node's state, or manage the backups in an archive
     #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
     Snapshot {
         #[command(subcommand)]
@@ -191,11 +199,11 @@ pub enum Command {
         /// The id of the group; needed if the node runs several
         #[arg(short, long, value_name = "ID")]
         group: Option<u64>,
-        /// Print JSON, for programs
+        /// Print machine-readable JSON
         #[arg(long)]
         json: bool,
     },
-    /// Back up the state of a group while it runs; only what has changed is written
+    /// Back up the state of a running group; only changed data is written
     #[command(after_help = "Example:\n  raftctl backup /mnt/backups")]
     Backup {
         #[command(flatten)]
@@ -203,68 +211,70 @@ pub enum Command {
         /// A directory that the node can write to
         archive: PathBuf,
     },
-    /// Print what the node counts and measures, in the format of Prometheus
+    /// Print the node's metrics in the Prometheus format
     Metrics(Target),
-    /// Show what has happened to the groups of the node
+    /// Show the events of the node's groups
     Events {
         #[command(flatten)]
         target: Target,
-        /// Go on with what happens from now on, until Ctrl-C
+        /// Keep printing new events, until Ctrl-C
         #[arg(short, long)]
         follow: bool,
     },
-    /// Show what the directory of a stopped node holds
+    /// Show the contents of a stopped node's directory
     Inspect(StoppedTarget),
-    /// Read all entries and snapshots of a stopped node, and name what is damaged
+    /// Read all entries and snapshots of a stopped node, and report any damage
     Verify(StoppedTarget),
-    /// Make a stopped node the only member of a group that has lost its majority for good
+    /// Make a stopped node the only member of a group that has permanently lost its majority
     ///
-    /// Shows what may be missing, and asks before it changes anything.
+    /// Shows what may be lost, and asks for confirmation before it changes anything.
     Recover {
         #[command(flatten)]
         target: StoppedTarget,
         /// The id of the group; needed if the node holds several
         #[arg(short, long, value_name = "ID")]
         group: Option<u64>,
-        /// Do not ask
+        /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
     },
-    /// Delete what a stopped node holds of a group
+    /// Delete a group's data from a stopped node
     ///
-    /// If the group has formed, this data directory never forms or restores it again: it can only be added by a member that still
-    /// has the group. So this is no way to restore one group from a backup.
+    /// If the group has formed, this data directory never forms or restores it again: it can only
+    /// be added by a member that still has the group. So this command cannot be used to restore one
+    /// group from a backup.
     ForgetGroup {
         #[command(flatten)]
         target: StoppedTarget,
         group: u64,
-        /// Also if the group has formed. Only if it does not count on this node any more
+        /// Delete it even if the group has formed. Use this only if the group no longer
+        /// depends on this node
         #[arg(long)]
         force: bool,
     },
-    /// Let a node start whose directory a member has marked as rolled back or copied
+    /// Allow a node to start after a member has marked its directory as rolled back or copied
     ///
-    /// If the directory does lack votes or entries, its groups can lose acknowledged writes. It is safe to empty it instead,
-    /// while its groups have a leader without it.
+    /// If the directory really lacks votes or entries, its groups can lose acknowledged writes. It
+    /// is safe to empty it instead, while its groups have a leader without it.
     LiftMark {
         #[command(flatten)]
         target: StoppedTarget,
-        /// Lift it. Without this, the command only says what could be lost
+        /// Lift the mark. Without this option, the command only shows what could be lost
         #[arg(long)]
         force: bool,
     },
-    /// Measure a disk, and say whether it is fit for a log
+    /// Measure a disk, and report whether it is suitable for a log
     #[command(after_help = "Example:\n  raftctl check-disk /var/lib/orders")]
     CheckDisk {
         /// A directory on the disk
         directory: PathBuf,
-        /// Print JSON, for programs
+        /// Print machine-readable JSON
         #[arg(long)]
         json: bool,
     },
-    /// Make a new secret for the nodes of a cluster, for the option `cluster_key`
+    /// Generate a new secret for the nodes of a cluster, for the option `cluster_key`
     ClusterKey,
-    /// Measure three replicas on this machine, beside what its disk and network can do without Raft
+    /// Benchmark three replicas on this host, and compare with its disk and network without Raft
     Bench(BenchOptions),
     /// Measure how quickly a state reaches a new member, and what a backup costs
     BenchSnapshots {
@@ -295,27 +305,27 @@ pub enum Command {
     Man { directory: PathBuf },
 }
 
-/// Looks after backups in a directory. No node needs to run.
+/// Manages the backups in a directory. No running node is needed.
 #[derive(Subcommand)]
 pub enum ManagedSnapshot {
     /// Show the backups in an archive
     List {
         archive: PathBuf,
-        /// Print JSON, for programs
+        /// Print machine-readable JSON
         #[arg(long)]
         json: bool,
     },
-    /// Read all backups, and name what is damaged
+    /// Read all backups, and report any damage
     Verify {
         archive: PathBuf,
-        /// Print JSON, for programs
+        /// Print machine-readable JSON
         #[arg(long)]
         json: bool,
     },
     /// Free the space that no backup needs any more
     Prune {
         archive: PathBuf,
-        /// Print JSON, for programs
+        /// Print machine-readable JSON
         #[arg(long)]
         json: bool,
     },
@@ -331,7 +341,7 @@ pub struct BenchOptions {
     /// How long each row is measured in each round
     #[arg(long, default_value_t = 1.0, value_parser = seconds)]
     pub seconds: f64,
-    /// Bytes of the proposals
+    /// The proposal sizes in bytes
     #[arg(long, value_delimiter = ',', default_values_t = [16, 128, 1024, 16384], value_parser = clap::value_parser!(u64).range(1..=8 << 20))]
     pub sizes: Vec<u64>,
     /// How many proposals are in flight

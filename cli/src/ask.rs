@@ -1,4 +1,4 @@
-//! Asks a running node.
+//! Sends requests to a running node.
 
 use std::path::Path;
 
@@ -9,13 +9,13 @@ use crate::arguments::GroupTarget;
 use crate::bench::Outcome;
 use crate::text::shown;
 
-/// Asks for one thing. [`libraft::control`] has the requests and the answers.
+/// Sends a request with a single answer. [`libraft::control`] defines the requests and answers.
 pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {
     let first = lines(directory, words)?.next();
     first.ok_or("the node has closed the connection without an answer; its log may say why")?
 }
 
-/// Asks for something that has several lines.
+/// Sends a request whose answer has several lines.
 pub fn lines(directory: &Path, words: &[&str]) -> Outcome<Lines> {
     Ok(Lines { is_metrics: words == ["metrics"], answer: control::ask(directory, words)? })
 }
@@ -32,7 +32,7 @@ impl Iterator for Lines {
         let line = self.answer.next()?;
         Some(line.map_err(Into::into).and_then(|line| {
             let mut value: Value = serde_json::from_str(&line)?;
-            // The metrics are one text of many lines, and have nothing in them that a peer supplies.
+            // The metrics are one multi-line string, and contain nothing that a peer supplies.
             if !self.is_metrics {
                 escape(&mut value);
             }
@@ -44,7 +44,8 @@ impl Iterator for Lines {
     }
 }
 
-/// Makes every text of an answer fit for a terminal. Other members supply some of them, or the whole answer.
+/// Escapes every string of an answer for the terminal. Other members supply some of them, or
+/// the whole answer.
 fn escape(value: &mut Value) {
     match value {
         Value::String(text) => *text = shown(text),
@@ -60,7 +61,7 @@ fn escape(value: &mut Value) {
     }
 }
 
-/// The group that is meant: the only one, if none is named.
+/// The target group: the only one, if none is named.
 pub fn group_id(target: &GroupTarget) -> Outcome<String> {
     if let Some(group_id) = target.group {
         return Ok(group_id.to_string());

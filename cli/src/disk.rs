@@ -1,4 +1,4 @@
-//! `raftctl check-disk`: whether a disk is fit for a log.
+//! `raftctl check-disk`: checks whether a disk is suitable for a log.
 
 use std::ffi::CString;
 use std::fs::{self, OpenOptions};
@@ -14,12 +14,12 @@ use crate::bench::Outcome;
 /// How many writes are measured. Each is one block, as most writes of a log are.
 const WRITES: usize = 400;
 const BLOCK: [u8; 4096] = [0x5a; 4096];
-/// No disk writes more quickly than this. What answers earlier has only promised to write.
+/// No disk completes a durable write faster than this. A faster answer comes from a volatile cache.
 const QUICKEST: Duration = Duration::from_micros(8);
-/// Slower ones make every write of a user slow.
+/// Slower syncs make every client write slow.
 const SLOW: Duration = Duration::from_millis(10);
 
-/// File systems by the number that `statfs` gives, and why they are not fit. The numbers are those of `statfs(2)`.
+/// Unsuitable file systems, by their magic number in `statfs(2)`, and the reason for each.
 const UNFIT: [(i64, &str, &str); 8] = [
     (0x6969, "NFS", "a network file system"),
     (0xff53_4d42, "CIFS", "a network file system"),
@@ -87,9 +87,9 @@ pub fn check(directory: &Path, is_json: bool) -> Outcome<()> {
 fn measure(directory: &Path) -> Outcome<Vec<Duration>> {
     let path = directory.join(format!("raftctl-check-{}", std::process::id()));
     let file = OpenOptions::new().write(true).create_new(true).open(&path)?;
-    // Deleted now, so that nothing is left however this process ends.
+    // Unlinked now, so that nothing is left however this process exits.
     fs::remove_file(&path)?;
-    // As in a journal, whose blocks exist before they are written.
+    // Preallocate the blocks, as a journal does.
     file.write_all_at(&vec![0; BLOCK.len() * WRITES], 0)?;
     file.sync_all()?;
     let mut times = Vec::with_capacity(WRITES);
@@ -103,7 +103,7 @@ fn measure(directory: &Path) -> Outcome<Vec<Duration>> {
     Ok(times)
 }
 
-/// The number of the file system that a directory lies on.
+/// The magic number of a directory's file system.
 pub fn file_system(directory: &Path) -> Outcome<i64> {
     let path = CString::new(directory.as_os_str().as_bytes())?;
     let mut found = std::mem::MaybeUninit::<libc::statfs>::uninit();
@@ -119,7 +119,7 @@ pub fn file_system(directory: &Path) -> Outcome<i64> {
     Ok(number)
 }
 
-/// What the system knows of the disk's cache: `write back` or `write through`.
+/// The disk's cache mode according to the system: `write back` or `write through`.
 fn write_cache(directory: &Path) -> Option<String> {
     let device = fs::metadata(directory).ok()?.dev();
     let (major, minor) = (libc::major(device), libc::minor(device));

@@ -24,8 +24,8 @@ mod top;
 
 fn main() -> ExitCode {
     let Arguments { command, timeout } = Arguments::parse();
-    // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its own, and
-    // must be able to report their errors.
+    // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its
+    // own, and must be able to report their errors.
     if !matches!(command, Command::Bench(_)) {
         // SAFETY: no handler is installed, and no other thread runs yet.
         unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };

@@ -1,4 +1,4 @@
-//! `raftctl members`, and the commands that change them.
+//! `raftctl members`, and the commands that change the membership.
 
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
@@ -11,7 +11,7 @@ use crate::ask::{ask, group_id};
 use crate::bench::Outcome;
 use crate::text::{confirm, explain, number, print_table, size, text};
 
-/// How long `set-address` tries whether a node is at the new address.
+/// How long `set-address` tries to connect to the new address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub fn show(group: &GroupTarget) -> Outcome<()> {
@@ -85,20 +85,20 @@ pub fn print(group: &Value) {
     remarks(group).iter().for_each(|line| println!("* {line}"));
 }
 
-/// How many more voters may fail, if a leader has said so.
+/// How many more voters may fail, if a leader has reported it.
 pub fn failures_tolerated(status: &Value) -> String {
     let tolerated = status["failures_tolerated"].as_u64().filter(|_| !status["leader"].is_null());
     tolerated.map_or("-".to_string(), |count| count.to_string())
 }
 
-/// What is wrong with each member that is not well.
+/// The problem of each unhealthy member.
 pub fn sick(group: &Value) -> Vec<String> {
     let members = group["members"].as_array().into_iter().flatten();
     let sick = members.filter(|member| !text(&member["problem"]).is_empty());
     sick.map(|member| format!("node {} {}", member["node_id"], text(&member["problem"]))).collect()
 }
 
-/// The members that are not well, and the changes that are pending.
+/// The unhealthy members and the pending changes.
 pub fn remarks(group: &Value) -> Vec<String> {
     let pending = Some(text(&group["status"]["pending_change"])).filter(|text| !text.is_empty());
     sick(group).into_iter().chain(pending.map(|change| format!("pending: {change}"))).collect()
@@ -116,8 +116,8 @@ pub fn feature_levels(group: &Value) -> Option<String> {
     Some(format!("uses feature level {}; {}", status["feature_level"], levels.join(", ")))
 }
 
-/// What the newest members understand and the group does not use yet, and which members it waits for. Only the
-/// leader knows the feature levels.
+/// What the newest members support but the group does not use yet, and which members it is waiting
+/// for. Only the leader knows the feature levels.
 pub fn held_back(group: &Value) -> Vec<String> {
     let (status, members) = (&group["status"], group["members"].as_array());
     let members = members.map_or(&[][..], |members| members);
@@ -130,14 +130,14 @@ pub fn held_back(group: &Value) -> Vec<String> {
         if newest <= number(&status[field]) {
             continue;
         }
-        // Feature levels begin at 1: a member with 0 has not said which it has.
+        // Feature levels begin at 1: 0 means that the member has not reported one.
         let has_said = |member: &&Value| field != "feature_level" || number(&member[field]) > 0;
         let older =
             members.iter().filter(has_said).filter(|member| number(&member[field]) < newest);
         let older: Vec<String> = older
             .map(|member| format!("node {} (has {})", member["node_id"], member[field]))
             .collect();
-        // All have it when the next entry brings it into force.
+        // If all members have it, the next entry activates it.
         if !older.is_empty() {
             let what = what.replace("{}", &newest.to_string());
             lines.push(format!("{what} waits for {}", older.join(", ")));
@@ -154,7 +154,7 @@ fn step(kind: &str, node: u64, address: &str, incarnation: &str, force: bool) ->
     [kind, &node.to_string(), address, incarnation, force].map(str::to_string)
 }
 
-/// Makes a change. Waits until it is in force.
+/// Makes a membership change, and waits until it is in effect.
 fn change(group: &GroupTarget, steps: &[Step], done: &str) -> Outcome<()> {
     let group_id = group_id(group)?;
     let mut words = vec!["change", &group_id];
@@ -194,7 +194,7 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
         true => "this node knows no leader of the group: `raftctl health` says why. Run the command on a healthy member".to_string(),
         false => format!("node {old} is not a member of the group"),
     })?;
-    // The node itself may come back with an empty directory, and is then meant twice.
+    // The node may be replacing itself after its directory was emptied, so its id is ambiguous.
     let incarnation = text(&leaving["incarnation"]);
     let steps =
         [step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)];
@@ -204,7 +204,8 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
 pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {
     let steps = [step("set_address", node, address, "", false)];
     change(group, &steps, &format!("node {node} has the address {address}"))?;
-    // Neither is an error: an address may be set before the node moves, and two nodes may swap theirs.
+    // Neither is an error: an address may be set before the node moves, and two nodes
+    // may swap theirs.
     let found = of_group(group).unwrap_or_default();
     let mut members = found["members"].as_array().into_iter().flatten();
     let other = members.find(|member| member["node_id"] != node && member["address"] == address);

@@ -1,4 +1,4 @@
-//! `raftctl snapshot` and `backup`: saves states, and looks after archives of backups in directories.
+//! `raftctl snapshot` and `backup`: saves states, and manages backup archives in directories.
 
 use std::io::{IsTerminal, Write};
 use std::path::Path;
@@ -112,7 +112,7 @@ pub fn verify(archive: &Path, is_json: bool) -> Outcome<()> {
 }
 
 pub fn prune(archive: &Path, is_json: bool) -> Outcome<()> {
-    // It puts a mark into the archive, which the nodes must be able to read and remove.
+    // This writes a marker into the archive, which the nodes must be able to read and remove.
     become_owner_of(&archive.join("backups"))?;
     let archive = &open(archive)?;
     let mut progress = Progress::new("removed");
@@ -125,7 +125,7 @@ pub fn prune(archive: &Path, is_json: bool) -> Outcome<()> {
     Ok(())
 }
 
-/// How far something is, for people at a terminal.
+/// A progress indicator for a terminal.
 struct Progress {
     what: &'static str,
     shown: Option<u64>,

@@ -12,7 +12,7 @@ use crate::bench::Outcome;
 use crate::members;
 use crate::text::{number, print_table, size, text, utc};
 
-/// Leaders are asked for this long in all. A node may have thousands of groups.
+/// The total time limit for querying leaders. A node may have thousands of groups.
 const LEADERS_TIME_MAX: Duration = Duration::from_secs(2);
 
 pub fn show(target: &Target) -> Outcome<()> {
@@ -30,8 +30,8 @@ pub fn show(target: &Target) -> Outcome<()> {
     Ok(())
 }
 
-/// The groups as their leaders see them, which alone know how the members are. A group whose leader is not known, or is not
-/// asked in time, stays as it is.
+/// The groups as seen by their leaders, which alone know the state of the members. A group whose
+/// leader is unknown, or is not queried in time, is left unchanged.
 pub fn as_leaders_see<'a>(
     directory: &'a Path,
     groups: impl IntoIterator<Item = &'a Value> + 'a,
@@ -106,7 +106,7 @@ pub fn groups(status: &Value) -> &[Value] {
     status["groups"].as_array().map_or(&[], |groups| groups)
 }
 
-/// What keeps the node or a group from working, as sentences.
+/// The problems of the node and its groups, as sentences.
 fn problems(status: &Value) -> Vec<&str> {
     match status["health"]["problems"].as_array() {
         Some(problems) => problems.iter().map(text).collect(),
@@ -116,7 +116,7 @@ fn problems(status: &Value) -> Vec<&str> {
     }
 }
 
-/// Prints what is wrong. Nothing is wrong if the exit code is 0.
+/// Prints any problems. The exit code is 0 if there are none.
 pub fn health(target: &Target) -> Outcome<ExitCode> {
     let status = ask(&target.directory, &["status"])?;
     let (problems, can_stop) = (problems(&status), status["health"]["can_stop"] == true);
@@ -133,7 +133,7 @@ pub fn health(target: &Target) -> Outcome<ExitCode> {
     Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Prints which groups need the node, and why. None does if the exit code is 0.
+/// Prints which groups need the node, and why. The exit code is 0 if none does.
 pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     let status = ask(&target.directory, &["status"])?;
     let can_stop = status["health"]["can_stop"] == true;
@@ -195,7 +195,8 @@ pub fn events(target: &Target, follow: bool) -> Outcome<()> {
     Ok(())
 }
 
-/// What happened, for people. An event that this version does not know is shown as it came.
+/// A human-readable description of an event. An event that this version does not know
+/// is shown verbatim.
 fn sentence(what: &Value) -> String {
     let moved = || {
         let (bytes, total) = (number(&what["bytes"]), number(&what["total_bytes"]));
@@ -229,7 +230,7 @@ fn sentence(what: &Value) -> String {
     }
 }
 
-/// The directory in the form that another process understands.
+/// The directory as an absolute path, for use by another process.
 pub fn absolute(path: &Path) -> Outcome<String> {
     let path = std::path::absolute(path)?;
     Ok(path.to_str().ok_or("the path must be UTF-8")?.to_string())

@@ -1,4 +1,5 @@
-//! `raftctl inspect`, `verify`, `recover` and `forget-group`: work on the directory of a stopped node.
+//! `raftctl inspect`, `verify`, `recover` and `forget-group`: work on the directory
+//! of a stopped node.
 
 use std::io::IsTerminal;
 
@@ -25,7 +26,8 @@ pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
     let node = open_for_reading(target)?;
     let (identity, groups) = (node.identity().clone(), node.groups()?);
     let mark = node.mark()?.map(|mark| mark.to_string());
-    // Before anything is printed: a closed pipe ends this process, which would leave the temporary files.
+    // Drop it before printing: a closed pipe kills this process, which would leave the
+    // temporary files behind.
     drop(node);
     if target.json {
         let groups: Vec<Value> = groups.iter().map(json_of).collect();
@@ -75,7 +77,7 @@ fn print(groups: &[StoppedGroup]) {
     }
 }
 
-/// What to compare on all nodes: the highest term wins, and then the highest index.
+/// The position to compare across nodes: the highest term wins, and then the highest index.
 fn position(group: &StoppedGroup) -> String {
     format!("{}.{}", group.last_term, group.last_index)
 }

@@ -1,4 +1,4 @@
-//! Tables, sizes and times, as people read them.
+//! Human-readable tables, sizes and times.
 
 use std::io::BufRead;
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::bench::Outcome;
 
-/// Prints rows with aligned columns. The first row has the names.
+/// Prints rows with aligned columns. The first row is the header.
 pub fn print_table(rows: &[Vec<String>]) {
     print!("{}", table(rows));
 }
@@ -16,7 +16,8 @@ fn table(rows: &[Vec<String>]) -> String {
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
     let width = |column| cells(column).map(|cell| cell.chars().count()).max().unwrap_or(0);
     let widths: Vec<usize> = (0..columns).map(width).collect();
-    // Numbers are compared with those above and below. Addresses and lists begin with one, too.
+    // Numbers are aligned for comparison within a column. Addresses and lists also
+    // begin with a digit.
     let is_number = |cell: &str| {
         cell == "-" || cell.starts_with(|c: char| c.is_ascii_digit()) && !cell.contains([':', ','])
     };
@@ -36,7 +37,8 @@ fn table(rows: &[Vec<String>]) -> String {
     text
 }
 
-/// Prints a line for a person. With `--json` it goes to standard error, because a program reads the output.
+/// Prints a human-readable line. With `--json` it goes to standard error, because a program
+/// reads the output.
 pub fn explain(is_json: bool, line: &str) {
     match is_json {
         true => eprintln!("{line}"),
@@ -44,7 +46,7 @@ pub fn explain(is_json: bool, line: &str) {
     }
 }
 
-/// Asks a person to type a word. Without a person, the answer is no.
+/// Asks the user to type a word. Without any input, the answer is no.
 pub fn confirm(word: &str) -> Outcome<bool> {
     eprint!("\nTo go on, type {word}: ");
     let mut answer = String::new();
@@ -52,17 +54,17 @@ pub fn confirm(word: &str) -> Outcome<bool> {
     Ok(answer.trim() == word)
 }
 
-/// A text that a peer or an archive has supplied, as it may be printed.
+/// Escapes a string from a peer or an archive for printing.
 pub fn shown(text: &str) -> String {
     libraft::printable::printable(text, 8 << 10)
 }
 
-/// A number of the answer; 0 if it is missing.
+/// A number in an answer; 0 if it is missing.
 pub fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or(0)
 }
 
-/// A text of the answer; empty if it is missing.
+/// A string in an answer; empty if it is missing.
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or("")
 }
@@ -75,7 +77,7 @@ pub fn size(bytes: u64) -> String {
     }
 }
 
-/// The time as `2026-01-31 23:59:59`. The days are counted in the way of Howard Hinnant's `civil_from_days`.
+/// The time as `2026-01-31 23:59:59`. The date is computed with Howard Hinnant's `civil_from_days`.
 pub fn utc(seconds: u64) -> String {
     if seconds == 0 {
         return "not known".to_string();

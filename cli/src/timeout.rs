@@ -1,4 +1,5 @@
-//! Ends `raftctl` when a command takes too long, whatever it waits for: a socket, a leader or a disk.
+//! Terminates `raftctl` when a command takes too long, whatever it waits for: a socket, a
+//! leader or a disk.
 
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use crate::arguments::Command;
 use crate::bench::Outcome;
 
-/// For commands that only ask a node what it knows.
+/// For commands that only query a node.
 pub const OF_QUESTIONS: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped.
@@ -16,7 +17,7 @@ pub struct Timeout {
 }
 
 impl Timeout {
-    /// `consequence` ends the error message.
+    /// `consequence` is appended to the error message.
     pub fn start(length: Duration, consequence: &'static str) -> Outcome<Timeout> {
         let (_running, ended) = mpsc::channel();
         thread::Builder::new().spawn(move || {
@@ -28,10 +29,10 @@ impl Timeout {
         Ok(Timeout { _running })
     }
 
-    /// The timeout of a whole command. `given` is that of the command line.
+    /// The timeout of a whole command. `given` comes from the command line.
     pub fn of(command: &Command, given: Option<Duration>) -> Outcome<Option<Timeout>> {
         let (default, consequence) = match command {
-            // It has one for each screen.
+            // `top` has a timeout for each screen.
             Command::Top { .. } => return Ok(None),
             Command::Status(_)
             | Command::Health { .. }

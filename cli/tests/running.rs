@@ -37,7 +37,8 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// With an election timeout of 20 s, so that a busy machine or a slow sync does not move the leadership.
+    /// With an election timeout of 20 s, so that a busy host or a slow sync does not cause
+    /// a leader change.
     fn start(name: &str) -> Cluster {
         Cluster::with_election_ticks(name, 200)
     }
@@ -77,7 +78,7 @@ impl Cluster {
 
     fn join(&mut self, node: Node, initial_members: &[InitialMember]) {
         let initial_members = initial_members.to_vec();
-        // No change ends by its timeout while a test waits.
+        // No change times out while a test waits.
         let proposal_timeout_ms = 10 * TIMEOUT.as_millis() as u64;
         let options = GroupOptions {
             group_id: 7,
@@ -98,7 +99,7 @@ impl Cluster {
         status.leader.expect("it has a leader").node_id
     }
 
-    /// Runs a command on this node. Returns what it printed.
+    /// Runs a command on this node. Returns its output.
     fn raftctl(&self, node_id: u64, arguments: &[&str]) -> String {
         let output = self.run(node_id, arguments);
         let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("it is UTF-8");
@@ -166,12 +167,12 @@ fn an_operator_sees_and_changes_a_cluster_from_any_of_its_nodes() {
     );
     assert!(status.contains("    7  follower") && !status.contains('!'), "{status}");
     assert_eq!(cluster.raftctl(follower, &["health"]), "the node and its groups work\n");
-    // Only the leader knows how far the members are. The follower has asked it.
+    // Only the leader knows the members' progress. The follower has queried it.
     let members = cluster.raftctl(follower, &["members"]);
     assert!(members.starts_with(&format!("group 7, led by node {leader}; ")), "{members}");
     assert_eq!(members.matches(" ms ago").count(), 2, "{members}");
 
-    // Node 4 joins, takes the place of another, and leads.
+    // Node 4 joins, replaces another node, and becomes leader.
     let node = cluster.open(4);
     let address = node.status().expect("it is open").address;
     cluster.join(node, &[]);
@@ -347,7 +348,7 @@ fn a_group_that_lost_its_majority_goes_on_with_one_node() {
     assert!(shown.starts_with("node 2 of cluster 'orders', stopped\n"), "{shown}");
     assert!(shown.contains("1, 2, 3"), "{shown}");
     assert!(cluster.raftctl(2, &["verify"]).ends_with("nothing is damaged\n"));
-    // Nobody answers the question, and nothing changes.
+    // The prompt gets no answer, so nothing changes.
     assert!(cluster.refused(2, &["recover"]).ends_with("nothing was changed\n"));
     let said = cluster.raftctl(2, &["recover", "--yes"]);
     assert!(said.ends_with("start it, and add others with `raftctl add`\n"), "{said}");
@@ -358,7 +359,7 @@ fn a_group_that_lost_its_majority_goes_on_with_one_node() {
     assert_eq!(cluster.voters(2), [2]);
     assert!(cluster.refused(2, &["inspect"]).contains("is in use by"), "it runs");
 
-    // Another one that is left: it holds the old group, which it must forget.
+    // Another survivor still holds the old group, which it must forget.
     let refused = cluster.refused(3, &["forget-group", "7"]);
     assert!(refused.contains("repeat this with --force"), "{refused}");
     cluster.raftctl(3, &["forget-group", "7", "--force"]);
@@ -586,7 +587,8 @@ fn no_other_user_may_read_a_file_of_a_node() {
     }
 }
 
-/// Only root can give files away. For any other user this shows that a repair keeps the owner.
+/// Only root can change a file's owner. For any other user this shows that a repair
+/// keeps the owner.
 #[test]
 fn a_repair_leaves_all_files_to_the_user_of_the_node() {
     let cluster = stopped_cluster("owner");
@@ -596,7 +598,7 @@ fn a_repair_leaves_all_files_to_the_user_of_the_node() {
     for (path, _) in tree(&directory) {
         std::os::unix::fs::chown(path, Some(owner), None).expect("it can be given away");
     }
-    // That user may not be allowed into the folders above, so the command starts in the directory.
+    // That user may have no access to the parent folders, so the command starts in the directory.
     for arguments in
         [&["inspect"][..], &["verify"], &["recover", "--yes"], &["forget-group", "7", "--force"]]
     {
@@ -681,7 +683,7 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
     if leader != 1 {
         cluster.raftctl(1, &["transfer", "1"]);
     }
-    // Members tell their feature levels when they answer a heartbeat.
+    // Members report their feature levels in heartbeat responses.
     let deadline = Instant::now() + TIMEOUT;
     while cluster.raftctl(1, &["status"]).matches(" has 2").count() < 3 {
         assert!(Instant::now() < deadline, "{}", cluster.raftctl(1, &["status"]));
@@ -712,7 +714,7 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
     assert!(failed.is_empty(), "the page should say:\n{failed}");
 }
 
-/// Fails at the entry "poison", as a program with a defect does.
+/// Fails on the entry "poison", like an application with a bug.
 struct Picky;
 
 impl StateMachine for Picky {
@@ -737,7 +739,7 @@ impl StateMachine for Picky {
 #[test]
 fn an_entry_that_no_machine_can_apply_is_skipped_and_the_group_goes_on() {
     let mut cluster = Cluster::with_election_ticks("poison", 10);
-    // The program has a defect: start the groups again, with that program.
+    // Restarts the groups with the defective state machine.
     let restart = |cluster: &mut Cluster| {
         for (node, group) in &mut cluster.members {
             group.stop().expect("it stops");

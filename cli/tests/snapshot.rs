@@ -1,4 +1,4 @@
-//! `raftctl snapshot` on an archive that a running group has made.
+//! `raftctl snapshot` on an archive that a running group has written.
 
 use std::io::Write;
 use std::path::Path;
@@ -16,7 +16,7 @@ use libraft::{
 const TIMEOUT: Duration = Duration::from_secs(60);
 const STATE_MIB: u64 = 24;
 
-/// Its state is a lot of bytes without a pattern, and the last entry.
+/// Its state is a large block of pseudorandom bytes, and the last entry.
 struct Machine(Vec<u8>);
 
 impl StateMachine for Machine {
@@ -63,7 +63,7 @@ fn propose(group: &Group, text: &str) {
     receiver.recv_timeout(TIMEOUT).expect("it completes").expect("it is applied");
 }
 
-/// Runs `raftctl snapshot`. Returns what it printed, and whether it succeeded.
+/// Runs `raftctl snapshot`. Returns its output, and whether it succeeded.
 fn raftctl(arguments: &[&str]) -> (String, bool) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
     let output = command.arg("snapshot").args(arguments).output().expect("raftctl runs");

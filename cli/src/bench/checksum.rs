@@ -1,4 +1,5 @@
-//! The state machine of the benchmark that compares languages. It reads every byte of every payload.
+//! The state machine of the benchmark that compares languages. It reads every byte
+//! of every payload.
 
 use bytes::Bytes;
 use libraft::machine::{Apply, MachineError, Reply, SnapshotReader, SnapshotWriter};
@@ -13,7 +14,7 @@ pub struct Checksum {
     totals: Arc<Totals>,
 }
 
-/// What the machine has applied so far. Other threads may read it.
+/// What the state machine has applied so far. Other threads may read it.
 #[derive(Default)]
 pub struct Totals {
     pub count: AtomicU64,
@@ -65,7 +66,7 @@ impl StateMachine for Checksum {
     }
 }
 
-/// Continues a CRC-32 (the one of zlib) with more bytes, eight at a time. The C and C++ members use the same
+/// Continues a CRC-32 (zlib's) with more bytes, eight at a time. The C and C++ members use the same
 /// tables, so that the benchmark compares the language boundary and not the checksum.
 fn crc32(crc: u32, bytes: &[u8]) -> u32 {
     let mut crc = !crc;

@@ -1,5 +1,5 @@
-//! Child processes of the benchmark. Each runs this program again, receives commands as lines, and is killed
-//! if its parent dies.
+//! Child processes of the benchmark. Each runs this program again, receives commands as lines, and
+//! is killed if its parent dies.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
@@ -9,7 +9,7 @@ use super::Outcome;
 
 pub struct Process {
     child: Child,
-    /// `None` once the input was closed, which tells the child to end.
+    /// `None` once the input was closed, which makes the child exit.
     input: Option<ChildStdin>,
     output: BufReader<ChildStdout>,
 }
@@ -53,7 +53,7 @@ impl Process {
         self.read_line()
     }
 
-    /// Closes the child's input, which tells it to end, and waits for it.
+    /// Closes the child's input, which makes it exit, and waits for it.
     pub fn finish(mut self) -> Outcome<()> {
         self.input = None;
         match self.child.wait()? {
@@ -63,7 +63,8 @@ impl Process {
     }
 }
 
-/// After a failure the child is killed here. Otherwise it would still use the folder while that is deleted.
+/// After a failure the child is killed here. Otherwise it would still use the folder while
+/// that is deleted.
 impl Drop for Process {
     fn drop(&mut self) {
         let _ = self.child.kill();

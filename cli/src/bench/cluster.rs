@@ -8,7 +8,7 @@ use super::driver::Load;
 use super::Outcome;
 
 const MEMBERS: usize = 3;
-/// How long an election may take, or a member that lags behind after a row.
+/// How long an election may take, or a lagging member to catch up after a row.
 const TIMEOUT: Duration = Duration::from_secs(30);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
 
@@ -90,8 +90,8 @@ impl Cluster {
         Err("no member became leader".into())
     }
 
-    /// Waits until every member has applied what the leader has. Otherwise a row could be measured although
-    /// one member took no part.
+    /// Waits until every member has caught up with the leader. Otherwise a row could be measured
+    /// without one member participating.
     fn wait_for_all(&mut self, leader: usize) -> Outcome<()> {
         let wanted: u64 = self.members[leader].ask("applied")?.parse()?;
         let deadline = Instant::now() + TIMEOUT;

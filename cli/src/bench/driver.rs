@@ -152,7 +152,8 @@ impl Run {
     fn completed(self: &Arc<Run>, begun: Instant, count: u64, failed: Option<libraft::Error>) {
         match failed {
             Some(error) if error.code == Code::Busy && !self.over.load(Ordering::Relaxed) => {
-                // The disk is slower than this load. What waits for it is measured, too.
+                // The disk is slower than this load. The time spent waiting for room
+                // counts as latency.
                 let run = self.clone();
                 let again = Completer::quick(move |_| run.propose(begun));
                 match self.group.wait_for_room(TIMEOUT, again) {
@@ -213,9 +214,9 @@ impl Run {
 
 /// The time window that is measured. It begins when the load is steady.
 ///
-/// At the start all calls in flight are made at once, and that burst must not be measured. So the window
-/// begins only when twice that many proposals have completed: those of the second half were made by
-/// completions. It also never begins before a quarter of its length has passed.
+/// At the start all calls in flight are made at once, and that burst must not be measured. So the
+/// window begins only when twice that many proposals have completed: those of the second half were
+/// issued by completions. It also never begins before a quarter of its length has passed.
 struct Window {
     earliest: Duration,
     length: Duration,
@@ -242,8 +243,8 @@ impl Window {
         self.begin.unwrap_or(self.earliest) + self.length
     }
 
-    /// Counts `count` proposals that completed at this time. Returns whether that was before, within or after
-    /// the window.
+    /// Counts `count` proposals that completed at this time. Returns whether that was before,
+    /// within or after the window.
     fn place(&mut self, at: Duration, count: u64) -> Place {
         match self.begin {
             Some(begin) if at >= begin + self.length => Place::Behind,

@@ -1,8 +1,8 @@
-//! Measures the floor: what one replicated, durable write costs on this machine without any consensus.
+//! Measures the floor: what one replicated, durable write costs on this host without any consensus.
 //!
-//! A bare replicator overwrites as many blocks of an existing file as the payload fills, and syncs them. Two
-//! peers (processes, over TCP) do the same with what it sends them. A write is done when the replicator has
-//! synced it and one peer has answered.
+//! A bare replicator overwrites as many blocks of an existing file as the payload fills, and syncs
+//! them. Two peers (processes, over TCP) do the same with what it sends them. A write is done when
+//! the replicator has synced it and one peer has answered.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
@@ -60,7 +60,8 @@ struct Peer {
     answered: u64,
 }
 
-/// Makes write `number` here and at the peers. Returns once it is durable here and at one peer.
+/// Performs write `number` locally and on the peers. Returns once it is durable locally
+/// and on one peer.
 fn replicate(blocks: &mut Blocks, peers: &mut [Peer], number: u64) -> Outcome<()> {
     blocks.buffer.fill(number as u8);
     for peer in peers.iter_mut() {
@@ -84,8 +85,8 @@ fn replicate(blocks: &mut Blocks, peers: &mut [Peer], number: u64) -> Outcome<()
     }
 }
 
-/// Writes everything to a non-blocking socket. If its buffer is full, waits for it: the slower peer may be
-/// many blocks behind.
+/// Writes everything to a non-blocking socket. If its buffer is full, waits for it: the slower peer
+/// may be many blocks behind.
 fn write_all(stream: &mut TcpStream, mut bytes: &[u8]) -> Outcome<()> {
     while !bytes.is_empty() {
         match stream.write(bytes) {
@@ -120,7 +121,8 @@ fn poll(entries: &mut [libc::pollfd]) -> Outcome<()> {
     }
 }
 
-/// Runs a peer process: it writes and syncs everything it receives, and answers each write with one byte.
+/// Runs a peer process: it writes and syncs everything it receives, and answers each
+/// write with one byte.
 pub fn run_peer(arguments: &[String]) -> Outcome<()> {
     let [path, bytes] = arguments else {
         return Err("bench-floor-peer needs a file and a number of bytes".into());
@@ -139,8 +141,8 @@ pub fn run_peer(arguments: &[String]) -> Outcome<()> {
     Ok(())
 }
 
-/// A file whose blocks were all written before. Syncing an overwritten block then needs no change of the
-/// file's metadata.
+/// A file whose blocks were all written in advance. Syncing an overwritten block then needs no
+/// change of the file's metadata.
 struct Blocks {
     file: File,
     /// The data of one write.
@@ -153,8 +155,8 @@ impl Blocks {
     fn new(path: &Path, bytes: usize) -> Outcome<Blocks> {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(true).open(path)?;
-        // Write block by block: the system caches a large write in large pieces, which are more expensive to
-        // sync later.
+        // Write block by block: the system caches a large write in large pieces, which are more
+        // expensive to sync later.
         for offset in (0..FILE_BYTES).step_by(BLOCK_BYTES) {
             file.write_all_at(&[0; BLOCK_BYTES], offset as u64)?;
         }
@@ -163,8 +165,8 @@ impl Blocks {
         Ok(Blocks { file, buffer, position: 0 })
     }
 
-    /// Overwrites the next blocks with the buffer and syncs them. After the last block it starts again with
-    /// the first.
+    /// Overwrites the next blocks with the buffer and syncs them. After the last block
+    /// it wraps around.
     fn write(&mut self) -> Outcome<()> {
         if self.position + self.buffer.len() > FILE_BYTES {
             self.position = 0;

@@ -1,5 +1,5 @@
-//! The folder of one run, which holds gigabytes. It is deleted when the run ends, or by the next run if this
-//! one was killed.
+//! The folder of one run, which holds gigabytes. It is deleted when the run ends, or by the next
+//! run if this one was killed.
 
 use std::fs::{self, File};
 use std::io;
@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 const PREFIX: &str = "run-";
 
-/// `<parent>/run-<process id>`. The run holds a lock on it, which the system releases however the process
-/// ends.
+/// `<parent>/run-<process id>`. The run holds a lock on it, which the system releases however
+/// the process ends.
 pub struct Folder {
     path: PathBuf,
     _lock: File,
@@ -19,8 +19,8 @@ impl Folder {
     /// Creates the folder, and deletes the folders of runs that were killed.
     pub fn create(parent: &Path) -> io::Result<Folder> {
         fs::create_dir_all(parent)?;
-        // Lock the parent meanwhile. Otherwise another run could delete this folder after it is created and
-        // before it is locked.
+        // Lock the parent meanwhile. Otherwise another run could delete this folder after it is
+        // created and before it is locked.
         let turn = File::open(parent)?;
         lock(&turn, libc::LOCK_EX)?;
         remove_abandoned(parent)?;

@@ -1,5 +1,5 @@
-//! A histogram of latencies. Larger values have wider buckets: the precision is 1/64 of the value, and the
-//! memory is constant.
+//! A histogram of latencies. Larger values have wider buckets: the precision is 1/64 of the value,
+//! and the memory is constant.
 
 const SUB_BUCKETS: u64 = 64;
 
@@ -23,7 +23,7 @@ impl Histogram {
         self.total
     }
 
-    /// The latency in microseconds that is not exceeded by this share (0 to 1) of all values.
+    /// The latency quantile for this share (0 to 1), in microseconds.
     pub fn quantile_us(&self, share: f64) -> f64 {
         let wanted = (self.total as f64 * share).ceil().max(1.0) as u64;
         let mut seen = 0;

@@ -5,12 +5,12 @@
 //! - `role` prints the role of the member.
 //! - `applied` prints the index up to which the member has applied.
 //! - `cpu` prints the seconds of CPU time used so far.
-//! - `state` prints the totals of the checksum machine.
+//! - `state` prints the totals of the checksum state machine.
 //!
-//! The end of the input ends the process.
+//! The process exits at the end of its input.
 //!
-//! With `checksum` as its first argument the process is the Rust member in the benchmark that compares
-//! languages (tests/conformance/PROTOCOL.md).
+//! With `checksum` as its first argument the process is the Rust member in the benchmark that
+//! compares languages (tests/conformance/PROTOCOL.md).
 
 use std::io::{BufRead, Read as _};
 use std::path::PathBuf;

@@ -1,5 +1,5 @@
-//! `raftctl bench`: measures three replicas on one machine, and compares them with what the machine can do
-//! without Raft (the *floor*).
+//! `raftctl bench`: measures three replicas on one host, and compares them with what the host can
+//! do without Raft (the *floor*).
 
 use std::error::Error;
 use std::path::Path;
@@ -53,8 +53,8 @@ pub fn run(options: &BenchOptions) -> Outcome<()> {
         "floor x"
     );
     let mut cluster = Cluster::start(directory, None)?;
-    // The first measurement is not printed: the files of a new journal are still being filled, and caches are
-    // cold.
+    // The first measurement is not printed: the files of a new journal are still being filled, and
+    // caches are cold.
     let warm_up =
         Load { bytes: 16, in_flight: 1024, mode: Mode::Callback, seconds: options.seconds };
     cluster.measure(&warm_up)?;
@@ -123,7 +123,8 @@ fn print_row(load: &Load, row: &Row, floor_us: Option<f64>) {
     );
 }
 
-/// Refuses a file system in memory (tmpfs): there a sync costs nothing, so the results would be meaningless.
+/// Refuses an in-memory file system (tmpfs), where a sync costs nothing and the results
+/// would be meaningless.
 fn refuse_memory(directory: &Path) -> Outcome<()> {
     if file_system(directory)? == libc::TMPFS_MAGIC {
         return Err(format!(

@@ -1,5 +1,6 @@
-//! `raftctl bench-snapshots`: how quickly a state reaches a new member, what is sent of a state that has changed a little, and
-//! what a backup costs. Beside it, what this machine's loopback device and disk can do.
+//! `raftctl bench-snapshots`: how quickly a state reaches a new member, how much is sent after a
+//! small change, and what a backup costs. For comparison, it measures this host's loopback
+//! device and disk.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -56,7 +57,7 @@ pub fn run(directory: &Path, state_mib: u64) -> Outcome<()> {
     join(&leader, folder.path(), 2, state_bytes, floor, 0)?;
     join(&leader, folder.path(), 3, state_bytes, floor, 50)?;
 
-    // Node 4 is away while the state changes, and the leader forgets the log.
+    // Node 4 is down while the state changes, and the leader compacts the log.
     let mut away = Member::open(folder.path(), 4, state_bytes, Some(&relay))?;
     leader.add(4, &relay.address)?;
     away.wait_ready()?;
@@ -68,7 +69,8 @@ pub fn run(directory: &Path, state_mib: u64) -> Outcome<()> {
         ("1% of the pages changed, anywhere", (0..one_percent).map(|i| i * 100 % pages).collect()),
     ];
     for (what, changed) in changes {
-        // While a member gets a snapshot, the leader keeps the log behind it. The next snapshot lets go of it.
+        // While a member receives a snapshot, the leader retains the log after it. The next
+        // snapshot releases it.
         leader.take_snapshot()?;
         away.node.close()?;
         for page in &changed {
@@ -96,7 +98,8 @@ pub fn run(directory: &Path, state_mib: u64) -> Outcome<()> {
     Ok(())
 }
 
-/// Measures what snapshots cost an on-disk machine that has synced its state itself: they only let the log be compacted.
+/// Measures the cost of snapshots for an on-disk state machine that syncs its own state, where they
+/// only allow log compaction.
 fn compare_with_metadata_snapshots(node: &Node) -> Outcome<()> {
     let start = |group_id, snapshot_entries| -> Outcome<Group> {
         let status = node.status()?;
@@ -123,7 +126,7 @@ fn compare_with_metadata_snapshots(node: &Node) -> Outcome<()> {
             count.fetch_add(1, Ordering::Relaxed);
         }
     })))?;
-    // Turn by turn, since other programs use the machine too.
+    // Alternate, since other programs use the host too.
     let (mut rates, begun) = ([Vec::new(), Vec::new()], taken.load(Ordering::Relaxed));
     for _ in 0..TURNS {
         rates[0].push(proposals_per_second(&without)?);
@@ -131,7 +134,8 @@ fn compare_with_metadata_snapshots(node: &Node) -> Outcome<()> {
     }
     let snapshots =
         (taken.load(Ordering::Relaxed) - begun) as f64 / (TURNS as f64 * TURN_TIME.as_secs_f64());
-    // The speed of the machine drifts by more than the difference, so each turn is compared with the one before it.
+    // The speed of the host drifts by more than the difference, so each turn is compared with
+    // the previous one.
     let ratios = rates[0].iter().zip(&rates[1]).map(|(without, with)| with / without).collect();
     let [without, with, ratio] = [rates[0].clone(), rates[1].clone(), ratios].map(median);
     println!(
@@ -162,7 +166,7 @@ fn proposals_per_second(group: &Group) -> Outcome<f64> {
     Ok(f64::from(count) / seconds)
 }
 
-/// An on-disk machine whose state is durable at once, because it has none.
+/// An on-disk state machine whose state is durable immediately, because it has none.
 struct Durable;
 
 impl StateMachine for Durable {
@@ -183,7 +187,7 @@ impl StateMachine for Durable {
     }
 }
 
-/// A new member joins, while one small proposal after the other is made. `limit_mib_s` is 0 for no limit.
+/// A new member joins during sequential small proposals. `limit_mib_s` is 0 for no limit.
 fn join(
     leader: &Member,
     folder: &Path,
@@ -229,14 +233,14 @@ fn join(
     Ok(())
 }
 
-/// Does `work`, and returns also by how much the resident memory of this process grew at most meanwhile.
+/// Runs `work`, and also returns the peak growth of this process's resident memory meanwhile.
 fn with_memory_growth_kib<T>(work: impl FnOnce() -> T) -> Outcome<(T, u64)> {
     let peak_kib = || -> Outcome<u64> {
         let status = std::fs::read_to_string("/proc/self/status")?;
         let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
         Ok(peak.ok_or("/proc/self/status has no VmHWM")?.trim().parse()?)
     };
-    // This sets the peak to what is resident now.
+    // This resets the peak to the current resident size.
     std::fs::write("/proc/self/clear_refs", "5")
         .map_err(|error| format!("cannot write /proc/self/clear_refs: {error}"))?;
     let before = peak_kib()?;
@@ -244,7 +248,7 @@ fn with_memory_growth_kib<T>(work: impl FnOnce() -> T) -> Outcome<(T, u64)> {
     Ok((result, peak_kib()?.saturating_sub(before)))
 }
 
-/// Makes one small proposal after the other, and notes how long each takes.
+/// Makes sequential small proposals, and records their latencies.
 struct Proposer {
     is_over: Arc<AtomicBool>,
     thread: thread::JoinHandle<Histogram>,
@@ -308,7 +312,7 @@ impl Member {
         let own = InitialMember { node_id, address: address.clone() };
         let options = GroupOptions {
             group_id: 1,
-            // Snapshots are taken when this program asks for them, and the log behind them goes at once.
+            // Snapshots are taken only on request, and the log up to them is compacted immediately.
             snapshot_entries: 0,
             snapshot_log_bytes: 0,
             retained_entries: 0,
@@ -380,7 +384,7 @@ struct Pages {
 
 #[derive(Default)]
 struct MachineTimes {
-    /// How long the machine has saved snapshots. It applies nothing meanwhile.
+    /// The total time spent saving snapshots, during which nothing is applied.
     saving_ns: AtomicU64,
     /// When it began to restore a snapshot for the first time.
     first_restore: OnceLock<Instant>,
@@ -435,7 +439,7 @@ impl StateMachine for Pages {
     }
 }
 
-/// Passes connections on to a node, and counts the bytes that go to it.
+/// Forwards connections to a node, and counts the bytes sent to it.
 struct Relay {
     address: String,
     bytes: Arc<AtomicU64>,
@@ -481,7 +485,7 @@ fn pass(mut from: TcpStream, mut to: TcpStream, bytes: &AtomicU64) {
     let _ = (from.shutdown(std::net::Shutdown::Both), to.shutdown(std::net::Shutdown::Both));
 }
 
-/// A loopback address of this process alone.
+/// A loopback address that is unique to this process.
 fn address(node_id: u64) -> String {
     let process = std::process::id();
     format!("127.{}.{}.{node_id}:7001", 1 + (process >> 8) % 250, process & 255)

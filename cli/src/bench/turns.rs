@@ -1,8 +1,8 @@
 //! Measures several loads in turn, so that they can be compared.
 //!
-//! The speed of a shared machine and of its disk drifts within seconds, by more than the differences to be
-//! measured. So the loads are measured alternately in short slices, and each figure is the median of its
-//! slices.
+//! The speed of a shared host and of its disk drifts within seconds, by more than the differences
+//! to be measured. So the loads are measured alternately in short slices, and each figure is the
+//! median of its slices.
 
 use super::cluster::{Cluster, Row};
 use super::driver::Load;
@@ -37,7 +37,7 @@ fn middle(rows: &[Row]) -> Row {
     }
 }
 
-/// The middle one of an odd number of values.
+/// The median of an odd number of values.
 pub fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values[values.len() / 2]

@@ -16,7 +16,7 @@ struct request {
 };
 
 struct bytes {
-  uint8_t *data; /* with a zero byte behind */
+  uint8_t *data; /* followed by a zero byte */
   size_t length;
 };
 

@@ -14,7 +14,7 @@ struct machine {
   int32_t kind;
   int is_async; /* answers from another thread, after the callback has returned */
   int is_quick;
-  char *folder; /* of an on-disk machine */
+  char *folder; /* of an on-disk state machine */
 
   pthread_mutex_t mutex; /* guards everything below */
   pthread_cond_t released;
