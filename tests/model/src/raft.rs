@@ -67,7 +67,8 @@ pub fn send(rules: Rules, state: &mut State, from: NodeId, to: RaftId) -> Option
     }
     let knows_of_removal = state.membership(state.running(place.node)?).is_dead(sender.raft_id);
     let receiver = state.replica_mut(place.node)?;
-    // A replica that was removed and is added again keeps its log and its term: `members/removal.rs`.
+    // A replica that was removed and is added again keeps its log and its term:
+    // `members/removal.rs`.
     receiver.raft_id = receiver.raft_id.max(to);
     if receiver.raft_id != to || knows_of_removal {
         return None;
