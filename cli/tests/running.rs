@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use libraft::machine::{Apply, Reply, SnapshotReader, SnapshotWriter};
-use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions, StateMachine};
+use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
+use libraft::Bytes;
+use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions};
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -16,16 +17,16 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 struct Machine;
 
 impl StateMachine for Machine {
-    fn apply(&mut self, request: Apply) {
-        request.reply.send(Ok(request.entries.into_iter().map(|entry| entry.data).collect()));
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        Ok(entries.iter().map(|entry| entry.data.clone()).collect())
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(writer.write_all(b"state").map_err(Into::into));
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(writer.write_all(b"state")?)
     }
 
-    fn restore_snapshot(&mut self, _reader: SnapshotReader, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn restore_snapshot(&mut self, _reader: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(())
     }
 }
 
@@ -59,7 +60,7 @@ impl Cluster {
             cluster.join(node, &initial_members);
         }
         for (_, group) in &cluster.members {
-            group.wait_ready(TIMEOUT).expect("the group is ready");
+            group.wait_ready(TIMEOUT).wait().expect("the group is ready");
         }
         cluster
     }
@@ -86,7 +87,7 @@ impl Cluster {
             proposal_timeout_ms,
             ..GroupOptions::default()
         };
-        let group = node.start_group(options, Box::new(Machine)).expect("the group starts");
+        let group = node.start_group(options, Machine).expect("the group starts");
         self.members.push((node, group));
     }
 
@@ -148,7 +149,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         for (node, _) in self.members.drain(..) {
-            let _ = node.close();
+            let _ = node.close().wait();
         }
         let _ = std::fs::remove_dir_all(&self.folder);
     }
@@ -204,8 +205,8 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
     let mut cluster = Cluster::with_election_ticks("majority", 10);
     let (last, _) = cluster.members.pop().expect("there are three");
     let (second, _) = cluster.members.pop().expect("there are two left");
-    last.close().expect("it closes");
-    second.close().expect("it closes");
+    last.close().wait().expect("it closes");
+    second.close().wait().expect("it closes");
     while cluster.members[0].1.status().expect("it runs").leader.is_some() {
         std::thread::sleep(Duration::from_millis(20));
     }
@@ -231,7 +232,7 @@ fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
         assert!(output.status.success());
     }
     assert!(cluster.raftctl(follower, &["status"]).contains("3         1\n"));
-    cluster.members[dead as usize - 1].0.close().expect("it closes");
+    cluster.members[dead as usize - 1].0.close().wait().expect("it closes");
     for node_id in [leader, follower] {
         let needed = format!("group 7 needs this node: node {dead} does not answer");
         assert!(!cluster.until(node_id, &["health", "--can-stop"], &needed).status.success());
@@ -273,7 +274,7 @@ fn a_change_that_cannot_be_right_is_refused_or_warned_of_with_its_cause() {
 #[test]
 fn a_node_with_a_wrong_key_says_so() {
     let mut cluster = Cluster::with_election_ticks("wrong-key", 10);
-    cluster.members.remove(2).0.close().expect("it closes");
+    cluster.members.remove(2).0.close().wait().expect("it closes");
     cluster.key = libraft::generate_cluster_key().expect("a key is made");
     let node = cluster.open(3);
     let problems = cluster.refused(3, &["health"]);
@@ -288,7 +289,7 @@ fn a_change_is_shown_while_it_waits_and_ends_with_the_raftctl_that_asked_for_it(
     let mut cluster = Cluster::start("interrupted");
     let leader = cluster.leader();
     let (follower, dead) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    cluster.members[dead as usize - 1].0.close().expect("it closes");
+    cluster.members[dead as usize - 1].0.close().wait().expect("it closes");
     let (node, group) = (cluster.open(dead), cluster.members[leader as usize - 1].1.clone());
     let wait_for_its_end = || {
         let deadline = Instant::now() + TIMEOUT;
@@ -342,7 +343,7 @@ fn every_command_gives_up_on_a_node_that_does_not_answer() {
 fn a_group_that_lost_its_majority_goes_on_with_one_node() {
     let mut cluster = Cluster::start("recovery");
     for (node, _) in cluster.members.drain(..) {
-        node.close().expect("it closes");
+        node.close().wait().expect("it closes");
     }
     let shown = cluster.raftctl(2, &["inspect"]);
     assert!(shown.starts_with("node 2 of cluster 'orders', stopped\n"), "{shown}");
@@ -355,7 +356,7 @@ fn a_group_that_lost_its_majority_goes_on_with_one_node() {
 
     let node = cluster.open(2);
     cluster.join(node, &[]);
-    cluster.members[0].1.wait_ready(TIMEOUT).expect("it needs nobody else");
+    cluster.members[0].1.wait_ready(TIMEOUT).wait().expect("it needs nobody else");
     assert_eq!(cluster.voters(2), [2]);
     assert!(cluster.refused(2, &["inspect"]).contains("is in use by"), "it runs");
 
@@ -374,18 +375,18 @@ fn a_group_that_lost_its_majority_goes_on_with_one_node() {
 struct Large;
 
 impl StateMachine for Large {
-    fn apply(&mut self, request: Apply) {
-        Machine.apply(request);
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        Machine.apply(entries)
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         let scattered = |number: u64| number.wrapping_mul(0x9E37_79B9_7F4A_7C15).to_le_bytes();
         let state: Vec<[u8; 8]> = (0..2 << 20).map(scattered).collect();
-        reply.send(writer.write_all(state.as_flattened()).map_err(Into::into));
+        Ok(writer.write_all(state.as_flattened())?)
     }
 
-    fn restore_snapshot(&mut self, reader: SnapshotReader, reply: Reply<()>) {
-        Machine.restore_snapshot(reader, reply);
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        Machine.restore_snapshot(reader)
     }
 }
 
@@ -395,14 +396,14 @@ fn a_member_is_not_healthy_while_it_receives_a_snapshot() {
     let (sender, receiver) = (&cluster.members[0].0, &cluster.members[1].0);
     let address = |node: &Node| node.status().expect("it is open").address;
     let options = GroupOptions { group_id: 8, retained_entries: 0, ..GroupOptions::default() };
-    let _joining = receiver.start_group(options.clone(), Box::new(Large)).expect("it starts");
+    let _joining = receiver.start_group(options.clone(), Large).expect("it starts");
     let initial_members = vec![InitialMember { node_id: 1, address: address(sender) }];
     let alone = GroupOptions { initial_members, ..options.clone() };
-    let formed = sender.start_group(alone, Box::new(Large)).expect("it starts");
-    formed.wait_ready(TIMEOUT).expect("the group forms");
-    formed.stop().expect("it stops, to grow without initial members");
-    let group = sender.start_group(options, Box::new(Large)).expect("it starts");
-    group.wait_ready(TIMEOUT).expect("the group is ready");
+    let formed = sender.start_group(alone, Large).expect("it starts");
+    formed.wait_ready(TIMEOUT).wait().expect("the group forms");
+    formed.stop().wait().expect("it stops, to grow without initial members");
+    let group = sender.start_group(options, Large).expect("it starts");
+    group.wait_ready(TIMEOUT).wait().expect("the group is ready");
     cluster.raftctl(1, &["snapshot", "--group", "8"]);
     // At this rate the transfer lasts longer than the test waits.
     sender.limit_snapshots(200_000, 0);
@@ -419,9 +420,9 @@ fn a_member_is_not_healthy_while_it_receives_a_snapshot() {
 fn the_status_says_which_members_hold_back_a_new_version() {
     let mut cluster = Cluster::start("version");
     let (node, group) = &mut cluster.members[0];
-    group.stop().expect("it stops");
+    group.stop().wait().expect("it stops");
     let options = GroupOptions { group_id: 7, machine_version: 3, ..GroupOptions::default() };
-    *group = node.start_group(options, Box::new(Machine)).expect("the group starts");
+    *group = node.start_group(options, Machine).expect("the group starts");
     let deadline = Instant::now() + TIMEOUT;
     while !cluster.raftctl(1, &["status"]).contains("version 3") && Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(20));
@@ -453,7 +454,7 @@ fn with_json_the_output_of_a_command_is_json_and_nothing_else() {
     let declined = cluster.run(1, &["skip", "--index", "1", "--json"]);
     assert!(declined.stdout.is_empty(), "{declined:?}");
     for (node, _) in cluster.members.drain(..) {
-        node.close().expect("it closes");
+        node.close().wait().expect("it closes");
     }
     json(&cluster, "verify");
     let last_index = json(&cluster, "inspect")["groups"][0]["last_index"].take();
@@ -514,7 +515,7 @@ fn what_a_member_says_of_itself_cannot_command_the_terminal() {
     let member_text = "\u{1b}[2J\n! forged\u{9b}".to_string();
     let options =
         GroupOptions { group_id: 8, initial_members, member_text, ..GroupOptions::default() };
-    let _group = node.start_group(options, Box::new(Machine)).expect("it starts");
+    let _group = node.start_group(options, Machine).expect("it starts");
     let deadline = Instant::now() + TIMEOUT;
     while !cluster.raftctl(1, &["members", "--group", "8"]).contains("\\u{1b}[2J\\n! forged\\u{9b}")
     {
@@ -529,7 +530,7 @@ fn verify_names_a_damaged_file() {
     let mut cluster = Cluster::start("damage");
     cluster.raftctl(1, &["snapshot"]);
     for (node, _) in cluster.members.drain(..) {
-        node.close().expect("it closes");
+        node.close().wait().expect("it closes");
     }
     let blocks = std::fs::read_dir(cluster.directory(1).join("snapshots/blocks"));
     let block =
@@ -554,7 +555,7 @@ fn stopped_cluster(name: &str) -> Cluster {
     let mut cluster = Cluster::start(name);
     cluster.raftctl(1, &["snapshot"]);
     for (node, _) in cluster.members.drain(..) {
-        node.close().expect("it closes");
+        node.close().wait().expect("it closes");
     }
     cluster
 }
@@ -620,7 +621,7 @@ fn a_mark_is_shown_and_lifted_only_by_force() {
     assert!(cluster.refused(1, &["lift-mark"]).contains("can lose acknowledged writes"));
     assert!(cluster.raftctl(1, &["inspect"]).contains("node 2 said that it was rolled back"));
     cluster.raftctl(1, &["lift-mark", "--force"]);
-    cluster.open(1).close().expect("it closes");
+    cluster.open(1).close().wait().expect("it closes");
 }
 
 #[test]
@@ -702,7 +703,7 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
         }
         if command == "inspect" {
             for (node, _) in cluster.members.drain(..) {
-                node.close().expect("it closes");
+                node.close().wait().expect("it closes");
             }
         }
         let typed = command.replace("10.0.0.4:4001", &four).replace("10.0.0.5:4001", &five);
@@ -718,21 +719,19 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
 struct Picky;
 
 impl StateMachine for Picky {
-    fn apply(&mut self, request: Apply) {
-        match request.entries.iter().any(|entry| &entry.data[..] == b"poison") {
-            true => {
-                request.reply.send(Err(std::io::Error::other("a defect of the program").into()))
-            }
-            false => Machine.apply(request),
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        match entries.iter().any(|entry| &entry.data[..] == b"poison") {
+            true => Err(std::io::Error::other("a defect of the program").into()),
+            false => Machine.apply(entries),
         }
     }
 
-    fn save_snapshot(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        Machine.save_snapshot(writer, reply);
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Machine.save_snapshot(writer)
     }
 
-    fn restore_snapshot(&mut self, reader: SnapshotReader, reply: Reply<()>) {
-        Machine.restore_snapshot(reader, reply);
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        Machine.restore_snapshot(reader)
     }
 }
 
@@ -742,17 +741,20 @@ fn an_entry_that_no_machine_can_apply_is_skipped_and_the_group_goes_on() {
     // Restarts the groups with the defective state machine.
     let restart = |cluster: &mut Cluster| {
         for (node, group) in &mut cluster.members {
-            group.stop().expect("it stops");
+            group.stop().wait().expect("it stops");
             let options = GroupOptions { group_id: 7, ..GroupOptions::default() };
-            *group = node.start_group(options, Box::new(Picky)).expect("the group starts");
+            *group = node.start_group(options, Picky).expect("the group starts");
         }
     };
     restart(&mut cluster);
     let propose = |cluster: &Cluster, data: &str| {
         let (sender, receiver) = std::sync::mpsc::channel();
-        let completer = libraft::Completer::new(move |result| drop(sender.send(result)));
-        cluster.members[0].1.wait_ready(TIMEOUT).expect("the group is ready");
-        cluster.members[0].1.propose(data.as_bytes(), completer).expect("it is accepted");
+        cluster.members[0].1.wait_ready(TIMEOUT).wait().expect("the group is ready");
+        cluster.members[0]
+            .1
+            .propose(data.as_bytes())
+            .on_complete(move |result| drop(sender.send(result)))
+            .expect("it is accepted");
         receiver.recv_timeout(TIMEOUT).expect("it completes")
     };
     let failure = propose(&cluster, "poison").expect_err("no machine can apply it");

@@ -1,17 +1,15 @@
 //! `raftctl snapshot` on an archive that a running group has written.
 
-use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
 use libraft::disk::FileSystem;
-use libraft::machine::{Apply, Reply, SnapshotReader, SnapshotWriter};
+use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use libraft::snapshot::DirectoryStorage;
-use libraft::{
-    Backup, Completer, Group, GroupOptions, InitialMember, Node, NodeOptions, StateMachine,
-};
+use libraft::Bytes;
+use libraft::{Backup, Group, GroupOptions, InitialMember, Node, NodeOptions};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const STATE_MIB: u64 = 24;
@@ -20,13 +18,13 @@ const STATE_MIB: u64 = 24;
 struct Machine(Vec<u8>);
 
 impl StateMachine for Machine {
-    fn apply(&mut self, request: Apply) {
-        let results = request.entries.into_iter().map(|entry| entry.data).collect::<Vec<_>>();
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        let results = entries.iter().map(|entry| entry.data.clone()).collect::<Vec<_>>();
         self.0 = results.last().map(|last| last.to_vec()).unwrap_or_default();
-        request.reply.send(Ok(results));
+        Ok(results)
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         let mut state = 1_u64;
         for _ in 0..STATE_MIB {
             let piece: Vec<u8> = (0..1 << 17)
@@ -39,11 +37,11 @@ impl StateMachine for Machine {
                 .collect();
             writer.write_all(&piece).expect("the snapshot is written");
         }
-        reply.send(writer.write_all(&self.0).map_err(Into::into));
+        Ok(writer.write_all(&self.0)?)
     }
 
-    fn restore_snapshot(&mut self, _reader: SnapshotReader, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn restore_snapshot(&mut self, _reader: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(())
     }
 }
 
@@ -52,14 +50,16 @@ fn back_up(group: &Group, archive: &Path) -> Backup {
     let archive = Arc::new(DirectoryStorage::open(disk, 0).expect("the archive opens"));
     let (sender, receiver) = mpsc::channel();
     let done = Box::new(move |result| drop(sender.send(result)));
-    group.backup(archive, done).expect("the backup begins");
+    group.backup(archive).on_complete(done).expect("the backup begins");
     receiver.recv_timeout(TIMEOUT).expect("the backup ends").expect("it succeeds")
 }
 
 fn propose(group: &Group, text: &str) {
     let (sender, receiver) = mpsc::channel();
-    let completer = Completer::new(move |result| drop(sender.send(result)));
-    group.propose(text.as_bytes(), completer).expect("the proposal is accepted");
+    group
+        .propose(text.as_bytes())
+        .on_complete(move |result| drop(sender.send(result)))
+        .expect("the proposal is accepted");
     receiver.recv_timeout(TIMEOUT).expect("it completes").expect("it is applied");
 }
 
@@ -87,8 +87,8 @@ fn an_operator_lists_verifies_removes_and_prunes_backups() {
     let address = node.status().expect("it is open").address;
     let initial_members = vec![InitialMember { node_id: 1, address }];
     let options = GroupOptions { group_id: 7, initial_members, ..GroupOptions::default() };
-    let group = node.start_group(options, Box::new(Machine(Vec::new()))).expect("it starts");
-    group.wait_ready(TIMEOUT).expect("the group is ready");
+    let group = node.start_group(options, Machine(Vec::new())).expect("it starts");
+    group.wait_ready(TIMEOUT).wait().expect("the group is ready");
 
     assert!(raftctl(&["list", directory]).0.contains("it has no folder `backups`"));
     propose(&group, "one");
@@ -118,6 +118,6 @@ fn an_operator_lists_verifies_removes_and_prunes_backups() {
     let (text, succeeded) = raftctl(&["verify", directory]);
     assert!(!succeeded && text.contains(block.to_str().expect("UTF-8")), "{text}");
 
-    node.close().expect("the node closes");
+    node.close().wait().expect("the node closes");
     std::fs::remove_dir_all(&folder).expect("the folder is deleted");
 }

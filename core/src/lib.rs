@@ -1,57 +1,104 @@
-//! libraft: a library that makes a program a member of a Raft cluster.
-//!
-//! 1. Open a [`Node`]: an identity, an address and a data directory.
-//! 2. Start a [`Group`] on it, with a [`StateMachine`] that you implement.
-//! 3. Propose entries with [`Group::propose`]. Every member of the group applies them in the same order.
-//!
-//! `examples/rust/kv.rs` is a complete program. `docs/architecture.md` shows how the modules fit together.
+#![doc = include_str!("tutorial.md")]
+// Parts of the internal modules serve only the other packages of this workspace.
+#![cfg_attr(not(feature = "internals"), allow(dead_code, unused_imports))]
 
 mod api;
 pub mod backup;
 #[cfg(feature = "deliberate-bugs")]
+#[doc(hidden)]
 pub mod deliberate;
 #[cfg(not(feature = "deliberate-bugs"))]
 mod deliberate;
 mod diagnostics;
-pub mod directory;
-pub mod disk;
-pub mod log;
 pub mod machine;
-pub mod options;
+mod options;
 mod os;
-pub mod replica;
-pub mod runtime;
-pub mod security;
-pub mod snapshot;
-pub mod stopped;
-pub mod transport;
 mod types;
-pub mod wire;
 
-pub use api::{control, group, node};
-#[doc(hidden)] // raftctl uses it too.
-pub use diagnostics::printable;
-pub use diagnostics::{logging, metrics};
-pub use machine::folder;
-#[doc(hidden)]
-pub use os::lock;
-pub use os::stream;
-pub use types::{cancellation, chain, error, event, ids, message, status, storage};
-
+pub use api::events::{EventStream, Events};
+pub use api::group::Group;
+pub use api::node::Node;
+pub use api::pending::{InFlight, Pending};
 pub use backup::Backup;
+pub use bytes::Bytes;
+pub use diagnostics::logging;
+pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMachine};
+pub use options::{GroupOptions, InitialMember, NodeOptions};
+pub use security::{generate_cluster_key, Credentials};
+pub use snapshot::DirectoryStorage;
+pub use types::cancellation::Cancellation;
+pub use types::change::{Change, ChangeKind};
+pub use types::error::{Code, Error, ErrorKind, Leader, Outcome, Result};
+pub use types::event::GroupEvent;
+pub use types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+pub use types::message::Completion;
+pub use types::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
+pub use types::storage::{Storage, OBJECT_BYTES_MAX};
+
+// The feature `internals` opens the rest to the bindings, `raftctl` and the tests.
+
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod directory;
+#[cfg(not(feature = "internals"))]
+mod directory;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod disk;
+#[cfg(not(feature = "internals"))]
+mod disk;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod log;
+#[cfg(not(feature = "internals"))]
+mod log;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod replica;
+#[cfg(not(feature = "internals"))]
+mod replica;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod runtime;
+#[cfg(not(feature = "internals"))]
+mod runtime;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod security;
+#[cfg(not(feature = "internals"))]
+mod security;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod snapshot;
+#[cfg(not(feature = "internals"))]
+mod snapshot;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod stopped;
+#[cfg(not(feature = "internals"))]
+mod stopped;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod transport;
+#[cfg(not(feature = "internals"))]
+mod transport;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod wire;
+#[cfg(not(feature = "internals"))]
+mod wire;
+
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use {
+    api::control,
+    diagnostics::printable,
+    machine::folder,
+    os::{lock, stream},
+    types::{cancellation, chain, error, ids, message, storage},
+};
+
 /// The program on that page is compiled and run.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/coming-from.md")]
 struct ComingFrom;
-
-pub use cancellation::Cancellation;
-pub use error::{Code, Error, ErrorKind, Leader, Outcome, Result};
-pub use event::GroupEvent;
-pub use group::{BatchCompleter, Completer, Completion, Group};
-pub use machine::StateMachine;
-pub use node::Node;
-pub use options::{GroupOptions, InitialMember, NodeOptions};
-pub use security::{generate_cluster_key, Credentials};
-pub use status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
-pub use storage::Storage;
-pub use types::change::{Change, ChangeKind};

@@ -6,10 +6,10 @@ mod support;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use libraft::machine::{Apply, Opened, Reply, SnapshotReader, SnapshotWriter};
-use libraft::{Code, GroupOptions, Node, StateMachine};
+use libraft::machine::{Machine, MachineKind, Opened, Reply, Request, RequestHandler};
+use libraft::{Code, GroupOptions, Node};
 use support::{
-    completer, eventually, group_options, members_of, node_options, propose, recorder, Behaviour,
+    callback, eventually, group_options, members_of, node_options, propose, recorder, Behaviour,
     Folder, TIMEOUT,
 };
 
@@ -19,16 +19,16 @@ struct Late {
     opening: Arc<Mutex<Option<Reply<Opened>>>>,
 }
 
-impl StateMachine for Late {
-    fn open(&mut self, reply: Reply<Opened>) {
-        *self.opening.lock().unwrap() = Some(reply);
+impl RequestHandler for Late {
+    fn kind(&self) -> MachineKind {
+        MachineKind::InMemory
     }
 
-    fn apply(&mut self, _: Apply) {}
-
-    fn save_snapshot(&mut self, _: Box<dyn SnapshotWriter>, _: Reply<()>) {}
-
-    fn restore_snapshot(&mut self, _: SnapshotReader, _: Reply<()>) {}
+    fn handle(&mut self, request: Request) {
+        if let Request::Open(reply) = request {
+            *self.opening.lock().unwrap() = Some(reply);
+        }
+    }
 }
 
 /// Makes every write to a file fail, or succeed again. The threads must block signals, or SIGXFSZ
@@ -55,9 +55,9 @@ fn groups_that_open_and_groups_that_are_started_later_are_told_that_the_disk_fai
     let late = Late::default();
     let opening = late.opening.clone();
     let options = |group_id| GroupOptions { group_id, ..group_options(&members) };
-    let second = node.start_group(options(2), Box::new(late)).unwrap();
-    let (waits, waiting) = completer();
-    second.propose(b"x", waits).unwrap();
+    let second = node.start_group(options(2), Machine::deferred(late)).unwrap();
+    let (waits, waiting) = callback();
+    second.propose(b"x").on_complete(waits).unwrap();
     let reply = eventually("open to be called", || opening.lock().unwrap().take());
 
     let_writes_fail(true);
@@ -65,7 +65,7 @@ fn groups_that_open_and_groups_that_are_started_later_are_told_that_the_disk_fai
     let refused = waiting.recv_timeout(TIMEOUT);
     let (machine, _probe_of_third) = recorder(Behaviour::default());
     let third = node.start_group(options(3), machine).unwrap();
-    let not_ready = third.wait_ready(TIMEOUT);
+    let not_ready = third.wait_ready(TIMEOUT).wait();
     let_writes_fail(false);
 
     assert_eq!(failed.unwrap_err().code, Code::StorageFailed);
@@ -73,11 +73,11 @@ fn groups_that_open_and_groups_that_are_started_later_are_told_that_the_disk_fai
     assert_eq!(not_ready.unwrap_err().code, Code::StorageFailed);
     // The state machine opens after the disk has failed. The group must stay out of service.
     reply.send(Ok(Opened::default()));
-    assert_eq!(second.wait_ready(TIMEOUT).unwrap_err().code, Code::StorageFailed);
+    assert_eq!(second.wait_ready(TIMEOUT).wait().unwrap_err().code, Code::StorageFailed);
     // Wait ten ticks, in which nothing more may be logged.
     std::thread::sleep(Duration::from_millis(100));
     assert!(!node.status().unwrap().full);
-    assert_eq!(node.close().unwrap_err().code, Code::StorageFailed);
+    assert_eq!(node.close().wait().unwrap_err().code, Code::StorageFailed);
     // The log must report the disk failure once, and must not report a full disk.
     let lines = support::log::lines();
     let has = |words: &str| lines.iter().filter(|line| line.contains(words)).count();

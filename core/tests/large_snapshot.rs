@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use libraft::machine::{
-    Apply, MachineError, MachineKind, MachineResult, PreparedSnapshot, Reply, SnapshotReader,
-    SnapshotWriter,
+    Apply, Machine, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Request,
+    RequestHandler, SnapshotWriter,
 };
-use libraft::{Change, Node, StateMachine};
+use libraft::{Change, Node};
 use support::{
     change, eventually, form_alone, group_options, keeping_nothing, node_options, propose, Folder,
     TIMEOUT,
@@ -79,35 +79,32 @@ fn check_state(reader: &mut dyn Read) -> MachineResult<u64> {
     }
 }
 
-impl StateMachine for Bulky {
+impl RequestHandler for Bulky {
     fn kind(&self) -> MachineKind {
         self.kind
     }
 
-    fn apply(&mut self, request: Apply) {
-        request.reply.send(Ok(vec![Bytes::new(); request.entries.len()]));
-    }
-
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
-        reply.send(Ok(Box::new(View)));
-    }
-
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(write_state(&mut *writer));
-    }
-
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
-        let checked = check_state(&mut reader);
-        reply.send(checked.map(|bytes| {
-            self.restored_bytes.store(bytes, Ordering::SeqCst);
-        }));
+    fn handle(&mut self, request: Request) {
+        match request {
+            Request::Open(reply) => reply.send(Ok(Opened::default())),
+            Request::Apply(Apply { entries, reply }) => {
+                reply.send(Ok(vec![Bytes::new(); entries.len()]))
+            }
+            Request::Sync(reply) => reply.send(Ok(())),
+            Request::PrepareSnapshot(reply) => reply.send(Ok(View.into_saver())),
+            Request::SaveSnapshot(mut writer, reply) => reply.send(write_state(&mut *writer)),
+            Request::RestoreSnapshot(mut reader, reply) => {
+                let checked = check_state(&mut reader);
+                reply.send(checked.map(|bytes| self.restored_bytes.store(bytes, Ordering::SeqCst)));
+            }
+        }
     }
 }
 
 struct View;
 
 impl PreparedSnapshot for View {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         write_state(writer)
     }
 }
@@ -118,7 +115,10 @@ fn sixty_four_mebibytes_of_state_reach_a_joiner_in_a_constant_amount_of_memory()
         let folder = Folder::new();
         let bulky = || {
             let restored_bytes = Arc::new(AtomicU64::new(0));
-            (Box::new(Bulky { kind, restored_bytes: restored_bytes.clone() }), restored_bytes)
+            (
+                Machine::deferred(Bulky { kind, restored_bytes: restored_bytes.clone() }),
+                restored_bytes,
+            )
         };
         let node = Node::open(node_options(&folder, 1)).unwrap();
         let options = form_alone(&node, keeping_nothing(group_options(&[])));
@@ -132,7 +132,7 @@ fn sixty_four_mebibytes_of_state_reach_a_joiner_in_a_constant_amount_of_memory()
         let before = allocated::take_peak_bytes();
         let address = folder.address(2);
         change(&group, vec![Change::add_learner(2, address)]).unwrap();
-        joining.wait_ready(TIMEOUT).unwrap();
+        joining.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(restored_bytes.load(Ordering::SeqCst), STATE_BYTES);
         let growth = allocated::take_peak_bytes() - before;
         assert!(growth < GROWTH_BYTES_MAX, "{kind:?}: {growth} bytes were needed");
@@ -141,7 +141,7 @@ fn sixty_four_mebibytes_of_state_reach_a_joiner_in_a_constant_amount_of_memory()
                 (joiner.status().unwrap().snapshot_bytes == 0).then_some(())
             });
         }
-        node.close().unwrap();
-        joiner.close().unwrap();
+        node.close().wait().unwrap();
+        joiner.close().wait().unwrap();
     }
 }

@@ -23,7 +23,7 @@ fn wait_for(words: &[&str], count: usize) -> Vec<String> {
 
 fn close(members: &mut Vec<Member>) {
     let last = members.pop().unwrap();
-    last.node.close().unwrap();
+    last.node.close().wait().unwrap();
 }
 
 fn reopen_elsewhere(folder: &Folder, node_id: u64) -> Member {

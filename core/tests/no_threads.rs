@@ -35,5 +35,5 @@ fn an_open_that_gets_no_threads_says_so_and_leaves_the_directory_free() {
     assert!(error.message.contains("libraft-apply"), "{}", error.message);
     let members = cluster(&folder, 1, |_| Behaviour::default());
     propose(&members[0].group, "x").unwrap();
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
 }

@@ -7,10 +7,10 @@ use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{mpsc, Arc, Mutex};
 
-use libraft::machine::{Apply, Opened, Reply, SnapshotReader, SnapshotWriter};
-use libraft::{Code, GroupOptions, Node, StateMachine};
+use libraft::machine::{Machine, MachineKind, Opened, Reply, Request, RequestHandler};
+use libraft::{Code, GroupOptions, Node};
 use support::{
-    completer, group_options, members_of, node_options, propose, recorder, Behaviour, Folder,
+    callback, group_options, members_of, node_options, propose, recorder, Behaviour, Folder,
     TIMEOUT,
 };
 use tracing::span;
@@ -57,16 +57,16 @@ struct Closed {
     asked: Arc<Mutex<Vec<Reply<Opened>>>>,
 }
 
-impl StateMachine for Closed {
-    fn open(&mut self, reply: Reply<Opened>) {
-        self.asked.lock().unwrap().push(reply);
+impl RequestHandler for Closed {
+    fn kind(&self) -> MachineKind {
+        MachineKind::InMemory
     }
 
-    fn apply(&mut self, _: Apply) {}
-
-    fn save_snapshot(&mut self, _: Box<dyn SnapshotWriter>, _: Reply<()>) {}
-
-    fn restore_snapshot(&mut self, _: SnapshotReader, _: Reply<()>) {}
+    fn handle(&mut self, request: Request) {
+        if let Request::Open(reply) = request {
+            self.asked.lock().unwrap().push(reply);
+        }
+    }
 }
 
 #[test]
@@ -79,9 +79,9 @@ fn a_panic_on_the_event_loop_closes_the_node_and_leaves_nobody_waiting() {
     let group = node.start_group(group_options(&members), machine).unwrap();
     propose(&group, "kept").unwrap();
     let options = |group_id| GroupOptions { group_id, ..group_options(&members) };
-    let opening = node.start_group(options(2), Box::new(Closed::default())).unwrap();
-    let (waits, waiting) = completer();
-    opening.propose(b"x", waits).unwrap();
+    let opening = node.start_group(options(2), Machine::deferred(Closed::default())).unwrap();
+    let (waits, waiting) = callback();
+    opening.propose(b"x").on_complete(waits).unwrap();
 
     ARMED.store(true, Ordering::SeqCst);
     // Garbage makes the event loop log a warning, which calls the armed subscriber.
@@ -90,19 +90,19 @@ fn a_panic_on_the_event_loop_closes_the_node_and_leaves_nobody_waiting() {
     assert_eq!(waiting.recv_timeout(TIMEOUT).unwrap().unwrap_err().code, Code::Closed);
     let (closed, has_closed) = mpsc::channel();
     let again = node.clone();
-    std::thread::spawn(move || closed.send(again.close()).unwrap());
+    std::thread::spawn(move || closed.send(again.close().wait()).unwrap());
     let error = has_closed.recv_timeout(TIMEOUT).expect("close returns").unwrap_err();
     assert_eq!(error.code, Code::Panicked);
     assert!(probe.is_dropped());
-    opening.stop().unwrap();
-    group.stop().unwrap();
+    opening.stop().wait().unwrap();
+    group.stop().wait().unwrap();
     assert_eq!(propose(&group, "x").unwrap_err().code, Code::Closed);
     assert_eq!(node.status().unwrap().failure.unwrap().code, Code::Panicked);
 
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let (machine, probe) = recorder(Behaviour::default());
     let group = node.start_group(GroupOptions { group_id: 1, ..Default::default() }, machine);
-    group.unwrap().wait_ready(TIMEOUT).unwrap();
+    group.unwrap().wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(probe.texts(), ["kept"]);
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }

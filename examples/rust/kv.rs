@@ -26,15 +26,16 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use libraft::logging::{set_log_listener, LogLevel, LogRecord};
-use libraft::machine::{Apply, MachineError, MachineResult, Reply, SnapshotReader, SnapshotWriter};
+use libraft::machine::{
+    AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
+};
 use libraft::{
-    Change, Code, Completer, Completion, Error, Group, GroupEvent, GroupOptions, InitialMember,
-    MemberRole, Node, NodeOptions, Outcome, Role, StateMachine,
+    Bytes, Change, Completion, Credentials, Error, Group, GroupEvent, GroupOptions, InitialMember,
+    Node, NodeOptions, Outcome, Role,
 };
 
 const KEY_BYTES_MAX: usize = 4095;
@@ -90,9 +91,9 @@ impl State {
 struct Store(Arc<Shared>);
 
 impl StateMachine for Store {
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let mut state = self.0.lock();
-        let results = request.entries.iter().map(|entry| {
+        let results = entries.iter().map(|entry| {
             let found = apply_entry(&mut state.items, &entry.data)?;
             state.applied_index = entry.index;
             Ok(Bytes::from_static(if found { b"1" } else { b"0" }))
@@ -100,22 +101,22 @@ impl StateMachine for Store {
         let results = results.collect();
         drop(state);
         self.0.applied_changed.notify_all();
-        request.reply.send(results);
+        results
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(self.0.lock().print(&mut writer).map_err(MachineError::from));
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(self.0.lock().print(writer)?)
     }
 
     /// Replaces the state only once the whole snapshot was read.
-    fn restore_snapshot(&mut self, reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let restored = read_snapshot(&mut BufReader::new(reader)).map(|(applied_index, items)| {
             let mut state = self.0.lock();
             state.items = items;
             state.applied_index = applied_index;
             self.0.applied_changed.notify_all();
         });
-        reply.send(restored.map_err(MachineError::from));
+        Ok(restored?)
     }
 }
 
@@ -219,7 +220,7 @@ impl Client<'_> {
     /// Proposes a change and waits until it is applied here.
     fn propose(&self, kind: u8, key: &[u8], value: &[u8]) -> Answer {
         let entry = [&[kind], key, b"\0", value].concat();
-        Ok(match wait(|completer| self.group.propose(&entry, completer)) {
+        Ok(match self.group.propose(&entry).wait() {
             Ok(done) if done.result[..] == *b"0" => b"none\n".to_vec(),
             Ok(done) => format!("ok {}\n", done.index).into_bytes(),
             Err(error) => refuse(&error),
@@ -228,7 +229,7 @@ impl Client<'_> {
 
     fn get(&self, key: &[u8]) -> Answer {
         // After this, the state of this process has everything that was acknowledged before.
-        if let Err(error) = wait(|completer| self.group.read_index(completer)) {
+        if let Err(error) = self.group.read_index().wait() {
             return Ok(refuse(&error));
         }
         let state = self.shared.lock();
@@ -239,7 +240,7 @@ impl Client<'_> {
     }
 
     fn keys(&self) -> Answer {
-        if let Err(error) = wait(|completer| self.group.read_index(completer)) {
+        if let Err(error) = self.group.read_index().wait() {
             return Ok(refuse(&error));
         }
         let state = self.shared.lock();
@@ -298,11 +299,7 @@ impl Client<'_> {
         };
         let mut answer = format!("members {}\n", members.len());
         for member in members {
-            let role = match member.role {
-                MemberRole::Voter => "voter",
-                MemberRole::Learner => "learner",
-                MemberRole::Outgoing => "outgoing",
-            };
+            let role = format!("{:?}", member.role).to_lowercase();
             answer.push_str(&format!("{} {role} {}\n", member.node_id, member.address));
         }
         answer.into_bytes()
@@ -320,21 +317,13 @@ impl Client<'_> {
             b"promote" => Change::promote(node_id),
             _ => Change::remove(node_id),
         };
-        done(wait(|completer| self.group.change_membership(vec![change], completer)))
+        done(self.group.change_membership([change]).wait())
     }
 
     fn transfer(&self, rest: &[u8]) -> Vec<u8> {
         let to = parse(rest).unwrap_or(0);
-        done(wait(|completer| self.group.transfer_leadership(to, completer)))
+        done(self.group.transfer_leadership(to).wait())
     }
-}
-
-/// Makes a call and waits for its completion.
-fn wait(call: impl FnOnce(Completer) -> libraft::Result<()>) -> libraft::Result<Completion> {
-    let (sender, receiver) = mpsc::sync_channel(1);
-    call(Completer::quick(move |result| drop(sender.try_send(result))))?;
-    let lost = |_| Err(Error::unknown(Code::Internal, "the call was not completed"));
-    receiver.recv().unwrap_or_else(lost)
 }
 
 fn done(result: libraft::Result<Completion>) -> Vec<u8> {
@@ -381,15 +370,10 @@ fn split_length(line: &[u8]) -> Option<(usize, &[u8])> {
     (length <= VALUE_BYTES_MAX).then_some((length, &line[space + 1..]))
 }
 
-fn role_name(role: Role) -> &'static str {
+fn role_name(role: Role) -> String {
     match role {
-        Role::Forming => "forming",
-        Role::Follower => "follower",
-        Role::PreCandidate => "pre-candidate",
-        Role::Candidate => "candidate",
-        Role::Leader => "leader",
-        Role::Learner => "learner",
-        Role::Stopped => "stopped",
+        Role::PreCandidate => "pre-candidate".to_string(),
+        other => format!("{other:?}").to_lowercase(),
     }
 }
 
@@ -417,7 +401,6 @@ fn accept_clients(listener: TcpListener, shared: Arc<Shared>, group: Group) {
     }
 }
 
-/// The library calls this for each event: on one thread, in order.
 fn on_event(shared: &Shared, event: GroupEvent) {
     match event {
         GroupEvent::Role { role, term } => println!("kv: {} in term {term}", role_name(role)),
@@ -440,10 +423,12 @@ struct Options {
 }
 
 fn read_options(arguments: &[String]) -> Option<Options> {
-    let mut node = NodeOptions { cluster: "kv".to_string(), ..NodeOptions::default() };
+    let mut node = NodeOptions::new("kv", 0, "");
     // The same secret for all processes: `raftctl cluster-key` makes it.
-    node.cluster_key = std::env::var("LIBRAFT_CLUSTER_KEY").unwrap_or_default();
-    let mut group = GroupOptions { group_id: 1, ..GroupOptions::default() };
+    if let Some(key) = std::env::var("LIBRAFT_CLUSTER_KEY").ok().filter(|key| !key.is_empty()) {
+        node = node.with_credentials(Credentials::ClusterKey(key));
+    }
+    let mut group = GroupOptions::new(1);
     let mut port = 0;
     for pair in arguments.chunks(2) {
         let [name, value] = pair else { return None };
@@ -457,8 +442,7 @@ fn read_options(arguments: &[String]) -> Option<Options> {
             "--retained-entries" => group.retained_entries = value.parse().ok()?,
             "--member" => {
                 let (node_id, address) = value.split_once('=')?;
-                let (node_id, address) = (node_id.parse().ok()?, address.to_string());
-                group.initial_members.push(InitialMember { node_id, address });
+                group.initial_members.push(InitialMember::new(node_id.parse().ok()?, address));
             }
             _ => return None,
         }
@@ -475,9 +459,9 @@ fn run(options: Options) -> Result<(), Box<dyn std::error::Error>> {
     let node_id = options.node.node_id;
     let node = Node::open(options.node)?;
     let shared = Arc::<Shared>::default();
-    let group = node.start_group(options.group, Box::new(Store(shared.clone())))?;
-    let listening = shared.clone();
-    group.set_listener(Some(Box::new(move |event| on_event(&listening, event))))?;
+    let group = node.start_group(options.group, Store(shared.clone()))?;
+    let (events, listening) = (group.events()?, shared.clone());
+    std::thread::spawn(move || events.for_each(|event| on_event(&listening, event)));
 
     let listener = TcpListener::bind(("127.0.0.1", options.port))?;
     std::thread::spawn(move || accept_clients(listener, shared, group));
@@ -486,7 +470,7 @@ fn run(options: Options) -> Result<(), Box<dyn std::error::Error>> {
     let mut signal = 0;
     // SAFETY: the set was filled in, and `signal` is valid for writing.
     unsafe { libc::sigwait(&ending, &mut signal) };
-    node.close()?;
+    node.close().wait()?;
     println!("kv: closed");
     Ok(())
 }

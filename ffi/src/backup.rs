@@ -108,12 +108,9 @@ pub unsafe extern "C" fn libraft_group_backup(
             let group = handle::get(group)?;
             let archive = storage::get(archive)?;
             let destination = Destination::read(completer, user_data, 1)?;
-            group.group.backup(
-                archive,
-                Box::new(move |result| {
-                    destination.deliver(result.as_ref().map(completion).map_err(Error::clone))
-                }),
-            )
+            group.group.backup(archive).on_complete(move |result| {
+                destination.deliver(result.as_ref().map(completion).map_err(Error::clone))
+            })
         })
     }
 }
@@ -144,9 +141,7 @@ pub unsafe extern "C" fn libraft_group_backup_wait(
             if !backup.is_null() {
                 boundary::check_sized(backup)?;
             }
-            let made = wait::until_called("libraft_group_backup_wait", |done| {
-                group.group.backup(archive, done)
-            })?;
+            let made = wait::until_done("libraft_group_backup_wait", group.group.backup(archive))?;
             if backup.is_null() {
                 return Ok(());
             }

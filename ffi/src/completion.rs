@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use libraft::{BatchCompleter, Completer, Completion, Outcome, Result};
+use libraft::{Completion, Outcome, Pending, Result};
 
 use crate::boundary::{self, SizeFirst};
 use crate::callback::{self, UserPointer};
@@ -150,14 +150,43 @@ impl Destination {
         }
     }
 
-    pub fn into_completer(self) -> Completer {
-        let is_quick = !matches!(self, Destination::Callback { quick: false, .. });
-        let deliver = move |result| self.deliver(result);
-        if is_quick {
-            Completer::quick(deliver)
+    /// Submits a call whose completion goes here.
+    pub fn submit(self, call: Pending<'_, Completion>) -> Result<()> {
+        if self.is_quick() {
+            call.on_complete_quick(move |result| self.deliver(result))
         } else {
-            Completer::new(deliver)
+            call.on_complete(move |result| self.deliver(result))
         }
+    }
+
+    /// Submits a batch of `count` entries whose completions go here.
+    pub fn submit_batch(
+        self,
+        call: Pending<'_, Vec<Result<Completion>>>,
+        count: usize,
+    ) -> Result<()> {
+        let is_quick = self.is_quick();
+        let deliver = move |results: Result<Vec<_>>| {
+            let results = results.unwrap_or_else(|error| vec![Err(error); count]);
+            match self {
+                Destination::Nowhere => (),
+                Destination::Callback { callback, user_data, .. } => {
+                    call_back(callback, user_data, results);
+                }
+                Destination::Queue { reservation, user_data } => {
+                    reservation.deliver(user_data, results);
+                }
+            }
+        };
+        if is_quick {
+            call.on_complete_quick(deliver)
+        } else {
+            call.on_complete(deliver)
+        }
+    }
+
+    fn is_quick(&self) -> bool {
+        !matches!(self, Destination::Callback { quick: false, .. })
     }
 
     /// Delivers a result on this thread.
@@ -169,23 +198,6 @@ impl Destination {
             }
             Destination::Queue { reservation, user_data } => {
                 reservation.deliver(user_data, vec![result]);
-            }
-        }
-    }
-
-    pub fn into_batch_completer(self) -> BatchCompleter {
-        match self {
-            Destination::Nowhere => BatchCompleter::quick(|_| ()),
-            Destination::Callback { callback, user_data, quick } => {
-                let deliver = move |results| call_back(callback, user_data, results);
-                if quick {
-                    BatchCompleter::quick(deliver)
-                } else {
-                    BatchCompleter::new(deliver)
-                }
-            }
-            Destination::Queue { reservation, user_data } => {
-                BatchCompleter::quick(move |results| reservation.deliver(user_data, results))
             }
         }
     }

@@ -23,7 +23,7 @@ pub type libraft_done_callback =
 pub fn begin(
     done: libraft_done_callback,
     user_data: *mut c_void,
-    begin: impl FnOnce(Box<dyn FnOnce(Result<()>) + Send>),
+    begin: impl FnOnce(Box<dyn FnOnce(Result<()>) + Send>) -> Result<()>,
     over: impl FnOnce() -> Error,
 ) -> Result<()> {
     let caller: Arc<Mutex<Option<ThreadId>>> = Arc::new(Mutex::new(Some(thread::current().id())));
@@ -37,7 +37,7 @@ pub fn begin(
         }
         drop(inside);
         call_back(done, user_data, result);
-    }));
+    }))?;
     let open = caller.lock().take().is_some();
     if open {
         Ok(())
@@ -74,13 +74,18 @@ mod tests {
         let (sender, receiver) = mpsc::channel::<ThreadId>();
         let user_data = (&raw const sender).cast_mut().cast();
         let over = || Error::rejected(Code::Closed, "closed");
-        let at_once = begin(Some(count_call), user_data, |done| done(Ok(())), over);
+        let inside = |done: Box<dyn FnOnce(Result<()>) + Send>| {
+            done(Ok(()));
+            Ok(())
+        };
+        let at_once = begin(Some(count_call), user_data, inside, over);
         assert_eq!(at_once.unwrap_err().code, Code::Closed);
         assert!(receiver.try_recv().is_err());
 
         let mut other = None;
         let later = |done: Box<dyn FnOnce(Result<()>) + Send>| {
             other = Some(thread::spawn(move || done(Ok(()))));
+            Ok(())
         };
         begin(Some(count_call), user_data, later, over).unwrap();
         let other = other.unwrap();

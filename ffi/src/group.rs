@@ -14,6 +14,7 @@ use crate::interface::{libraft_group_options, libraft_group_status};
 use crate::machine::{self, libraft_state_machine, AdoptedTable};
 use crate::node::libraft_node;
 use crate::sanitizer;
+use crate::wait;
 
 /// One Raft group on one node.
 pub struct libraft_group {
@@ -105,12 +106,13 @@ unsafe fn start(
         let out = Out::required(group, "group")?;
         let options = boundary::read_sized(options)?.read()?;
         let machine = machine.into_machine(options.group_id)?;
-        let group = handle::get(node)?.node.start_group_with(options, Box::new(machine))?;
+        let group =
+            handle::get(node)?.node.start_group(options, libraft::Machine::deferred(machine))?;
         match handle::insert(GroupObject { group: group.clone() }) {
             Ok(handle) => out.set(handle),
             Err(error) => {
                 // The caller gets no handle with which it could stop the group.
-                group.stop_async(Box::new(|_| ()));
+                group.stop().on_complete(drop)?;
                 return Err(error);
             }
         }
@@ -158,10 +160,8 @@ pub unsafe extern "C" fn libraft_group_wait_ready(
     unsafe {
         boundary::call(error, || {
             let object = handle::get(group)?;
-            callback::refuse_to_block("libraft_group_wait_ready")?;
             let ready = object.group.wait_ready(timeout(timeout_ms));
-            sanitizer::acquire();
-            ready
+            wait::until_done("libraft_group_wait_ready", ready)
         })
     }
 }
@@ -197,10 +197,10 @@ pub unsafe extern "C" fn libraft_group_stop(
             let object = handle::get(group)?;
             let refused = callback::refuse_to_block("libraft_group_stop");
             if refused.is_err() {
-                object.group.stop_async(Box::new(|_| ()));
+                object.group.stop().on_complete(drop)?;
                 return refused;
             }
-            let stopped = object.group.stop();
+            let stopped = object.group.stop().wait();
             sanitizer::acquire();
             stopped
         })
@@ -227,7 +227,7 @@ pub unsafe extern "C" fn libraft_group_stop_async(
         boundary::call(error, || {
             let object = handle::get(group)?;
             let stopped = || Error::rejected(Code::Stopped, "the group is stopped already");
-            begin(done, user_data, |done| object.group.stop_async(done), stopped)
+            begin(done, user_data, |done| object.group.stop().on_complete(done), stopped)
         })
     }
 }

@@ -260,7 +260,7 @@ pub unsafe extern "C" fn libraft_group_change_membership(
             let group = handle::get(group)?;
             let changes = read_changes(changes, count)?;
             let destination = Destination::read(completer, user_data, 1)?;
-            group.group.change_membership(changes, destination.into_completer())
+            destination.submit(group.group.change_membership(changes))
         })
     }
 }
@@ -282,9 +282,10 @@ pub unsafe extern "C" fn libraft_group_change_membership_wait(
         boundary::call(error, || {
             let group = handle::get(group)?;
             let changes = read_changes(changes, count)?;
-            wait::until_done("libraft_group_change_membership_wait", |completer| {
-                group.group.change_membership(changes, completer)
-            })?;
+            wait::until_done(
+                "libraft_group_change_membership_wait",
+                group.group.change_membership(changes),
+            )?;
             Ok(())
         })
     }
@@ -316,7 +317,7 @@ pub unsafe extern "C" fn libraft_group_transfer_leadership(
         boundary::call(error, || {
             let group = handle::get(group)?;
             let destination = Destination::read(completer, user_data, 1)?;
-            group.group.transfer_leadership(to_node_id, destination.into_completer())
+            destination.submit(group.group.transfer_leadership(to_node_id))
         })
     }
 }
@@ -336,9 +337,10 @@ pub unsafe extern "C" fn libraft_group_transfer_leadership_wait(
     unsafe {
         boundary::call(error, || {
             let group = handle::get(group)?;
-            wait::until_done("libraft_group_transfer_leadership_wait", |completer| {
-                group.group.transfer_leadership(to_node_id, completer)
-            })?;
+            wait::until_done(
+                "libraft_group_transfer_leadership_wait",
+                group.group.transfer_leadership(to_node_id),
+            )?;
             Ok(())
         })
     }

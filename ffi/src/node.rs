@@ -101,8 +101,7 @@ pub unsafe extern "C" fn libraft_node_forget_group(
     unsafe {
         boundary::call(error, || {
             let object = handle::get(node)?;
-            callback::refuse_to_block("libraft_node_forget_group")?;
-            object.node.forget_group(group_id)
+            crate::wait::until_done("libraft_node_forget_group", object.node.forget_group(group_id))
         })
     }
 }
@@ -292,10 +291,10 @@ pub unsafe extern "C" fn libraft_node_close(
             let object = handle::get(node)?;
             let refused = callback::refuse_to_block("libraft_node_close");
             if refused.is_err() {
-                object.node.close_async(Box::new(|_| ()));
+                object.node.close().on_complete(drop)?;
                 return refused;
             }
-            let closed = object.node.close();
+            let closed = object.node.close().wait();
             sanitizer::acquire();
             closed
         })
@@ -321,7 +320,7 @@ pub unsafe extern "C" fn libraft_node_close_async(
         boundary::call(error, || {
             let object = handle::get(node)?;
             let closed = || Error::rejected(Code::Closed, "the node is closed already");
-            begin(done, user_data, |done| object.node.close_async(done), closed)
+            begin(done, user_data, |done| object.node.close().on_complete(done), closed)
         })
     }
 }
@@ -337,7 +336,8 @@ pub unsafe extern "C" fn libraft_node_free(node: *mut libraft_node) {
     sanitizer::release();
     boundary::value((), || {
         if let Ok(object) = handle::take(node) {
-            object.node.close_async(Box::new(|_| ()));
+            // Only a forked child is refused, and the node does not run there.
+            let _ = object.node.close().on_complete(drop);
         }
     });
 }

@@ -48,7 +48,7 @@ pub unsafe extern "C" fn libraft_group_propose(
             let group = handle::get(group)?;
             let data = boundary::bytes(data, data_len, "data")?;
             let destination = Destination::read(completer, user_data, 1)?;
-            group.group.propose(data, destination.into_completer())
+            destination.submit(group.group.propose(data))
         })
     }
 }
@@ -88,7 +88,7 @@ pub unsafe extern "C" fn libraft_group_propose_batch(
             let offsets = offsets_of(offsets, count)?;
             let data = boundary::bytes(data, offsets[count], "data")?;
             let destination = Destination::read(completer, user_data, count)?;
-            group.group.propose_batch(data, offsets, destination.into_batch_completer())
+            destination.submit_batch(group.group.propose_packed(data, offsets), count)
         })
     }
 }
@@ -120,9 +120,7 @@ pub unsafe extern "C" fn libraft_group_propose_wait(
             let index = Out::optional(index, "index")?;
             let term = Out::optional(term, "term")?;
             let result = Out::optional(result, "result")?;
-            let done = wait::until_done("libraft_group_propose_wait", |completer| {
-                group.group.propose(data, completer)
-            })?;
+            let done = wait::until_done("libraft_group_propose_wait", group.group.propose(data))?;
             index.set(done.index);
             term.set(done.term);
             if result.is_wanted() {
@@ -157,9 +155,10 @@ pub unsafe extern "C" fn libraft_group_wait_for_room(
     unsafe {
         boundary::call(error, || {
             let group = handle::get(group)?;
-            wait::until_done("libraft_group_wait_for_room", |completer| {
-                group.group.wait_for_room(timeout(timeout_ms), completer)
-            })?;
+            wait::until_done(
+                "libraft_group_wait_for_room",
+                group.group.wait_for_room(timeout(timeout_ms)),
+            )?;
             Ok(())
         })
     }
@@ -188,7 +187,7 @@ pub unsafe extern "C" fn libraft_group_wait_for_room_async(
         boundary::call(error, || {
             let group = handle::get(group)?;
             let destination = Destination::read(completer, user_data, 1)?;
-            group.group.wait_for_room(timeout(timeout_ms), destination.into_completer())
+            destination.submit(group.group.wait_for_room(timeout(timeout_ms)))
         })
     }
 }

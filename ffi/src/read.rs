@@ -33,7 +33,7 @@ pub unsafe extern "C" fn libraft_group_read_index(
         boundary::call(error, || {
             let group = handle::get(group)?;
             let destination = Destination::read(completer, user_data, 1)?;
-            group.group.read_index(destination.into_completer())
+            destination.submit(group.group.read_index())
         })
     }
 }
@@ -61,9 +61,7 @@ pub unsafe extern "C" fn libraft_group_read_index_wait(
         boundary::call(error, || {
             let group = handle::get(group)?;
             let index = Out::optional(index, "index")?;
-            let done = wait::until_done("libraft_group_read_index_wait", |completer| {
-                group.group.read_index(completer)
-            })?;
+            let done = wait::until_done("libraft_group_read_index_wait", group.group.read_index())?;
             index.set(done.index);
             Ok(())
         })

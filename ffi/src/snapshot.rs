@@ -50,7 +50,7 @@ pub unsafe extern "C" fn libraft_group_take_snapshot(
         boundary::call(error, || {
             let group = handle::get(group)?;
             let destination = Destination::read(completer, user_data, 1)?;
-            group.group.take_snapshot(destination.into_completer())
+            destination.submit(group.group.take_snapshot())
         })
     }
 }
@@ -73,9 +73,8 @@ pub unsafe extern "C" fn libraft_group_take_snapshot_wait(
         boundary::call(error, || {
             let group = handle::get(group)?;
             let index = Out::optional(index, "index")?;
-            let done = wait::until_done("libraft_group_take_snapshot_wait", |completer| {
-                group.group.take_snapshot(completer)
-            })?;
+            let done =
+                wait::until_done("libraft_group_take_snapshot_wait", group.group.take_snapshot())?;
             index.set(done.index);
             Ok(())
         })

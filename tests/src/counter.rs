@@ -1,12 +1,13 @@
 //! A counter on a single node: the smallest possible state, with a log as long as a test needs.
 
-use std::io::{Read, Write};
+use std::io::Read;
 use std::path::Path;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use libraft::machine::{Apply, Reply, SnapshotReader, SnapshotWriter};
-use libraft::{BatchCompleter, GroupOptions, InitialMember, Node, NodeOptions, StateMachine};
+use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
+use libraft::Bytes;
+use libraft::{GroupOptions, InitialMember, Node, NodeOptions};
 
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -15,24 +16,23 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Counter(u64);
 
 impl StateMachine for Counter {
-    fn apply(&mut self, work: Apply) {
-        let Apply { entries, reply, .. } = work;
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let results = entries.iter().map(|entry| {
             self.0 += entry.data.len() as u64;
             self.0.to_le_bytes().to_vec().into()
         });
-        reply.send(Ok(results.collect()));
+        Ok(results.collect())
     }
 
-    fn save_snapshot(&mut self, mut stream: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(stream.write_all(&self.0.to_le_bytes()).map_err(Into::into));
+    fn save_snapshot(&mut self, stream: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(stream.write_all(&self.0.to_le_bytes())?)
     }
 
-    fn restore_snapshot(&mut self, mut stream: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, stream: &mut SnapshotReader) -> MachineResult<()> {
         let mut bytes = [0; 8];
         let read = stream.read_exact(&mut bytes);
         self.0 = u64::from_le_bytes(bytes);
-        reply.send(read.map_err(Into::into));
+        Ok(read?)
     }
 }
 
@@ -64,8 +64,8 @@ pub fn count_watched(
     mut watch: impl FnMut(),
 ) -> u64 {
     let node = Node::open(options).unwrap();
-    let group = node.start_group(alone(), Box::new(Counter::default())).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    let group = node.start_group(alone(), Counter::default()).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     let (data, offsets) = (vec![b'x'; count * bytes], (0..=count).map(|at| at * bytes));
     let offsets: Vec<usize> = offsets.collect();
     let (mut sum, mut left) = (0, rounds * count);
@@ -74,9 +74,11 @@ pub fn count_watched(
         let status = (node.status().unwrap(), group.status().unwrap());
         assert!(Instant::now() < until, "{left} entries are left: {status:?}");
         let (sender, receiver) = mpsc::channel();
-        let done = BatchCompleter::new(move |results| sender.send(results).unwrap());
         let offsets = &offsets[..=count.min(left)];
-        group.propose_batch(&data[..offsets[offsets.len() - 1]], offsets, done).unwrap();
+        group
+            .propose_packed(&data[..offsets[offsets.len() - 1]], offsets)
+            .on_complete(move |results| sender.send(results.unwrap()).unwrap())
+            .unwrap();
         for result in receiver.recv_timeout(TIMEOUT).unwrap() {
             match result {
                 Ok(completion) => {
@@ -88,6 +90,6 @@ pub fn count_watched(
         }
         watch();
     }
-    node.close().unwrap();
+    node.close().wait().unwrap();
     sum
 }

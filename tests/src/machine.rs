@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use libraft::machine::{
-    Apply, MachineError, MachineResult, Reply, SnapshotReader, SnapshotWriter, StateMachine,
+    AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
 };
 
 /// What was applied, shared with the program.
@@ -60,13 +60,13 @@ impl StateMachine for List {
     }
 
     /// The result of an entry is its position in the list, from 0.
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let mut results = Vec::new();
         let mut applied = self.lock();
-        for entry in request.entries {
+        for entry in entries {
             if self.is_defective && entry.data.starts_with(POISON.as_bytes()) {
                 drop(applied);
-                return request.reply.send(Err(MachineError::new("a defect of the program")));
+                return Err(MachineError::new("a defect of the program"));
             }
             results.push(Bytes::copy_from_slice(&(applied.len() as u64).to_le_bytes()));
             // A copy, because the entry is a slice of a larger buffer, which would
@@ -74,14 +74,14 @@ impl StateMachine for List {
             applied.push(Bytes::copy_from_slice(&entry.data));
         }
         drop(applied);
-        request.reply.send(Ok(results));
+        Ok(results)
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(self.save(&mut writer));
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        self.save(writer)
     }
 
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
-        reply.send(self.restore(&mut reader));
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        self.restore(reader)
     }
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use libraft::{Backup, BatchCompleter, Change, Completer, Completion, Group, GroupEvent, Result};
+use libraft::{Backup, Change, Completion, Group, GroupEvent, Pending, Result};
 use napi::bindgen_prelude::{BigInt, Either};
 use napi_derive::napi;
 
@@ -31,13 +31,13 @@ impl NativeGroup {
     #[napi(catch_unwind)]
     pub fn wait_ready(&self, call: u32, timeout_ms: f64) {
         let timeout = Duration::from_millis(timeout_ms as u64);
-        self.start(call, |completer| self.group.wait_ready_async(timeout, completer));
+        self.start(call, Ok(self.group.read_index_within(timeout)));
     }
 
     #[napi(catch_unwind)]
     pub fn wait_for_room(&self, call: u32, timeout_ms: f64) {
         let timeout = Duration::from_millis(timeout_ms as u64);
-        self.start(call, |completer| self.group.wait_for_room(timeout, completer));
+        self.start(call, Ok(self.group.wait_for_room(timeout)));
     }
 
     /// Makes proposals that complete one by one. Entry i lies between `offsets[i]` and `offsets[i +
@@ -46,10 +46,8 @@ impl NativeGroup {
     pub fn propose(&self, calls: &[u32], data: &[u8], offsets: &[u32]) {
         for (call, bounds) in calls.iter().zip(offsets.windows(2)) {
             let entry = data.get(bounds[0] as usize..bounds[1] as usize);
-            self.start(*call, |completer| match entry {
-                Some(entry) => self.group.propose(entry, completer),
-                None => Err(invalid("the proposal lies outside of its buffer")),
-            });
+            let entry = entry.ok_or_else(|| invalid("the proposal lies outside of its buffer"));
+            self.start(*call, entry.map(|entry| self.group.propose(entry)));
         }
     }
 
@@ -58,48 +56,49 @@ impl NativeGroup {
     pub fn propose_batch(&self, call: u32, data: &[u8], offsets: &[u32]) {
         let offsets: Vec<usize> = offsets.iter().map(|offset| *offset as usize).collect();
         let mailbox = self.mailbox.clone();
-        let completer = BatchCompleter::quick(move |results| {
-            mailbox.post(Item::BatchCompleted(call, results));
-        });
-        if let Err(error) = self.group.propose_batch(data, &offsets, completer) {
+        let done = move |results| {
+            mailbox.post(match results {
+                Ok(results) => Item::BatchCompleted(call, results),
+                Err(error) => Item::Failed(call, error),
+            });
+        };
+        if let Err(error) = self.group.propose_packed(data, &offsets).on_complete_quick(done) {
             self.mailbox.post(Item::Failed(call, error));
         }
     }
 
     #[napi(catch_unwind)]
     pub fn read_index(&self, call: u32) {
-        self.start(call, |completer| self.group.read_index(completer));
+        self.start(call, Ok(self.group.read_index()));
     }
 
     #[napi(catch_unwind)]
     pub fn change_membership(&self, call: u32, changes: Vec<NativeChange>) {
-        self.start(call, |completer| {
-            let changes: Result<Vec<Change>> =
-                changes.into_iter().map(NativeChange::into_change).collect();
-            self.group.change_membership(changes?, completer)
-        });
+        let changes: Result<Vec<Change>> =
+            changes.into_iter().map(NativeChange::into_change).collect();
+        self.start(call, changes.map(|changes| self.group.change_membership(changes)));
     }
 
     #[napi(catch_unwind)]
     pub fn transfer_leadership(&self, call: u32, to: BigInt) {
-        self.start(call, |completer| self.group.transfer_leadership(id("to", &to)?, completer));
+        self.start(call, id("to", &to).map(|to| self.group.transfer_leadership(to)));
     }
 
     #[napi(catch_unwind)]
     pub fn take_snapshot(&self, call: u32) {
-        self.start(call, |completer| self.group.take_snapshot(completer));
+        self.start(call, Ok(self.group.take_snapshot()));
     }
 
     #[napi(catch_unwind)]
     pub fn backup(&self, call: u32, archive: &NativeStorage) {
         let mailbox = self.mailbox.clone();
-        let done = Box::new(move |result: Result<Backup>| {
+        let done = move |result: Result<Backup>| {
             mailbox.post(match result {
                 Ok(backup) => Item::Backup(call, backup),
                 Err(error) => Item::Failed(call, error),
             });
-        });
-        if let Err(error) = self.group.backup(archive.storage.clone(), done) {
+        };
+        if let Err(error) = self.group.backup(archive.storage.clone()).on_complete(done) {
             self.mailbox.post(Item::Failed(call, error));
         }
     }
@@ -138,15 +137,17 @@ impl NativeGroup {
     #[napi(catch_unwind)]
     pub fn stop(&self, call: u32) {
         let mailbox = self.mailbox.clone();
-        self.group.stop_async(Box::new(move |result| mailbox.finish(call, result)));
+        if let Err(error) =
+            self.group.stop().on_complete(move |result| mailbox.finish(call, result))
+        {
+            self.mailbox.finish(call, Err(error));
+        }
     }
 
-    fn start(&self, call: CallId, start: impl FnOnce(Completer) -> Result<()>) {
+    fn start(&self, call: CallId, pending: Result<Pending<'_, Completion>>) {
         let mailbox = self.mailbox.clone();
-        let completer = Completer::quick(move |result: Result<Completion>| {
-            mailbox.complete(call, result);
-        });
-        if let Err(error) = start(completer) {
+        let complete = move |result| mailbox.complete(call, result);
+        if let Err(error) = pending.and_then(|pending| pending.on_complete_quick(complete)) {
             self.mailbox.post(Item::Failed(call, error));
         }
     }

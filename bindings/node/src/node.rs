@@ -55,7 +55,8 @@ impl NativeNode {
         let kind = machine::kind(kind);
         let mut machine = JsMachine { mailbox, host, kind: Default::default() };
         machine.kind = kind.map_err(|error| invalid(error.message))?;
-        let group = self.node.start_group_with(group_options(options)?, Box::new(machine))?;
+        let group =
+            self.node.start_group(group_options(options)?, libraft::Machine::deferred(machine))?;
         Ok(NativeGroup::new(group, host, self.mailbox.clone()))
     }
 
@@ -70,11 +71,10 @@ impl NativeNode {
     #[napi(catch_unwind)]
     pub fn forget_group(&self, call: u32, group_id: BigInt) {
         let mailbox = self.mailbox.clone();
-        match id("groupId", &group_id) {
-            Err(error) => mailbox.finish(call, Err(error)),
-            Ok(group_id) => self
-                .node
-                .forget_group_async(group_id, Box::new(move |result| mailbox.finish(call, result))),
+        let done = move |result| mailbox.finish(call, result);
+        let forget = |group_id| self.node.forget_group(group_id).on_complete(done);
+        if let Err(error) = id("groupId", &group_id).and_then(forget) {
+            self.mailbox.finish(call, Err(error));
         }
     }
 
@@ -128,10 +128,13 @@ impl NativeNode {
     #[napi(catch_unwind)]
     pub fn close(&self, call: u32) {
         let (mailbox, nodes, number) = (self.mailbox.clone(), self.nodes.clone(), self.number);
-        self.node.close_async(Box::new(move |result| {
+        let closing = self.node.close().on_complete(move |result| {
             nodes.forget(number);
             mailbox.finish(call, result);
-        }));
+        });
+        if let Err(error) = closing {
+            self.mailbox.finish(call, Err(error));
+        }
     }
 }
 
@@ -169,7 +172,7 @@ impl OpenNodes {
         let mut state = self.lock();
         if state.ended {
             drop(state);
-            return node.close().and(Err(ended()));
+            return node.close().wait().and(Err(ended()));
         }
         state.last += 1;
         let number = state.last;
@@ -195,8 +198,8 @@ impl OpenNodes {
         let (sender, receiver) = mpsc::channel();
         for node in nodes.into_values() {
             let sender = sender.clone();
-            // Dropping the last sender ends the wait.
-            node.close_async(Box::new(move |_| drop(sender)));
+            // Dropping the last sender ends the wait. A refused close drops it too.
+            let _ = node.close().on_complete(move |_| drop(sender));
         }
         Closing(receiver)
     }

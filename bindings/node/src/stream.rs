@@ -171,10 +171,10 @@ impl<S> Interruptible<'_, S> {
     fn check(&mut self) -> io::Result<()> {
         match self.commands.try_recv() {
             Err(TryRecvError::Empty) if self.next.is_none() => Ok(()),
-            Err(_) => Err(io::Error::other(abandoned())),
+            Err(_) => Err(io::Error::other(abandoned().message)),
             Ok(command) => {
                 *self.next = Some(command);
-                Err(io::Error::other(abandoned()))
+                Err(io::Error::other(abandoned().message))
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use libraft::{BatchCompleter, Completer, Completion, Error};
+use libraft::{Completion, Pending};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyBytes, PyList};
@@ -47,17 +47,16 @@ impl Group {
 
     /// Starts a call, whose completion `value` converts. The completer is quick, because it does
     /// not need the interpreter's lock.
-    fn start(
+    fn start<T: Send + 'static>(
         &self,
         py: Python<'_>,
-        value: fn(Completion) -> Value,
-        begin: impl FnOnce(&libraft::Group, Completer) -> Result<(), Error>,
+        value: fn(T) -> Value,
+        begin: Pending<'_, T>,
     ) -> PyResult<Future> {
         interpreter::check_process().or_raise(py)?;
         let call = Call::of_group(&self.state);
         let pending = call.clone();
-        let completer = Completer::quick(move |result| pending.complete(result.map(value)));
-        let begun = begin(&self.group, completer);
+        let begun = begin.on_complete_quick(move |result| pending.complete(result.map(value)));
         begun.inspect_err(|error| self.state.mark_raised(error)).or_raise(py)?;
         Ok(Future(call))
     }
@@ -78,11 +77,7 @@ impl Group {
     #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=30.0)")]
     fn wait_ready(&self, py: Python<'_>, timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Future> {
         let timeout = timeout_of(timeout)?;
-        self.start(
-            py,
-            |_| Value::Nothing,
-            |group, completer| group.wait_ready_async(timeout, completer),
-        )
+        self.start(py, |_| Value::Nothing, self.group.wait_ready(timeout))
     }
 
     /// Proposes an entry. You can call this on any member: a follower sends the proposal to the
@@ -109,9 +104,7 @@ impl Group {
     ///     UsageError: The entry is empty, or exceeds `proposal_bytes_max`.
     fn propose(&self, py: Python<'_>, data: &Bound<'_, PyAny>) -> PyResult<Future> {
         let data = bytes(data, "a proposal")?;
-        self.start(py, Value::Completion, |group, completer| {
-            group.propose(data.as_bytes(), completer)
-        })
+        self.start(py, Value::Completion, self.group.propose(data.as_bytes()))
     }
 
     /// Proposes many entries at once, which is faster than one by one.
@@ -124,13 +117,7 @@ impl Group {
     fn propose_batch(&self, py: Python<'_>, entries: &Bound<'_, PyAny>) -> PyResult<Future> {
         interpreter::check_process().or_raise(py)?;
         let (data, offsets) = flatten(entries)?;
-        let call = Call::of_group(&self.state);
-        let pending = call.clone();
-        let completer =
-            BatchCompleter::quick(move |results| pending.complete(Ok(Value::Batch(results))));
-        let begun = self.group.propose_batch(&data, &offsets, completer);
-        begun.inspect_err(|error| self.state.mark_raised(error)).or_raise(py)?;
-        Ok(Future(call))
+        self.start(py, Value::Batch, self.group.propose_packed(&data, &offsets))
     }
 
     /// Waits after Code.BUSY or Code.NO_SPACE until it is worth proposing again.
@@ -148,11 +135,7 @@ impl Group {
         timeout: Option<&Bound<'_, PyAny>>,
     ) -> PyResult<Future> {
         let timeout = timeout_of(timeout)?;
-        self.start(
-            py,
-            |_| Value::Nothing,
-            |group, completer| group.wait_for_room(timeout, completer),
-        )
+        self.start(py, |_| Value::Nothing, self.group.wait_for_room(timeout))
     }
 
     /// Makes a read linearizable: await this, then read your state.
@@ -160,7 +143,7 @@ impl Group {
     /// Returns a Future of an index. It is done once this node has applied everything that was
     /// committed before the call.
     fn read_index(&self, py: Python<'_>) -> PyResult<Future> {
-        self.start(py, index_of, |group, completer| group.read_index(completer))
+        self.start(py, index_of, self.group.read_index())
     }
 
     /// Changes the membership. All steps take effect together.
@@ -179,23 +162,19 @@ impl Group {
     ///     UsageError: The change is impossible.
     fn change_membership(&self, py: Python<'_>, changes: &Bound<'_, PyAny>) -> PyResult<Future> {
         let steps = steps(changes)?;
-        self.start(py, index_of, |group, completer| group.change_membership(steps, completer))
+        self.start(py, index_of, self.group.change_membership(steps))
     }
 
     /// Transfers the leadership to the node `to`. Call this on the leader. Returns a Future of
     /// None.
     fn transfer_leadership(&self, py: Python<'_>, to: &Bound<'_, PyAny>) -> PyResult<Future> {
         let to = number(to, "`to`")?;
-        self.start(
-            py,
-            |_| Value::Nothing,
-            |group, completer| group.transfer_leadership(to, completer),
-        )
+        self.start(py, |_| Value::Nothing, self.group.transfer_leadership(to))
     }
 
     /// Takes a snapshot of this node's state. Returns a Future of its index.
     fn take_snapshot(&self, py: Python<'_>) -> PyResult<Future> {
-        self.start(py, index_of, |group, completer| group.take_snapshot(completer))
+        self.start(py, index_of, self.group.take_snapshot())
     }
 
     /// Backs up the state of this node to `archive`, a Storage, while the group goes on.
@@ -213,12 +192,7 @@ impl Group {
     fn backup(&self, py: Python<'_>, archive: &Bound<'_, PyAny>) -> PyResult<Future> {
         interpreter::check_process().or_raise(py)?;
         let archive = storage(archive, "`archive`")?;
-        let call = Call::of_group(&self.state);
-        let pending = call.clone();
-        let done = move |result: libraft::Result<_>| pending.complete(result.map(Value::Backup));
-        let begun = self.group.backup(archive, Box::new(done));
-        begun.inspect_err(|error| self.state.mark_raised(error)).or_raise(py)?;
-        Ok(Future(call))
+        self.start(py, Value::Backup, self.group.backup(archive))
     }
 
     /// The status of the group's replica on this node.
@@ -247,13 +221,7 @@ impl Group {
     /// Stops the group on this node, and keeps its data. Returns a Future that is done when the
     /// library no longer uses the state machine.
     fn stop(&self, py: Python<'_>) -> PyResult<Future> {
-        interpreter::check_process().or_raise(py)?;
-        let call = Call::of_group(&self.state);
-        let stopped = call.clone();
-        self.group.stop_async(Box::new(move |result| {
-            stopped.complete(result.map(|()| Value::Nothing));
-        }));
-        Ok(Future(call))
+        self.start(py, |()| Value::Nothing, self.group.stop())
     }
 
     fn __repr__(&self) -> String {

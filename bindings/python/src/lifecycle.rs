@@ -105,11 +105,14 @@ impl OpenNode {
 
     /// Begins to close, and calls `done` when the node is closed. If a failed callback has stopped
     /// a group and no call has raised the failure, the first close reports it.
-    pub fn close_async(&self, done: impl FnOnce(Result<(), Error>) + Send + 'static) {
+    pub fn close_async(
+        &self,
+        done: impl FnOnce(Result<(), Error>) + Send + 'static,
+    ) -> Result<(), Error> {
         let started = self.started.clone();
-        self.node.close_async(Box::new(move |closed| {
+        self.node.close().on_complete(move |closed| {
             done(closed.and_then(|()| started.take_failure()));
-        }));
+        })
     }
 }
 
@@ -150,10 +153,13 @@ impl Drop for OpenNode {
 
 fn begin_close(node: &libraft::Node) {
     lock().closing += 1;
-    node.close_async(Box::new(|_| {
+    let closed = |_| {
         lock().closing -= 1;
         CLOSED.notify_all();
-    }));
+    };
+    if let Err(error) = node.close().on_complete(closed) {
+        closed(Err(error));
+    }
 }
 
 /// Closes all open nodes. Called by `atexit`.

@@ -68,8 +68,8 @@ impl Checked {
         event_loop.map_or(0, |event_loop| event_loop.as_ptr() as usize)
     }
 
-    pub fn into_machine(self) -> Box<dyn RequestHandler> {
-        Box::new(PythonMachine(Arc::new(Program {
+    pub fn into_machine(self) -> libraft::Machine {
+        libraft::Machine::deferred(PythonMachine(Arc::new(Program {
             machine: Some(self.machine),
             event_loop: self.event_loop,
             kind: self.kind,

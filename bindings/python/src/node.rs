@@ -97,8 +97,7 @@ impl Node {
         interpreter::check_process().or_raise(py)?;
         let checked = Checked::new(machine)?;
         let state = GroupState::new(checked.callback_loop());
-        let group =
-            self.open.node.start_group_with(options, checked.into_machine()).or_raise(py)?;
+        let group = self.open.node.start_group(options, checked.into_machine()).or_raise(py)?;
         let events = Arc::new(EventHub::default());
         let listener = EventListener(events.clone());
         group.set_listener(Some(Box::new(move |event| listener.on_event(&event)))).or_raise(py)?;
@@ -123,7 +122,9 @@ impl Node {
         let done = move |result: libraft::Result<()>| {
             forgotten.complete(result.map(|()| Value::Nothing));
         };
-        self.open.node.forget_group_async(group_id, Box::new(done));
+        if let Err(error) = self.open.node.forget_group(group_id).on_complete(done) {
+            call.complete(Err(error));
+        }
         Ok(Future(call))
     }
 
@@ -267,10 +268,12 @@ impl Node {
         interpreter::check_process().or_raise(py)?;
         let call = Arc::new(Call::default());
         let closed = call.clone();
-        self.open.close_async(move |result| {
-            let result = if quietly { Ok(()) } else { result };
-            closed.complete(result.map(|()| Value::Nothing));
-        });
+        self.open
+            .close_async(move |result| {
+                let result = if quietly { Ok(()) } else { result };
+                closed.complete(result.map(|()| Value::Nothing));
+            })
+            .or_raise(py)?;
         Ok(Future(call))
     }
 

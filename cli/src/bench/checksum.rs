@@ -2,8 +2,7 @@
 //! of every payload.
 
 use bytes::Bytes;
-use libraft::machine::{Apply, MachineError, Reply, SnapshotReader, SnapshotWriter};
-use libraft::StateMachine;
+use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use std::io::Read as _;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::Arc;
@@ -33,11 +32,11 @@ impl StateMachine for Checksum {
         true
     }
 
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let mut count = self.totals.count.load(Ordering::Relaxed);
         let mut crc = self.totals.crc.load(Ordering::Relaxed);
-        let mut flat = Vec::with_capacity(request.entries.len() * 8);
-        for entry in &request.entries {
+        let mut flat = Vec::with_capacity(entries.len() * 8);
+        for entry in entries {
             count += 1;
             crc = crc32(crc, &entry.data);
             flat.extend((count as u32).to_le_bytes());
@@ -46,23 +45,23 @@ impl StateMachine for Checksum {
         self.totals.count.store(count, Ordering::Relaxed);
         self.totals.crc.store(crc, Ordering::Relaxed);
         let flat = Bytes::from(flat);
-        let results = (0..request.entries.len()).map(|at| flat.slice(at * 8..at * 8 + 8));
-        request.reply.send(Ok(results.collect()));
+        let results = (0..entries.len()).map(|at| flat.slice(at * 8..at * 8 + 8));
+        Ok(results.collect())
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         let count = self.totals.count.load(Ordering::Relaxed).to_le_bytes();
         let crc = self.totals.crc.load(Ordering::Relaxed).to_le_bytes();
         let saved = writer.write_all(&count).and_then(|()| writer.write_all(&crc));
-        reply.send(saved.map_err(MachineError::from));
+        Ok(saved?)
     }
 
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let (mut count, mut crc) = ([0; 8], [0; 4]);
         let read = reader.read_exact(&mut count).and_then(|()| reader.read_exact(&mut crc));
         self.totals.count.store(u64::from_le_bytes(count), Ordering::Relaxed);
         self.totals.crc.store(u32::from_le_bytes(crc), Ordering::Relaxed);
-        reply.send(read.map_err(MachineError::from));
+        Ok(read?)
     }
 }
 

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
-use libraft::{BatchCompleter, Code, Completer, Group};
+use libraft::{Code, Group};
 
 use super::histogram::Histogram;
 use super::Outcome;
@@ -113,15 +113,8 @@ impl Run {
 
     fn drive_by_thread(self: &Arc<Run>) -> Outcome<()> {
         while !self.over.load(Ordering::Relaxed) {
-            let (sender, receiver) = mpsc::sync_channel(1);
             let begun = Instant::now();
-            self.group.propose(
-                &self.payload,
-                Completer::quick(move |result| {
-                    let _ = sender.try_send(result);
-                }),
-            )?;
-            receiver.recv()??;
+            self.group.propose(&self.payload).wait()?;
             self.record(begun, 1);
         }
         Ok(())
@@ -131,18 +124,18 @@ impl Run {
     fn propose(self: &Arc<Run>, begun: Instant) {
         let run = self.clone();
         let accepted = match self.load.mode {
-            Mode::Batch(count) => self.group.propose_batch(
-                &self.payload,
-                &self.offsets,
-                BatchCompleter::quick(move |results| {
-                    let failed = results.into_iter().find_map(Result::err);
+            Mode::Batch(count) => self
+                .group
+                .propose_packed(&self.payload, &self.offsets)
+                .on_complete_quick(move |results| {
+                    let failed =
+                        results.map_or_else(Some, |all| all.into_iter().find_map(Result::err));
                     run.completed(begun, count as u64, failed);
                 }),
-            ),
-            _ => self.group.propose(
-                &self.payload,
-                Completer::quick(move |result| run.completed(begun, 1, result.err())),
-            ),
+            _ => self
+                .group
+                .propose(&self.payload)
+                .on_complete_quick(move |result| run.completed(begun, 1, result.err())),
         };
         if let Err(error) = accepted {
             self.completed(begun, 0, Some(error));
@@ -155,8 +148,11 @@ impl Run {
                 // The disk is slower than this load. The time spent waiting for room
                 // counts as latency.
                 let run = self.clone();
-                let again = Completer::quick(move |_| run.propose(begun));
-                match self.group.wait_for_room(TIMEOUT, again) {
+                match self
+                    .group
+                    .wait_for_room(TIMEOUT)
+                    .on_complete_quick(move |_| run.propose(begun))
+                {
                     Ok(()) => return,
                     Err(error) => self.fail(&error),
                 }

@@ -18,8 +18,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use libraft::machine::{Apply, MachineError, Reply, SnapshotReader, SnapshotWriter};
-use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions, Role, StateMachine};
+use libraft::machine::{
+    AppliedEntry, Machine, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
+};
+use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions, Role};
 
 use super::checksum::Checksum;
 use super::driver::{self, Load};
@@ -37,28 +39,28 @@ impl StateMachine for Counter {
         true
     }
 
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let first = self.count;
-        self.count += request.entries.len() as u64;
-        let mut results = Vec::with_capacity(request.entries.len());
+        self.count += entries.len() as u64;
+        let mut results = Vec::with_capacity(entries.len());
         let flat: Vec<u8> = (first + 1..=self.count).flat_map(u64::to_le_bytes).collect();
         let flat = Bytes::from(flat);
-        for position in 0..request.entries.len() {
+        for position in 0..entries.len() {
             results.push(flat.slice(position * 8..position * 8 + 8));
         }
-        request.reply.send(Ok(results));
+        Ok(results)
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         let saved = writer.write_all(&self.count.to_le_bytes());
-        reply.send(saved.map_err(MachineError::from));
+        Ok(saved?)
     }
 
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let mut count = [0; 8];
         let read = reader.read_exact(&mut count);
         self.count = u64::from_le_bytes(count);
-        reply.send(read.map_err(MachineError::from));
+        Ok(read?)
     }
 }
 
@@ -79,8 +81,8 @@ pub fn run(arguments: &[String]) -> Outcome<()> {
     println!("{}", node.status()?.address);
     let checksum = Checksum::default();
     let totals = checksum.totals();
-    let mut machine: Option<Box<dyn StateMachine>> =
-        Some(if reads { Box::new(checksum) } else { Box::new(Counter { count: 0 }) });
+    let mut machine: Option<Machine> =
+        Some(if reads { checksum.into() } else { Counter { count: 0 }.into() });
     let mut group = None;
     for line in std::io::stdin().lock().lines() {
         let line = line?;
@@ -102,11 +104,11 @@ pub fn run(arguments: &[String]) -> Outcome<()> {
             _ => return Err(format!("'{line}' is not understood").into()),
         }
     }
-    node.close()?;
+    node.close().wait()?;
     Ok(())
 }
 
-fn start(node: &Node, members: &[&str], machine: Box<dyn StateMachine>) -> Outcome<Group> {
+fn start(node: &Node, members: &[&str], machine: Machine) -> Outcome<Group> {
     let mut initial_members = Vec::new();
     for member in members {
         let (node_id, address) = member.split_once('=').ok_or("a member is <id>=<address>")?;
@@ -115,7 +117,7 @@ fn start(node: &Node, members: &[&str], machine: Box<dyn StateMachine>) -> Outco
     }
     let options = GroupOptions { group_id: GROUP, initial_members, ..GroupOptions::default() };
     let group = node.start_group(options, machine)?;
-    group.wait_ready(Duration::from_secs(30))?;
+    group.wait_ready(Duration::from_secs(30)).wait()?;
     Ok(group)
 }
 

@@ -13,11 +13,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use libraft::disk::FileSystem;
-use libraft::machine::{Apply, MachineKind, Reply, SnapshotReader, SnapshotWriter};
+use libraft::machine::{
+    AppliedEntry, Machine, MachineResult, OnDiskStateMachine, SnapshotReader, SnapshotWriter,
+    StateMachine,
+};
 use libraft::snapshot::DirectoryStorage;
 use libraft::{
-    Backup, Change, Completer, Completion, Group, GroupEvent, GroupOptions, InitialMember, Node,
-    NodeOptions, StateMachine, Storage,
+    Backup, Change, Completion, Group, GroupEvent, GroupOptions, InitialMember, Node, NodeOptions,
+    Storage,
 };
 
 use super::folder::Folder;
@@ -72,7 +75,7 @@ pub fn run(directory: &Path, state_mib: u64) -> Outcome<()> {
         // While a member receives a snapshot, the leader retains the log after it. The next
         // snapshot releases it.
         leader.take_snapshot()?;
-        away.node.close()?;
+        away.node.close().wait()?;
         for page in &changed {
             leader.change_page(*page)?;
         }
@@ -110,8 +113,8 @@ fn compare_with_metadata_snapshots(node: &Node) -> Outcome<()> {
             snapshot_entries,
             ..GroupOptions::default()
         };
-        let group = node.start_group(options, Box::new(Durable))?;
-        group.wait_ready(PATIENCE)?;
+        let group = node.start_group(options, Machine::on_disk(Durable))?;
+        group.wait_ready(PATIENCE).wait()?;
         Ok(group)
     };
     let without = start(2, 0)?;
@@ -150,7 +153,8 @@ fn proposals_per_second(group: &Group) -> Outcome<f64> {
     let propose = || {
         let sender = sender.clone();
         group
-            .propose(b"0123456789abcdef", Completer::quick(move |result| drop(sender.send(result))))
+            .propose(b"0123456789abcdef")
+            .on_complete_quick(move |result| drop(sender.send(result)))
     };
     (0..IN_FLIGHT).try_for_each(|_| propose())?;
     let (begun, mut count) = (Instant::now(), 0);
@@ -169,21 +173,27 @@ fn proposals_per_second(group: &Group) -> Outcome<f64> {
 /// An on-disk state machine whose state is durable immediately, because it has none.
 struct Durable;
 
-impl StateMachine for Durable {
-    fn kind(&self) -> MachineKind {
-        MachineKind::OnDisk
+impl OnDiskStateMachine for Durable {
+    type Snapshot = Vec<u8>;
+
+    fn open(&mut self) -> MachineResult<u64> {
+        Ok(0)
     }
 
-    fn apply(&mut self, request: Apply) {
-        request.reply.send(Ok(vec![Bytes::new(); request.entries.len()]));
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        Ok(vec![Bytes::new(); entries.len()])
     }
 
-    fn save_snapshot(&mut self, _: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn sync(&mut self) -> MachineResult<()> {
+        Ok(())
     }
 
-    fn restore_snapshot(&mut self, _: SnapshotReader, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn prepare_snapshot(&mut self) -> MachineResult<Vec<u8>> {
+        Ok(Vec::new())
+    }
+
+    fn restore_snapshot(&mut self, _: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(())
     }
 }
 
@@ -229,7 +239,7 @@ fn join(
         growth_kib >> 10
     );
     leader.remove(node_id)?;
-    member.node.close()?;
+    member.node.close().wait()?;
     Ok(())
 }
 
@@ -321,21 +331,21 @@ impl Member {
         if node_id == 1 {
             // A group of one grows only when it is started without initial members.
             let alone = GroupOptions { initial_members: vec![own], ..options.clone() };
-            let formed = node.start_group(alone, Box::new(Pages::new(0)))?;
-            formed.wait_ready(PATIENCE)?;
-            formed.stop()?;
+            let formed = node.start_group(alone, Pages::new(0))?;
+            formed.wait_ready(PATIENCE).wait()?;
+            formed.stop().wait()?;
         }
         let pages = Pages::new(state_bytes);
         let times = pages.times.clone();
-        let group = node.start_group(options, Box::new(pages))?;
+        let group = node.start_group(options, pages)?;
         if node_id == 1 {
-            group.wait_ready(PATIENCE)?;
+            group.wait_ready(PATIENCE).wait()?;
         }
         Ok(Member { node, group, address, times })
     }
 
     fn wait_ready(&self) -> Outcome<()> {
-        Ok(self.group.wait_ready(PATIENCE)?)
+        Ok(self.group.wait_ready(PATIENCE).wait()?)
     }
 
     fn change_page(&self, page: u64) -> Outcome<()> {
@@ -343,36 +353,28 @@ impl Member {
     }
 
     fn take_snapshot(&self) -> Outcome<()> {
-        wait(|completer| self.group.take_snapshot(completer)).map(drop)
+        Ok(self.group.take_snapshot().wait().map(drop)?)
     }
 
     fn add(&self, node_id: u64, address: &str) -> Outcome<()> {
         let change = vec![Change::add_learner(node_id, address)];
-        wait(|completer| self.group.change_membership(change, completer)).map(drop)
+        Ok(self.group.change_membership(change).wait().map(drop)?)
     }
 
     fn remove(&self, node_id: u64) -> Outcome<()> {
         let change = vec![Change::remove(node_id)];
-        wait(|completer| self.group.change_membership(change, completer)).map(drop)
+        Ok(self.group.change_membership(change).wait().map(drop)?)
     }
 
     fn back_up(&self, archive: &Arc<dyn Storage>) -> Outcome<Backup> {
-        let (sender, result) = mpsc::channel();
-        self.group.backup(archive.clone(), Box::new(move |made| drop(sender.send(made))))?;
-        Ok(result.recv()??)
+        Ok(self.group.backup(archive.clone()).wait()?)
     }
 }
 
 /// An entry with no page number changes nothing.
 fn propose(group: &Group, page: &[u8]) -> Outcome<Completion> {
     let entry = [b"p", page].concat();
-    wait(|completer| group.propose(&entry, completer))
-}
-
-fn wait(begin: impl FnOnce(Completer) -> libraft::Result<()>) -> Outcome<Completion> {
-    let (sender, result) = mpsc::channel();
-    begin(Completer::quick(move |done| drop(sender.send(done))))?;
-    Ok(result.recv()??)
+    Ok(group.propose(&entry).wait()?)
 }
 
 /// A state of pages with pseudorandom bytes, none of which repeats. An entry changes a page.
@@ -412,30 +414,30 @@ impl Pages {
 }
 
 impl StateMachine for Pages {
-    fn apply(&mut self, request: Apply) {
-        for entry in &request.entries {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        for entry in entries {
             if let Some(page) = entry.data.get(1..9).and_then(|page| page.try_into().ok()) {
                 self.changes += 1;
                 self.fill(u64::from_le_bytes(page), self.changes << 32);
             }
         }
-        request.reply.send(Ok(vec![Bytes::new(); request.entries.len()]));
+        Ok(vec![Bytes::new(); entries.len()])
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         let begun = Instant::now();
         let saved = writer.write_all(&self.changes.to_le_bytes());
         let saved = saved.and_then(|()| writer.write_all(&self.state));
         self.times.saving_ns.fetch_add(begun.elapsed().as_nanos() as u64, Ordering::Relaxed);
-        reply.send(saved.map_err(Into::into));
+        Ok(saved?)
     }
 
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         self.times.first_restore.get_or_init(Instant::now);
         let mut changes = [0; 8];
         let read = reader.read_exact(&mut changes);
         self.changes = u64::from_le_bytes(changes);
-        reply.send(read.and_then(|()| reader.read_exact(&mut self.state)).map_err(Into::into));
+        Ok(read.and_then(|()| reader.read_exact(&mut self.state))?)
     }
 }
 

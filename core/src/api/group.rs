@@ -1,30 +1,34 @@
 //! A group on a node: propose entries, read, change the membership.
 
-use std::sync::{mpsc, Arc};
+use std::iter::once;
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::events::Events;
+use super::pending::{Blocking, Pending};
 use crate::backup::Backup;
 use crate::options::address::check_dialable;
 use crate::replica::Event;
-use crate::runtime::{refuse_on_library_thread, Batch, Call, Command, GroupHandle, NodeHandle};
-pub use crate::runtime::{BatchCompleter, Completer};
+use crate::runtime::{Batch, Call, Callback, Command, GroupHandle, NodeHandle};
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId};
-pub use crate::types::message::Completion;
+use crate::types::message::Completion;
 use crate::types::status::{GroupStatus, Member};
 use crate::types::storage::Storage;
 
+/// How long a blocking `wait_ready` outlasts its timeout, which the replica normally enforces.
+const READY_MARGIN: Duration = Duration::from_secs(5);
+
 /// A group that was started on this node. All clones refer to the same group.
 ///
-/// **Threads**: every method may be called from any thread. Only `wait_ready` and `stop` block.
+/// **Threads**: every method may be called from any thread, and none blocks. Calls that take time
+/// return a [`Pending`].
 ///
-/// **Completions**: methods that take a completer return at once. If the method returns an error, the
-/// completer is not called. Otherwise it is called exactly once, on the node's completion thread, or on the
-/// event loop if the completer is quick. It is never called inside the method, but it may be called before
-/// the method returns.
+/// **Errors**: such a call is refused at once with `Busy` if too many are pending, and with
+/// `Closed`, `Stopped`, `Forked` or the group's failure if the group is out of service.
 #[derive(Clone)]
 pub struct Group {
     node: Arc<NodeHandle>,
@@ -41,165 +45,144 @@ impl Group {
         self.handle.options.group_id
     }
 
-    /// Blocks until the group has a leader and this replica has applied every entry that was committed before
-    /// the call. In other words, it waits for the first linearizable read to succeed.
+    /// Completes when the group has a leader and this replica has applied every entry that was
+    /// committed before the call. In other words, it waits for a linearizable read to succeed.
     ///
-    /// **Errors**: `Timeout`; `WouldDeadlock` on one of the library's own threads; the failure of the group,
-    /// if it has one.
-    pub fn wait_ready(&self, timeout: Duration) -> Result<()> {
-        refuse_on_library_thread("wait_ready")?;
-        let (sender, receiver) = mpsc::sync_channel(1);
-        let completer = Completer::quick(move |result| {
-            // Nobody receives this if the wait below has given up.
-            let _ = sender.try_send(result);
+    /// **Errors**: `Timeout`; the failure of the group, if it could not start.
+    pub fn wait_ready(&self, timeout: Duration) -> Pending<'_, ()> {
+        let reading = Pending::new(move |Callback { deliver, quick }| {
+            let deliver = Box::new(move |read: Result<Completion>| deliver(read.map(drop)));
+            self.submit_read(timeout, Callback { deliver, quick })
         });
-        self.wait_ready_async(timeout, completer)?;
-        // The replica keeps the deadline itself. The margin is for a replica that never answers.
-        match receiver.recv_timeout(timeout.saturating_add(Duration::from_secs(5))) {
-            Ok(result) => result.map(|_| ()),
-            Err(_) => Err(Error::rejected(
-                Code::Timeout,
-                format!("group {} was not ready in time", self.group_id()),
-            )),
-        }
+        reading.blocking(Blocking::AtMost(timeout.saturating_add(READY_MARGIN)))
     }
 
-    /// Like [`Group::wait_ready`], but returns at once. The call completes when the group is ready.
-    pub fn wait_ready_async(&self, timeout: Duration, completer: Completer) -> Result<()> {
-        self.read_index_within(timeout, completer)
+    /// Proposes one entry. Any member may propose: a follower forwards the proposal to the leader.
+    /// Completes when the entry is committed and this node's state machine has applied it.
+    ///
+    /// An entry that makes `apply` fail stops the group on every member, and again after each
+    /// restart. So validate a command before you propose it, and let `apply` return errors as
+    /// results. `raftctl skip` repairs such a group.
+    ///
+    /// **Errors**: `EmptyProposal`, `TooLarge`, `NoSpace`. After `Busy`, see
+    /// [`Group::wait_for_room`]. A change of leadership delays the call, but is no error. After
+    /// `Unreachable`, the proposal had no effect: propose it again. After `Timeout` and
+    /// `OutcomeLost`, check the outcome: if it is unknown, the entry may have been applied.
+    pub fn propose<'a>(&'a self, data: &'a (impl AsRef<[u8]> + ?Sized)) -> Pending<'a, Completion> {
+        Pending::inline(self, data.as_ref(), &[], |group, data, _, callback| {
+            group.submit_proposal(data, callback)
+        })
     }
 
-    /// Proposes one entry. `data` is copied. Any member may propose: a follower sends the proposal to the
-    /// leader. The call completes when the entry is committed and this node's state machine has applied it.
+    /// Proposes several entries at once. Completes when all are done, with their results in order.
     ///
-    /// An entry that makes `apply` fail stops the group on every member, and again after each restart, since
-    /// every member applies the same entries. So check a command before you propose it, and let `apply`
-    /// return errors as results. If it has happened, `raftctl skip` helps.
+    /// Either all entries are accepted, or none. After that, each entry succeeds or fails by
+    /// itself: when the leader is overloaded, some may fail with `Busy`.
     ///
-    /// **Errors** (the completer is then not called): `EmptyProposal`, `TooLarge`, `Busy`, `Closed`,
-    /// `Stopped`, `Forked`, or the failure of the group. The completion may carry others, such as `NoSpace`.
-    /// A change of leadership delays the call, but is no error. `Unreachable` means that the proposal could
-    /// not be sent to the leader, and later ones were: it had no effect, so propose it again. After `Timeout`
-    /// and `OutcomeLost`, check the outcome: if it is unknown, the entry may have been applied, so ask the
-    /// state machine before you propose it again. After `Busy`, see [`Group::wait_for_room`].
-    pub fn propose(&self, data: &[u8], completer: Completer) -> Result<()> {
-        self.check_proposal(data)?;
-        self.check_in_service()?;
-        self.handle.reserve(1, data.len())?;
-        let completer = match self.node.timer(&self.handle) {
-            Some(timer) => completer.after(timer),
-            None => completer,
-        };
-        let call = Call::One { completer, bytes: data.len() };
-        let call = std::iter::once(call);
-        let accepted = self.node.inbox.propose(&self.handle, data, &[0, data.len()], call);
-        accepted.inspect_err(|_| self.handle.release(1, data.len()))
+    /// **Errors**: as [`Group::propose`]; `EmptyProposal` if there are no entries.
+    pub fn propose_batch<'a, E: AsRef<[u8]> + Send + 'a>(
+        &'a self,
+        entries: impl IntoIterator<Item = E>,
+    ) -> Pending<'a, Vec<Result<Completion>>> {
+        let entries: Vec<E> = entries.into_iter().collect();
+        Pending::new(move |callback| {
+            // `as_ref` is the program's code, so it runs once and outside the lock of the inbox.
+            let entries: Vec<&[u8]> = entries.iter().map(E::as_ref).collect();
+            self.submit_batch(entries.iter().copied(), callback)
+        })
     }
 
-    /// Proposes several entries at once. They lie one after the other in `data`: entry i is
-    /// `data[offsets[i]..offsets[i + 1]]`, so there is one more offset than there are entries.
+    /// Like [`Group::propose_batch`], for bindings: entry i is `data[offsets[i]..offsets[i + 1]]`.
     ///
-    /// Either all entries are accepted, or none. After that, each entry succeeds or fails by itself: when the
-    /// leader is overloaded, some may fail with `Busy`. `completer` is called once, when all entries are
-    /// done, with their results in order.
+    /// **Errors**: also `InvalidArgument`, if the offsets descend or lie outside `data`.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn propose_packed<'a>(
+        &'a self,
+        data: &'a [u8],
+        offsets: &'a [usize],
+    ) -> Pending<'a, Vec<Result<Completion>>> {
+        Pending::inline(self, data, offsets, |group, data, offsets, callback| {
+            check_offsets(data, offsets)?;
+            let entries = offsets.windows(2).map(|bounds| &data[bounds[0]..bounds[1]]);
+            group.submit_batch(entries, callback)
+        })
+    }
+
+    /// Makes a read of the application's own state linearizable. Completes once this replica has
+    /// applied every entry that was committed before the call: read the state after that. The
+    /// completion has the index up to which the replica has applied the log.
+    pub fn read_index(&self) -> Pending<'_, Completion> {
+        Pending::inline(self, &[], &[], |group, _, _, callback| {
+            let timeout = Duration::from_millis(group.handle.options.proposal_timeout_ms);
+            group.submit_read(timeout, callback)
+        })
+    }
+
+    /// Like [`Group::read_index`], with a timeout in place of `proposal_timeout_ms`.
+    pub fn read_index_within(&self, timeout: Duration) -> Pending<'_, Completion> {
+        Pending::new(move |callback| self.submit_read(timeout, callback))
+    }
+
+    /// Completes when it makes sense to propose again after `Busy` or `NoSpace`: there is room for
+    /// the proposal that was refused last, and at least half of the limits on pending calls is
+    /// free. Nothing is reserved, so other threads may propose first.
     ///
-    /// **Errors**: as [`Group::propose`], and `InvalidArgument` if the offsets descend or lie outside `data`.
-    pub fn propose_batch(
+    /// A follower does not know when a leader that refused its proposals accepts them again. So it
+    /// waits longer after each refusal, up to an election timeout.
+    ///
+    /// **Errors**: `Timeout`.
+    pub fn wait_for_room(&self, timeout: Duration) -> Pending<'_, Completion> {
+        Pending::new(move |callback| {
+            self.check_in_service()?;
+            let wanted = self.handle.reserve_waiter()?;
+            let handle = self.handle.clone();
+            let callback = callback.after(move || handle.release_waiter());
+            let (completion, timeout_ticks) = (Call::Waiting { callback }, self.ticks(timeout));
+            let event = Event::WaitForRoom { completion, timeout_ticks, wanted };
+            let command = Command::Event { key: self.handle.key, event };
+            self.node.command(command).inspect_err(|_| self.handle.release_waiter())
+        })
+    }
+
+    /// Changes the membership. All steps take effect together, and the call completes when the new
+    /// membership is in force. Before a node can be added, it must be running, and the group must
+    /// be started on it without `initial_members`.
+    ///
+    /// The leader makes the change only when it is safe: the new voters must have caught up, and a
+    /// majority of the future voters must answer. The timeout does not run while a new voter makes
+    /// progress.
+    ///
+    /// **Errors**: `InvalidArgument`, `AddressInvalid`; `NotLeader`; `InitialMembersConflict` if a
+    /// node is added and the leader was started with a list of only itself; `Timeout`, whose
+    /// message says what is missing. Nodes that were to become voters may then be learners.
+    pub fn change_membership(
         &self,
-        data: &[u8],
-        offsets: &[usize],
-        completer: BatchCompleter,
-    ) -> Result<()> {
-        self.check_batch(data, offsets)?;
-        self.check_in_service()?;
-        let count = offsets.len() - 1;
-        let bytes = offsets[count] - offsets[0];
-        self.handle.reserve(count, bytes)?;
-        let completer = match self.node.timer(&self.handle) {
-            Some(timer) => completer.after(timer),
-            None => completer,
-        };
-        let batch = Batch::new(count, bytes, completer);
-        let calls = (0..count).map(|position| Call::InBatch { batch: batch.clone(), position });
-        let accepted = self.node.inbox.propose(&self.handle, data, offsets, calls);
-        accepted.inspect_err(|_| self.handle.release(count, bytes))
+        changes: impl IntoIterator<Item = Change>,
+    ) -> Pending<'_, Completion> {
+        self.change_membership_until(changes.into_iter().collect(), Cancellation::default())
     }
 
-    /// Makes a read of the application's own state linearizable. The call completes once this replica has
-    /// applied every entry that was committed before the call: read the state after that. The completion
-    /// carries the index up to which the replica has applied the log.
-    pub fn read_index(&self, completer: Completer) -> Result<()> {
-        self.read_index_within(
-            Duration::from_millis(self.handle.options.proposal_timeout_ms),
-            completer,
-        )
-    }
-
-    fn read_index_within(&self, timeout: Duration, completer: Completer) -> Result<()> {
-        let timeout_ticks = self.ticks(timeout);
-        self.call(completer, |completion| Event::ReadIndex { completion, timeout_ticks })
-    }
-
-    /// Completes when it makes sense to propose again after `Busy` or `NoSpace`. At that moment there is room
-    /// for the proposal that was refused last, and at least half of the limits on pending calls is free.
-    /// Nothing is reserved: other threads may propose first. Fails with `Timeout` if there is no room in
-    /// time.
-    ///
-    /// A follower does not know when a leader that refused its proposals accepts them again. So it waits
-    /// longer after each refusal, up to an election timeout.
-    pub fn wait_for_room(&self, timeout: Duration, completer: Completer) -> Result<()> {
-        self.check_in_service()?;
-        let wanted = self.handle.reserve_waiter()?;
-        let timeout_ticks = self.ticks(timeout);
-        let (handle, deliver) = (self.handle.clone(), completer.deliver);
-        let deliver = Box::new(move |result| {
-            handle.release_waiter();
-            deliver(result);
-        });
-        let completion = Call::Waiting { completer: Completer { deliver, quick: completer.quick } };
-        let event = Event::WaitForRoom { completion, timeout_ticks, wanted };
-        let command = Command::Event { key: self.handle.key, event };
-        self.node.command(command).inspect_err(|_| self.handle.release_waiter())
-    }
-
-    /// Changes the membership. All steps take effect together. The call completes when the new membership is
-    /// in force. Only the leader can do this; on other members, the call completes with `NotLeader`. Before a
-    /// node can be added, it must be running, and the group must be started on it with an empty list of
-    /// `initial_members`. A leader that was started with a list of only itself adds no members: the call
-    /// completes with `InitialMembersConflict`.
-    ///
-    /// The leader makes the change only when it is safe: the new voters must have caught up, and a majority
-    /// of the future voters must answer. The timeout does not run while a new voter makes progress. If
-    /// nothing moves for that long, the call fails with `Timeout`, and the message says what is missing.
-    /// Nodes that were to become voters may then be learners.
-    ///
-    /// **Errors** (the completer is then not called): `InvalidArgument`, `AddressInvalid`, `Busy`, `Closed`,
-    /// `Stopped`, `Forked`, or the failure of the group.
-    pub fn change_membership(&self, changes: Vec<Change>, completer: Completer) -> Result<()> {
-        self.change_membership_until(changes, Cancellation::default(), completer)
-    }
-
-    /// Like [`Group::change_membership`], for a caller that may give up: see [`Group::cancel_change`].
+    /// Like [`Group::change_membership`], but [`Group::cancel_change`] can cancel it.
     pub(crate) fn change_membership_until(
         &self,
         changes: Vec<Change>,
         cancellation: Cancellation,
-        completer: Completer,
-    ) -> Result<()> {
-        if changes.is_empty() {
-            return Err(Error::rejected(Code::InvalidArgument, "the membership change is empty"));
-        }
-        for change in &changes {
-            if change.kind.has_address() {
+    ) -> Pending<'_, Completion> {
+        Pending::new(move |callback| {
+            if changes.is_empty() {
+                let message = "the membership change is empty";
+                return Err(Error::rejected(Code::InvalidArgument, message));
+            }
+            for change in changes.iter().filter(|change| change.kind.has_address()) {
                 check_dialable(&change.address)?;
             }
-        }
-        self.check_in_service()?;
-        self.handle.reserve(1, 0)?;
-        let timeout_ticks = self.handle.proposal_timeout_ticks;
-        let call = Call::Change { completer, cancellation };
-        let key = self.handle.key;
-        self.command(Command::ChangeMembership { key, changes, timeout_ticks, call })
+            self.check_in_service()?;
+            self.handle.reserve(1, 0)?;
+            let (key, timeout_ticks) = (self.handle.key, self.handle.proposal_timeout_ticks);
+            let call = Call::Change { callback, cancellation };
+            self.command(Command::ChangeMembership { key, changes, timeout_ticks, call })
+        })
     }
 
     /// Ends a change that still waits. One that the leader has appended to its log goes on.
@@ -210,54 +193,52 @@ impl Group {
         let _ = self.node.command(Command::Event { key: self.handle.key, event });
     }
 
-    /// Hands leadership to another voter. The call completes when another member leads the group. It fails
-    /// with `Timeout` if the voter does not take over within an election timeout, or cannot lead for two: the
-    /// message then says why. Only the leader can do this.
-    pub fn transfer_leadership(&self, to: NodeId, completer: Completer) -> Result<()> {
+    /// Hands leadership to another voter. Completes when another member leads the group.
+    ///
+    /// **Errors**: `NotLeader`; `Timeout` if the voter does not take over within an election
+    /// timeout, or cannot lead for two. The message then says why.
+    pub fn transfer_leadership(&self, to: NodeId) -> Pending<'_, Completion> {
         let timeout_ticks = self.node.options.election_ticks * 2;
-        self.call(completer, |completion| Event::TransferLeadership {
-            to,
-            completion,
-            timeout_ticks,
+        let event = move |completion| Event::TransferLeadership { to, completion, timeout_ticks };
+        Pending::new(move |callback| self.submit_event(callback, event))
+    }
+
+    /// Takes a snapshot of this node's state machine. Completes when the snapshot is durable, with
+    /// its index.
+    ///
+    /// **Errors**: `SaveFailed`; `Timeout` if there was no state to save for `proposal_timeout_ms`.
+    pub fn take_snapshot(&self) -> Pending<'_, Completion> {
+        let event = |completion| Event::TakeSnapshot { completion };
+        Pending::new(move |callback| self.submit_event(callback, event))
+    }
+
+    /// Backs up the state of this replica to `archive` while the group runs, and completes when the
+    /// backup is durable. Any replica will do. Only data that the archive lacks is written; if
+    /// nothing was applied since the last backup, the call returns that one. An archive may hold
+    /// backups of many groups. See [`crate::backup`].
+    ///
+    /// **Errors**: `Forming` if this replica has no state yet; `Busy` if its log ends before the
+    /// newest backup; `SaveFailed`; those of the archive. A failed backup does not harm the group,
+    /// and the next one resumes from what the archive has.
+    pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
+        Pending::new(move |callback| {
+            self.check_in_service()?;
+            self.handle.reserve(1, 0)?;
+            self.node.back_up(self.handle.clone(), archive, callback.deliver);
+            Ok(())
         })
     }
 
-    /// Takes a snapshot of this node's state machine. The call completes when the snapshot is durable, with
-    /// its index. It fails with `Timeout` if the state machine has had no state to save for `proposal_timeout_ms`.
-    pub fn take_snapshot(&self, completer: Completer) -> Result<()> {
-        self.call(completer, |completion| Event::TakeSnapshot { completion })
-    }
-
-    /// Backs up the state of this replica to `archive` while the group goes on. Any replica will do: the leader, a follower or
-    /// a learner. Only the parts of the state are written that the archive does not have yet; if nothing was applied since the
-    /// last backup, the call returns that one. An archive may have backups of many groups. See [`crate::backup`].
-    ///
-    /// `done` is called once, on the node's completion thread, when the backup is durable or has failed. If this method
-    /// returns an error, `done` is not called. A backup that fails does no harm to the group, and the next one goes on from
-    /// what the archive has.
-    ///
-    /// **Errors**: `Busy`, `Closed`, `Stopped`, `Forked`, or the failure of the group. `done` may get others: `Forming` if
-    /// this replica has no state yet, `Busy` if its log ends before the newest backup, `SaveFailed`, and those of the archive.
-    pub fn backup(
-        &self,
-        archive: Arc<dyn Storage>,
-        done: Box<dyn FnOnce(Result<Backup>) + Send>,
-    ) -> Result<()> {
-        self.check_in_service()?;
-        self.handle.reserve(1, 0)?;
-        self.node.back_up(self.handle.clone(), archive, done);
-        Ok(())
-    }
-
-    /// Has the group commit that no state machine applies the entry at `index`, because it makes `apply` fail. Only the leader
-    /// can do this, also if its own machine has failed. Start the program again afterwards. For `raftctl`.
+    /// Proposes to skip the entry at `index` on all members, because it makes `apply` fail. Only
+    /// the leader can do this, even if its own state machine has failed. For `raftctl skip`.
     #[doc(hidden)]
-    pub fn skip_entry(&self, index: Index, completer: Completer) -> Result<()> {
-        self.node.check_process()?;
-        self.handle.reserve(1, 0)?;
-        let completion = Call::One { completer, bytes: 0 };
-        let event = Event::SkipEntry { index, completion };
-        self.command(Command::Event { key: self.handle.key, event })
+    pub fn skip_entry(&self, index: Index) -> Pending<'_, Completion> {
+        Pending::new(move |callback| {
+            self.node.check_process()?;
+            self.handle.reserve(1, 0)?;
+            let event = Event::SkipEntry { index, completion: Call::One { callback, bytes: 0 } };
+            self.command(Command::Event { key: self.handle.key, event })
+        })
     }
 
     /// The status of the group's replica on this node. Also works after the group was stopped.
@@ -272,51 +253,94 @@ impl Group {
         Ok(self.handle.members())
     }
 
-    /// Sets the listener for the group's events, in place of the previous one. `None` removes it. The
-    /// listener is called on the completion thread, with one event at a time, in order. While it blocks, up
-    /// to 1,024 events wait for it; later ones are lost. The library drops the listener when it is replaced,
-    /// or after the last event of a group that has stopped.
+    /// The group's events from now on, until it stops. Each call returns an independent iterator;
+    /// [`Events::into_stream`] makes it a stream. A reader that is more than 1,024 events behind
+    /// loses the oldest ones, but [`Group::status`] is always current.
+    pub fn events(&self) -> Result<Events> {
+        self.node.check_process()?;
+        Ok(Events(self.handle.subscriptions.subscribe()))
+    }
+
+    /// For bindings: replaces the listener for the group's events. It is called on the completion
+    /// thread, in order. While it blocks, up to 1,024 events wait; later ones are lost. It is
+    /// dropped when it is replaced, or after the last event of a group that has stopped.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
     pub fn set_listener(&self, listener: Option<Box<dyn FnMut(GroupEvent) + Send>>) -> Result<()> {
         self.node.check_process()?;
         self.handle.set_listener(listener);
         Ok(())
     }
 
-    /// Stops the group on this node, and blocks until the state machine is dropped. If this node leads the
-    /// group, it first hands leadership to another member, if one is ready. Pending calls complete with
-    /// `Stopped`. The group's data stays, so the group can be started again. Stopping a stopped group does
+    /// Stops the group on this node, and completes when the state machine is dropped. A leader
+    /// first hands leadership to another member, if one is ready. Pending calls fail with
+    /// `Stopped`. The data stays, so the group can be started again. Stopping a stopped group does
     /// nothing.
     ///
-    /// **Errors**: `WouldDeadlock` on one of the library's own threads, where the call begins to stop the
-    /// group but does not wait; `Forked`.
-    pub fn stop(&self) -> Result<()> {
-        self.node.check_process()?;
-        let (sender, receiver) = mpsc::sync_channel(1);
-        self.stop_async(Box::new(move |result| {
-            // On one of the library's threads, nobody receives this: the call has returned an error.
-            let _ = sender.try_send(result);
-        }));
-        refuse_on_library_thread("stop")?;
-        // The sender always sends: every group has ended by the time its node is closed.
-        receiver.recv().unwrap_or(Ok(()))
+    /// **Errors**: only `Forked`.
+    pub fn stop(&self) -> Pending<'_, ()> {
+        let stopping = Pending::new(|callback| {
+            self.node.check_process()?;
+            self.handle.when_gone(callback.deliver);
+            // A closing node refuses this command, and stops all of its groups by itself.
+            let _ = self.node.command(Command::StopGroup { key: self.handle.key });
+            Ok(())
+        });
+        stopping.blocking(Blocking::Stop)
     }
 
-    /// Like [`Group::stop`], but never blocks. `done` is called when the state machine is dropped: on a
-    /// thread of the library, or on this thread if the group was already stopped.
-    pub fn stop_async(&self, done: Box<dyn FnOnce(Result<()>) + Send>) {
-        if let Err(error) = self.node.check_process() {
-            return done(Err(error));
+    fn submit_proposal(&self, data: &[u8], callback: Callback) -> Result<()> {
+        self.check_proposal(data)?;
+        self.check_in_service()?;
+        self.handle.reserve(1, data.len())?;
+        let call = Call::One { callback: self.timed(callback), bytes: data.len() };
+        let accepted = self.node.inbox.propose(&self.handle, once(data), once(call));
+        accepted.inspect_err(|_| self.handle.release(1, data.len()))
+    }
+
+    fn submit_batch<'a>(
+        &self,
+        entries: impl ExactSizeIterator<Item = &'a [u8]> + Clone,
+        callback: Callback<Vec<Result<Completion>>>,
+    ) -> Result<()> {
+        let (count, mut bytes) = (entries.len(), 0);
+        if count == 0 {
+            return Err(Error::rejected(Code::EmptyProposal, "the batch has no entries"));
         }
-        self.handle.when_gone(done);
-        // A closing node refuses this command, and stops all of its groups by itself.
-        let _ = self.node.command(Command::StopGroup { key: self.handle.key });
+        for entry in entries.clone() {
+            self.check_proposal(entry)?;
+            bytes += entry.len();
+        }
+        self.check_in_service()?;
+        self.handle.reserve(count, bytes)?;
+        let batch = Batch::new(count, bytes, self.timed(callback));
+        let calls = (0..count).map(|position| Call::InBatch { batch: batch.clone(), position });
+        let accepted = self.node.inbox.propose(&self.handle, entries, calls);
+        accepted.inspect_err(|_| self.handle.release(count, bytes))
     }
 
-    fn call(&self, completer: Completer, event: impl FnOnce(Call) -> Event<Call>) -> Result<()> {
+    fn submit_read(&self, timeout: Duration, callback: Callback) -> Result<()> {
+        let timeout_ticks = self.ticks(timeout);
+        self.submit_event(callback, |completion| Event::ReadIndex { completion, timeout_ticks })
+    }
+
+    fn submit_event(
+        &self,
+        callback: Callback,
+        event: impl FnOnce(Call) -> Event<Call>,
+    ) -> Result<()> {
         self.check_in_service()?;
         self.handle.reserve(1, 0)?;
-        let event = event(Call::One { completer, bytes: 0 });
+        let event = event(Call::One { callback, bytes: 0 });
         self.command(Command::Event { key: self.handle.key, event })
+    }
+
+    /// Measures the latency of the call, if it is one of those that are sampled.
+    fn timed<T: 'static>(&self, callback: Callback<T>) -> Callback<T> {
+        match self.node.timer(&self.handle) {
+            Some(timer) => callback.after(timer),
+            None => callback,
+        }
     }
 
     /// Sends a command that carries a call, for which room was reserved. If the event loop does not take it,
@@ -359,29 +383,20 @@ impl Group {
         Ok(())
     }
 
-    fn check_batch(&self, data: &[u8], offsets: &[usize]) -> Result<()> {
-        if offsets.len() < 2 {
-            return Err(Error::rejected(Code::EmptyProposal, "the batch has no entries"));
-        }
-        for (position, bounds) in offsets.windows(2).enumerate() {
-            let Some(entry) = data.get(bounds[0]..bounds[1]) else {
-                return Err(Error::rejected(
-                    Code::InvalidArgument,
-                    format!(
-                        "entry {position} of the batch runs from {} to {} of {} bytes",
-                        bounds[0],
-                        bounds[1],
-                        data.len()
-                    ),
-                ));
-            };
-            self.check_proposal(entry)?;
-        }
-        Ok(())
-    }
-
     fn ticks(&self, timeout: Duration) -> u64 {
         let milliseconds = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         crate::runtime::ticks(milliseconds, self.node.options.tick_ms)
     }
+}
+
+fn check_offsets(data: &[u8], offsets: &[usize]) -> Result<()> {
+    for (position, bounds) in offsets.windows(2).enumerate() {
+        let (start, end, len) = (bounds[0], bounds[1], data.len());
+        if start > end || end > len {
+            let message =
+                format!("entry {position} of the batch runs from {start} to {end} of {len} bytes");
+            return Err(Error::rejected(Code::InvalidArgument, message));
+        }
+    }
+    Ok(())
 }

@@ -1,6 +1,8 @@
-//! What a program holds: a [`Node`](node::Node), and its [`Group`](group::Group)s.
-//! Operators reach both through [`control`].
+//! What a program holds: a [`Node`](node::Node), its [`Group`](group::Group)s, their calls and
+//! their events. Operators reach them through [`control`].
 
 pub mod control;
+pub mod events;
 pub mod group;
 pub mod node;
+pub mod pending;

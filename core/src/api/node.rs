@@ -1,11 +1,12 @@
 //! A node: the membership of one process in a cluster.
 
-use std::sync::{mpsc, Arc};
+use std::sync::Arc;
 
 use crate::api::group::Group;
-use crate::machine::{RequestHandler, StateMachine};
+use crate::api::pending::{Blocking, Pending};
+use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
-use crate::runtime::{refuse_on_library_thread, NodeHandle, SteppedNode};
+use crate::runtime::{NodeHandle, SteppedNode};
 use crate::security::Credentials;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
@@ -38,6 +39,7 @@ impl Node {
 
     /// What a program holds whose node a simulator runs. Do not make blocking calls on it: no thread would do what they wait
     /// for.
+    #[cfg(feature = "internals")]
     #[doc(hidden)]
     pub fn of_stepped(node: &SteppedNode) -> Node {
         Node::of_handle(node.handle().clone())
@@ -48,29 +50,18 @@ impl Node {
     /// that error: for example if `open` of the machine fails, or if the members contradict the data
     /// directory.
     ///
+    /// `machine` is a [`StateMachine`](crate::StateMachine), or a [`Machine`] of another kind.
+    ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`, `InitialMembersConflict` if the only initial member is
     /// another node, `GroupExists`, `Closed`, `Forked`.
-    pub fn start_group(
-        &self,
-        options: GroupOptions,
-        machine: Box<dyn StateMachine>,
-    ) -> Result<Group> {
-        self.start_group_with(options, Box::new(machine))
-    }
-
-    /// Like [`Node::start_group`], for a machine that takes all requests through one method.
-    pub fn start_group_with(
-        &self,
-        options: GroupOptions,
-        machine: Box<dyn RequestHandler>,
-    ) -> Result<Group> {
+    pub fn start_group(&self, options: GroupOptions, machine: impl Into<Machine>) -> Result<Group> {
         options.check()?;
         let handle = &self.inner.handle;
         handle.check_process()?;
         if !handle.recovered_groups.contains(&options.group_id) {
             check_named(handle.identity.node_id, &options)?;
         }
-        handle.start_group(options, machine).map(|group| Group::new(handle.clone(), group))
+        handle.start_group(options, machine.into().0).map(|group| Group::new(handle.clone(), group))
     }
 
     /// The group with this id, if it runs on this node.
@@ -123,59 +114,31 @@ impl Node {
         Ok(self.inner.handle.status())
     }
 
-    /// Deletes what this node holds of a group that could not form, so that the group can be formed again,
-    /// with other initial members. Stop the group first. Blocks until the deletion is durable.
+    /// Deletes this node's data of a group that could not form, so that it can be formed again with
+    /// other initial members. Stop the group first. Completes when the deletion is durable.
     ///
-    /// **Errors**: `GroupNotFound`; `GroupExists` if the group runs; `MembershipInvalid` if the group has
-    /// formed, since its other members may then rely on the data of this node; `Closed`; `Forked`;
-    /// `WouldDeadlock` on one of the library's own threads, where the call begins the deletion but does not
-    /// wait for it.
-    pub fn forget_group(&self, group_id: GroupId) -> Result<()> {
-        let (sender, receiver) = mpsc::sync_channel(1);
-        self.forget_group_async(
-            group_id,
-            Box::new(move |result| {
-                // On one of the library's threads, nobody receives this: the call has returned an error.
-                let _ = sender.try_send(result);
-            }),
-        );
-        refuse_on_library_thread("forget_group")?;
-        let closed = || Err(Error::rejected(Code::Closed, "the node is closed"));
-        receiver.recv().unwrap_or_else(|_| closed())
+    /// **Errors**: `GroupNotFound`; `GroupExists` if the group runs; `MembershipInvalid` if it has
+    /// formed, since its other members may then rely on this node's data; `Closed`; `Forked`.
+    pub fn forget_group(&self, group_id: GroupId) -> Pending<'_, ()> {
+        Pending::new(move |callback| self.inner.handle.forget(group_id, callback.deliver))
     }
 
-    /// Like [`Node::forget_group`], but returns at once. `done` receives the result: on a thread of the
-    /// library, or on this thread if the call is refused at once.
-    pub fn forget_group_async(&self, group_id: GroupId, done: Box<dyn FnOnce(Result<()>) + Send>) {
-        self.inner.handle.forget(group_id, done);
-    }
-
-    /// Closes the node: stops all groups, completes every pending call with `Closed`, joins the threads and
-    /// releases the data directory. Blocks until this is done; the directory can then be opened again. Waits
-    /// for callbacks that are running. Closing a closed node does nothing.
+    /// Closes the node: stops all groups, fails their pending calls with `Closed`, and releases the
+    /// data directory. Completes when running callbacks have returned and the directory can be
+    /// opened again; `wait` also joins the node's threads. Closing a closed node does nothing.
     ///
-    /// **Errors**: `WouldDeadlock` on one of the library's own threads, where the call begins to close the
-    /// node but does not wait; `Forked`; `StorageFailed` or `Io` if the log could not be closed properly. If
-    /// the disk does not answer for five seconds, the node is closed with `StorageFailed`, and the directory
-    /// stays in use until the disk answers or the process ends.
-    pub fn close(&self) -> Result<()> {
-        let handle = &self.inner.handle;
-        handle.check_process()?;
-        handle.begin_close();
-        refuse_on_library_thread("close")?;
-        handle.wait_closed()
-    }
-
-    /// Like [`Node::close`], but returns at once. `done` receives the result when the directory can be opened
-    /// again: on a thread of the library, or on this thread if the node is already closed. In a forked child,
-    /// `done` receives `Forked`.
-    pub fn close_async(&self, done: Box<dyn FnOnce(Result<()>) + Send>) {
-        let handle = &self.inner.handle;
-        if let Err(error) = handle.check_process() {
-            return done(Err(error));
-        }
-        handle.begin_close();
-        handle.when_closed(done);
+    /// **Errors**: `Forked`; `StorageFailed` or `Io` if the log could not be closed properly. If
+    /// the disk does not answer for five seconds, the call fails with `StorageFailed`, and the
+    /// directory stays in use until the disk answers or the process ends.
+    pub fn close(&self) -> Pending<'_, ()> {
+        let handle = &*self.inner.handle;
+        let closing = Pending::new(|callback| {
+            handle.check_process()?;
+            handle.begin_close();
+            handle.when_closed(callback.deliver);
+            Ok(())
+        });
+        closing.blocking(Blocking::Close(handle))
     }
 }
 

@@ -27,6 +27,7 @@ pub(crate) use writer::{BackupWriter, Surroundings};
 
 /// A backup of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Backup {
     /// The group's id.
     pub group_id: GroupId,

@@ -12,6 +12,7 @@ use crate::types::storage::Storage;
 
 /// A backup and its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct ArchivedBackup {
     /// The name of the cluster.
     pub cluster: String,

@@ -48,6 +48,7 @@ impl LogLevel {
 
 /// One log record of the library.
 #[derive(Clone, Debug)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct LogRecord {
     pub level: LogLevel,
     /// The module of the library that logged it.
@@ -68,6 +69,7 @@ thread_local! {
 /// Runs `body`. The log records of this thread, and of all library threads that it starts in the
 /// meantime, carry `origin`. When several hosts share a process, each opens its nodes in here, so
 /// that a listener can tell whose records it receives.
+#[doc(hidden)]
 pub fn with_log_origin<R>(origin: u64, body: impl FnOnce() -> R) -> R {
     struct Restore(u64);
     impl Drop for Restore {

@@ -1,40 +1,52 @@
 //! Requests: the calls of a state machine as values.
 //!
-//! A Rust program implements [`StateMachine`], which has a method for each request. A binding passes all requests
-//! on to another language in the same way, so it implements [`RequestHandler`], which has one method for them.
+//! A state machine that answers later implements [`RequestHandler`], as all bindings do.
 
 use bytes::Bytes;
 
 use super::{
-    AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    SnapshotReader, SnapshotWriter, StateMachine,
+    AppliedEntry, Apply, MachineError, MachineKind, Opened, Reply, SnapshotReader, SnapshotWriter,
 };
 use crate::types::cancellation::Cancellation;
 
-/// A request to a state machine. [`StateMachine`] has a method for each, which says what must be done.
+/// A call of a state machine as a value. It owns its arguments, so it can move to another thread.
+///
+/// Answer it exactly once, from any thread. A request that is dropped without an answer has failed.
+/// The methods of the same names in the three traits say what each request must do.
 pub enum Request {
+    /// The first request to every kind. Only an on-disk state machine reports an index.
     Open(Reply<Opened>),
+    /// For every kind.
     Apply(Apply),
+    /// For on-disk state machines.
     Sync(Reply<()>),
+    /// For concurrent and on-disk state machines.
     PrepareSnapshot(Reply<Box<dyn SnapshotSaver>>),
-    /// The writer fails as soon as the request is answered.
+    /// For in-memory state machines. The writer fails once the request is answered.
     SaveSnapshot(Box<dyn SnapshotWriter>, Reply<()>),
-    /// The reader fails as soon as the request is answered.
+    /// For every kind. The reader fails once the request is answered.
     RestoreSnapshot(SnapshotReader, Reply<()>),
 }
 
-/// A state machine that takes all requests through one method. Apart from that, it is like a [`StateMachine`].
+/// A state machine of any kind that may answer later: see [`Machine::deferred`](super::Machine).
 pub trait RequestHandler: Send + 'static {
+    /// The kind, which decides what requests are sent. Asked once, when the group starts.
     fn kind(&self) -> MachineKind;
 
-    fn quick(&self) -> bool;
+    /// Whether `handle` takes only microseconds for [`Request::Apply`], and never blocks. The
+    /// node's event loop then calls it directly.
+    fn quick(&self) -> bool {
+        false
+    }
 
+    /// Takes a request. The next one is sent only after this one was answered.
     fn handle(&mut self, request: Request);
 }
 
-/// A [`PreparedSnapshot`] that may answer later, from any thread. It is dropped after it has answered.
+/// A [`PreparedSnapshot`](super::PreparedSnapshot) that may answer later, from any thread. It is
+/// dropped after it has answered.
 pub trait SnapshotSaver: Send {
-    /// Writes the snapshot to `writer`, which fails as soon as the request is answered. Called at most once.
+    /// Writes the snapshot to `writer`, which fails once `reply` is sent. Called at most once.
     fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>);
 }
 
@@ -51,7 +63,7 @@ pub enum RequestKind {
 }
 
 impl RequestKind {
-    /// The name of the method of [`StateMachine`].
+    /// The name of the method that the request stands for.
     pub fn name(self) -> &'static str {
         match self {
             RequestKind::Open => "open",
@@ -97,6 +109,7 @@ impl Request {
     }
 
     /// Takes the request apart, so that a binding can treat all kinds alike.
+    #[doc(hidden)]
     pub fn into_parts(self) -> (RequestKind, Argument, AnyReply) {
         match self {
             Request::Open(reply) => (RequestKind::Open, Argument::None, AnyReply::Opened(reply)),
@@ -133,40 +146,6 @@ impl AnyReply {
             AnyReply::Applied(reply) => reply.send(Err(error)),
             AnyReply::Prepared(reply) => reply.send(Err(error)),
             AnyReply::Done(reply) => reply.send(Err(error)),
-        }
-    }
-}
-
-impl RequestHandler for Box<dyn StateMachine> {
-    fn kind(&self) -> MachineKind {
-        (**self).kind()
-    }
-
-    fn quick(&self) -> bool {
-        (**self).quick()
-    }
-
-    fn handle(&mut self, request: Request) {
-        match request {
-            Request::Open(reply) => self.open(reply),
-            Request::Apply(request) => self.apply(request),
-            Request::Sync(reply) => self.sync(reply),
-            Request::PrepareSnapshot(reply) => self.prepare_snapshot(Reply::new(
-                |prepared: MachineResult<Box<dyn PreparedSnapshot>>| {
-                    reply.send(prepared.map(|prepared| Box::new(Some(prepared)) as _));
-                },
-            )),
-            Request::SaveSnapshot(writer, reply) => self.save_snapshot(writer, reply),
-            Request::RestoreSnapshot(reader, reply) => self.restore_snapshot(reader, reply),
-        }
-    }
-}
-
-/// None once it is saved.
-impl SnapshotSaver for Option<Box<dyn PreparedSnapshot>> {
-    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        if let Some(prepared) = self.take() {
-            reply.send(prepared.save(&mut *writer));
         }
     }
 }

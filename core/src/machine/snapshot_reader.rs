@@ -13,6 +13,7 @@ pub struct SnapshotReader {
 
 /// What is known of a snapshot before it is read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct SnapshotInfo {
     /// The state is that after the entry with this index. An on-disk machine may store it as its applied index.
     pub index: Index,

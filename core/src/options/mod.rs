@@ -19,6 +19,7 @@ pub(crate) mod address;
 
 /// The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults.
 #[derive(Clone)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct NodeOptions {
     /// The name of the cluster, 1 to 128 bytes of UTF-8. Nodes refuse connections from nodes of other
     /// clusters.
@@ -72,20 +73,60 @@ pub struct NodeOptions {
     /// The secret that all nodes of the cluster share. With it, connections between nodes are encrypted, and only
     /// nodes that have it can connect. `raftctl cluster-key` makes one. To change the key while the cluster runs,
     /// see `cluster_keys`. This text may list several keys too, separated by spaces.
+    #[doc(hidden)]
     pub cluster_key: String,
     /// In place of `cluster_key`: the certificate of this node, from an authority of your own. This is the path of
     /// a PEM file, or its content. Set `private_key` and `authorities` too.
+    #[doc(hidden)]
     pub certificate: String,
     /// The private key of `certificate`: the path of a PEM file, or its content.
+    #[doc(hidden)]
     pub private_key: String,
     /// The authorities whose certificates this node accepts: the path of a PEM file, or its content.
+    #[doc(hidden)]
     pub authorities: String,
     /// How certificates name the nodes of this cluster: a URI with `{node_id}` in the place of the node's id, for
     /// example `spiffe://example.org/database/{node_id}`. By default it is `libraft://{cluster}/node/{node_id}`.
     pub certificate_name: String,
     /// In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves itself with the
     /// first, and accepts nodes that have any of them.
+    #[doc(hidden)]
     pub cluster_keys: Vec<String>,
+}
+
+impl NodeOptions {
+    /// The options that every node needs, with defaults for all others.
+    pub fn new(
+        cluster: impl Into<String>,
+        node_id: NodeId,
+        directory: impl Into<PathBuf>,
+    ) -> NodeOptions {
+        let (cluster, directory) = (cluster.into(), directory.into());
+        NodeOptions { cluster, node_id, directory, ..NodeOptions::default() }
+    }
+
+    /// Sets `listen_address`.
+    pub fn with_listen_address(self, address: impl Into<String>) -> NodeOptions {
+        NodeOptions { listen_address: address.into(), ..self }
+    }
+
+    /// Encrypts and authenticates the node's connections. Replaces earlier credentials.
+    ///
+    /// Other languages and error messages name the parts: `cluster_key`, `certificate`,
+    /// `private_key` and `authorities`. [`Node::open`](crate::Node::open) refuses empty ones.
+    pub fn with_credentials(self, credentials: Credentials) -> NodeOptions {
+        let (cluster_key, certificate, private_key, authorities) = match credentials {
+            Credentials::ClusterKey(keys) => (keys, String::new(), String::new(), String::new()),
+            Credentials::Certificate { certificate, private_key, authorities } => {
+                (String::new(), certificate, private_key, authorities)
+            }
+        };
+        // Empty fields would mean plain connections. An empty key in the list is an error instead.
+        let parts = [&cluster_key, &certificate, &private_key, &authorities];
+        let is_empty = parts.iter().all(|part| part.is_empty());
+        let cluster_keys = if is_empty { vec![String::new()] } else { Vec::new() };
+        NodeOptions { cluster_key, certificate, private_key, authorities, cluster_keys, ..self }
+    }
 }
 
 /// Keys must not get into logs, so this shows only what identifies the node.
@@ -133,6 +174,7 @@ impl Default for NodeOptions {
 
 /// One of the members that form a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct InitialMember {
     /// The node's id.
     pub node_id: NodeId,
@@ -140,9 +182,17 @@ pub struct InitialMember {
     pub address: String,
 }
 
+impl InitialMember {
+    /// The node with this id, at the address that it advertises.
+    pub fn new(node_id: NodeId, address: impl Into<String>) -> InitialMember {
+        InitialMember { node_id, address: address.into() }
+    }
+}
+
 /// The options of a group on one node. Set `group_id`, and set `initial_members` to form a new group; all
 /// others have defaults.
 #[derive(Clone, Debug)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct GroupOptions {
     /// The group's id within the cluster.
     pub group_id: GroupId,
@@ -223,6 +273,22 @@ pub struct GroupOptions {
     /// at one index on all of them, and `apply` finds it at each entry. So a new program can be installed on one member after the
     /// other, and do new things only when all can. A member that is too old for the version in force is refused.
     pub machine_version: u64,
+}
+
+impl GroupOptions {
+    /// The default options of the group with this id.
+    pub fn new(group_id: GroupId) -> GroupOptions {
+        GroupOptions { group_id, ..GroupOptions::default() }
+    }
+
+    /// Sets `initial_members`, from pairs of a node id and an address.
+    pub fn with_initial_members(
+        self,
+        members: impl IntoIterator<Item = (NodeId, impl Into<String>)>,
+    ) -> GroupOptions {
+        let members = members.into_iter().map(|(id, address)| InitialMember::new(id, address));
+        GroupOptions { initial_members: members.collect(), ..self }
+    }
 }
 
 impl Default for GroupOptions {
@@ -475,6 +541,20 @@ mod tests {
             let error = options.credentials().expect_err(name);
             assert!(error.message.contains(&format!("`cluster_keys` and `{name}`")), "{error}");
         }
+    }
+
+    #[test]
+    fn credentials_replace_earlier_ones_and_empty_ones_never_mean_plain_connections() {
+        let key = Credentials::ClusterKey(crate::generate_cluster_key().unwrap());
+        let [certificate, private_key, authorities] = ["a", "b", "c"].map(String::from);
+        let certificate = Credentials::Certificate { certificate, private_key, authorities };
+        let mut options = NodeOptions::new("cluster", 1, "data");
+        for credentials in [key.clone(), certificate, key] {
+            options = options.with_credentials(credentials.clone());
+            assert_eq!(options.credentials().unwrap(), Some(credentials));
+        }
+        let empty = options.with_credentials(Credentials::ClusterKey(String::new()));
+        assert_eq!(empty.check().unwrap_err().code, Code::InvalidArgument);
     }
 
     #[test]

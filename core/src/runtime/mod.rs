@@ -32,10 +32,10 @@ mod snapshots;
 mod storage;
 mod system;
 
-pub(crate) use calls::completions::{Batch, Call};
-pub use calls::completions::{BatchCompleter, Completer};
+pub(crate) use calls::completions::{Batch, Call, Callback};
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
 pub(crate) use calls::inbox::Command;
+pub(crate) use calls::subscriptions::Subscription;
 pub(crate) use control::Origin;
 #[doc(hidden)]
 pub use event_loop::stepped::{Environment, SteppedNode};
@@ -43,7 +43,6 @@ pub use event_loop::stepped::{Environment, SteppedNode};
 pub use event_loop::{Observer, Turn};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
-pub(crate) use system::spawn::refuse_on_library_thread;
 pub use system::spawn::{is_library_thread, with_signals_blocked};
 #[doc(hidden)]
 pub use system::{Dial, Network, Signal, System, Wake};

@@ -56,6 +56,7 @@ const FOREVER_SECONDS: u64 = 253_402_300_799;
 
 /// How a node authenticates itself, and which peers it trusts.
 #[derive(Clone, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Credentials {
     /// One or more cluster keys, separated by spaces. The node authenticates with the first, and
     /// accepts nodes that have any of them.
@@ -73,6 +74,7 @@ pub enum Credentials {
 
 impl Credentials {
     /// Builds credentials from either `cluster_key` or the other three arguments.
+    #[doc(hidden)]
     pub fn new(
         cluster_key: String,
         certificate: String,

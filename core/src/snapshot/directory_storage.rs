@@ -76,6 +76,7 @@ impl DirectoryStorage {
     ///
     /// A crash may leave files whose names end in `.new`. They can be deleted while the storage
     /// is not in use.
+    #[doc(hidden)]
     pub fn open(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Result<DirectoryStorage> {
         let (next_file, unsynced) = Default::default();
         Ok(DirectoryStorage { disk, free_bytes_min, is_exclusive: false, next_file, unsynced })
@@ -83,6 +84,7 @@ impl DirectoryStorage {
 
     /// Like `open`, but for a node's snapshot directory, which has no other users. Deletes files
     /// that a crash left half written.
+    #[doc(hidden)]
     pub fn open_exclusively(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Result<DirectoryStorage> {
         let storage = DirectoryStorage::open(disk, free_bytes_min)?;
         let storage = DirectoryStorage { is_exclusive: true, ..storage };

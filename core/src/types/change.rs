@@ -5,6 +5,7 @@ use crate::types::ids::{NodeId, Uuid};
 /// What one step of a membership change does. The numbers are the same in every language.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(i32)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum ChangeKind {
     /// Adds a node as a learner: it receives all entries but does not vote.
     AddLearner = 1,
@@ -50,11 +51,15 @@ impl ChangeKind {
 ///
 /// For example, this replaces node 3 by node 4:
 ///
-/// ```ignore
-/// let steps = vec![Change::add_voter(4, "10.0.0.4:4001"), Change::remove(3)];
-/// group.change_membership(steps, completer)?;
+/// ```
+/// # use libraft::Change;
+/// # fn replace(group: &libraft::Group) -> libraft::Result<()> {
+/// group.change_membership([Change::add_voter(4, "10.0.0.4:4001"), Change::remove(3)]).wait()?;
+/// # Ok(())
+/// # }
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Change {
     /// What the step does.
     pub kind: ChangeKind,

@@ -189,6 +189,7 @@ const FAILURE_KINDS: &[ErrorKind] =
 
 /// The leader of a group, as far as this node knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Leader {
     /// The leader's node id.
     pub node_id: NodeId,
@@ -198,6 +199,7 @@ pub struct Leader {
 
 /// Why a call failed.
 #[derive(Clone, Debug)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Error {
     /// The cause.
     pub code: Code,
@@ -273,6 +275,7 @@ impl Error {
     /// The message as another language spells it. Messages name options and callbacks in backticks, as Rust
     /// spells them: `listen_address`. `spell` returns the name in the other language, or None for a word that
     /// stays as it is.
+    #[doc(hidden)]
     pub fn message_spelled(&self, spell: impl Fn(&str) -> Option<&'static str>) -> String {
         let mut message = String::with_capacity(self.message.len());
         for (position, part) in self.message.split('`').enumerate() {

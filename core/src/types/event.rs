@@ -9,6 +9,7 @@ use crate::types::status::Role;
 /// Something that happened to a group on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[repr(i32)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum GroupEvent {
     /// This replica's role changed.
     Role { role: Role, term: Term } = 1,
@@ -46,7 +47,8 @@ pub enum GroupEvent {
 
 /// The fields of events, with their texts. Where all events share one flat struct, as in C, it has the fields
 /// in this order: add new fields at the end.
-pub const EVENT_FIELDS: &[(&str, &str)] = &[
+#[allow(dead_code)] // Only the generator reads it.
+const EVENT_FIELDS: &[(&str, &str)] = &[
     ("role", "The replica's new role."),
     ("term", "The current term."),
     ("index", "The index that the event is about: the snapshot's, the one since which the membership is in force, or the one at which states were compared."),

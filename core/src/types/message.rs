@@ -119,6 +119,7 @@ pub enum PeerMessage {
 
 /// What a call completes with when it succeeds.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Completion {
     /// The index of the entry. For a read, an index up to which the state machine has applied the log.
     pub index: Index,
@@ -130,6 +131,7 @@ pub struct Completion {
 
 /// An entry as the state machine sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct AppliedEntry {
     pub index: Index,
     pub term: Term,
@@ -137,4 +139,11 @@ pub struct AppliedEntry {
     /// [`GroupOptions`](crate::GroupOptions).
     pub machine_version: u64,
     pub data: Bytes,
+}
+
+impl AppliedEntry {
+    /// For tests of a state machine: an entry of term 1 and version 0.
+    pub fn new(index: Index, data: impl Into<Bytes>) -> AppliedEntry {
+        AppliedEntry { index, term: 1, machine_version: 0, data: data.into() }
+    }
 }

@@ -9,6 +9,7 @@ use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
 /// Whether a node serves, and why not. `raftctl health` gives the same answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Health {
     /// Whether the node and all of its groups serve. Then it can take the place of another one in a rolling restart.
     pub healthy: bool,
@@ -20,6 +21,7 @@ pub struct Health {
 
 /// The status of a node.
 #[derive(Clone, Debug, Default)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct NodeStatus {
     /// The cluster's name.
     pub cluster: String,
@@ -65,6 +67,7 @@ pub struct NodeStatus {
 
 /// The status of a group's replica on this node.
 #[derive(Clone, Debug, Default)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct GroupStatus {
     /// The group's id.
     pub group_id: GroupId,
@@ -125,6 +128,7 @@ pub struct GroupStatus {
 /// The role of a replica in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[repr(i32)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Role {
     /// The group is still forming, or this node waits to be added to it.
     #[default]
@@ -145,6 +149,7 @@ pub enum Role {
 
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Member {
     /// The replica's number within the group, which is never reused.
     pub raft_id: RaftId,
@@ -189,6 +194,7 @@ pub struct Member {
 /// Whether a member votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(i32)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum MemberRole {
     /// Votes.
     Voter = 0,

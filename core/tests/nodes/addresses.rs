@@ -27,7 +27,7 @@ fn a_member_that_moved_comes_back_by_itself_even_if_it_needs_a_snapshot() {
     let folder = Folder::new();
     let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     propose(&members[0].group, "before").unwrap();
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     eventually("a leader of two", || propose(&members[0].group, "missed").ok());
     for member in &members {
         read(&member.group).unwrap();
@@ -36,7 +36,7 @@ fn a_member_that_moved_comes_back_by_itself_even_if_it_needs_a_snapshot() {
     // Another program listens at the old address, and never sends anything.
     let squatter = TcpListener::bind(folder.address(3)).unwrap();
     members.push(reopen_elsewhere(&folder, 3, waiting()));
-    members[2].group.wait_ready(TIMEOUT).unwrap();
+    members[2].group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(members[2].probe.restores(), 1);
     propose(&members[2].group, "from the new place").unwrap();
     same_everywhere(&members);
@@ -47,7 +47,7 @@ fn a_member_that_moved_comes_back_by_itself_even_if_it_needs_a_snapshot() {
 fn a_changed_address_is_told_to_all_members_and_used_after_restarts() {
     let folder = Folder::new();
     let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     let address = folder.address(103);
     change_at_leader(&members, &[Change::set_address(3, address.clone())]);
     for member in &members {
@@ -56,9 +56,9 @@ fn a_changed_address_is_told_to_all_members_and_used_after_restarts() {
         });
     }
     members.push(reopen_elsewhere(&folder, 3, waiting()));
-    members[2].group.wait_ready(TIMEOUT).unwrap();
+    members[2].group.wait_ready(TIMEOUT).wait().unwrap();
     // After a restart the other two know the new address only from the membership.
-    members.iter().for_each(|member| member.node.close().unwrap());
+    members.iter().for_each(|member| member.node.close().wait().unwrap());
     folder.expect_elections();
     let members: Vec<Member> = [1, 2]
         .map(|node_id| reopen(&folder, node_id, waiting(), Behaviour::default()))
@@ -66,7 +66,7 @@ fn a_changed_address_is_told_to_all_members_and_used_after_restarts() {
         .chain([reopen_elsewhere(&folder, 3, waiting())])
         .collect();
     for member in &members {
-        member.group.wait_ready(TIMEOUT).unwrap();
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
         propose(&member.group, "found").unwrap();
     }
     same_everywhere(&members);
@@ -77,7 +77,7 @@ fn two_members_that_moved_at_once_find_each_other_when_the_leader_is_told() {
     let folder = Folder::new();
     let members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     propose(&members[0].group, "before").unwrap();
-    members[1..].iter().for_each(|member| member.node.close().unwrap());
+    members[1..].iter().for_each(|member| member.node.close().wait().unwrap());
     let moved = [2, 3].map(|node_id| reopen_elsewhere(&folder, node_id, waiting()));
     let members: Vec<Member> = members.into_iter().take(1).chain(moved).collect();
     // Both have connected to the first member and advertised their addresses, so there is a leader.
@@ -88,7 +88,7 @@ fn two_members_that_moved_at_once_find_each_other_when_the_leader_is_told() {
     });
     change_at_leader(&members, &steps);
     for member in &members {
-        member.group.wait_ready(TIMEOUT).unwrap();
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
         let addresses = member.group.members().unwrap().into_iter().map(|member| member.address);
         let expected = [1, 102, 103].map(|number| folder.address(number));
         assert_eq!(addresses.collect::<Vec<_>>(), expected);
@@ -108,7 +108,7 @@ fn all_members_that_moved_at_once_find_each_other_by_a_new_list_of_the_same_init
     let folder = Folder::new();
     let members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     propose(&members[0].group, "before").unwrap();
-    members.iter().for_each(|member| member.node.close().unwrap());
+    members.iter().for_each(|member| member.node.close().wait().unwrap());
     drop(members);
     folder.expect_elections();
     let moved = |node_id| InitialMember { node_id, address: folder.address(node_id + 100) };
@@ -116,7 +116,7 @@ fn all_members_that_moved_at_once_find_each_other_by_a_new_list_of_the_same_init
     let members: Vec<Member> =
         [1, 2, 3].map(|id| reopen_elsewhere(&folder, id, options.clone())).into_iter().collect();
     for member in &members {
-        member.group.wait_ready(TIMEOUT).unwrap();
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
         propose(&member.group, "found").unwrap();
     }
     same_everywhere(&members);
@@ -142,9 +142,9 @@ fn two_members_that_moved_one_after_the_other_are_not_healthy_until_an_address_i
     eventually("a leader that stays", || transfer(&members[leader(&members)].group, 1).ok());
     for node_id in [2, 3] {
         let at = node_id as usize - 1;
-        members[at].node.close().unwrap();
+        members[at].node.close().wait().unwrap();
         members[at] = reopen_elsewhere(&folder, node_id, waiting());
-        members[at].group.wait_ready(TIMEOUT).unwrap();
+        members[at].group.wait_ready(TIMEOUT).wait().unwrap();
     }
     let problems = || members[2].node.health().unwrap().problems.join("; ");
     eventually("the cause", || problems().contains("cannot connect to node 2").then_some(()));

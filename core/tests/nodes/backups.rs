@@ -7,16 +7,14 @@ use std::sync::{mpsc, Arc, Mutex};
 
 use crate::support::file_machine::{records, FileMachine};
 use crate::support::{
-    change, cluster, cluster_with, completer, eventually, group_options, keeping_nothing, large,
+    callback, change, cluster, cluster_with, eventually, group_options, keeping_nothing, large,
     leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
     start, status, Behaviour, Folder, Hook, Member, TIMEOUT,
 };
 use libraft::disk::FileSystem;
 use libraft::machine::MachineKind;
 use libraft::snapshot::DirectoryStorage;
-use libraft::{
-    backup, Backup, Change, Code, Completer, Error, Group, GroupOptions, Node, Role, Storage,
-};
+use libraft::{backup, Backup, Change, Code, Error, Group, GroupOptions, Node, Role, Storage};
 
 pub fn open_archive(path: &Path) -> Arc<dyn Storage> {
     let disk = Arc::new(FileSystem::new(path.to_path_buf()));
@@ -26,7 +24,7 @@ pub fn open_archive(path: &Path) -> Arc<dyn Storage> {
 pub fn back_up(group: &Group, archive: &Arc<dyn Storage>) -> Result<Backup, Error> {
     let (sender, receiver) = mpsc::channel();
     let done = move |result| drop(sender.send(result));
-    group.backup(archive.clone(), Box::new(done))?;
+    group.backup(archive.clone()).on_complete(done)?;
     receiver.recv_timeout(TIMEOUT).expect("every backup ends")
 }
 
@@ -73,7 +71,7 @@ fn an_on_disk_machine_is_streamed_into_the_archive_without_a_copy_on_its_node() 
     let options = keeping_nothing(group_options(&members_of(std::slice::from_ref(&node))));
     let (machine, seen) = FileMachine::open(&folder.node(1).with_extension("state"));
     let group = node.start_group(options, machine).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     for seed in 0..20 {
         propose(&group, &large(seed)).unwrap();
     }
@@ -115,7 +113,7 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     let node = Node::open(node_options(&folder, 2)).unwrap();
     let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
     let restored = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
-    let error = restored.wait_ready(TIMEOUT).unwrap_err();
+    let error = restored.wait_ready(TIMEOUT).wait().unwrap_err();
     assert!(error.message.contains("choose another backup with `restore_index`"), "{error}");
 
     std::fs::remove_file(&block).unwrap();
@@ -140,7 +138,7 @@ fn a_new_cluster_of_three_begins_with_a_backup_and_takes_in_a_fourth_member() {
     let saved = back_up(&members[0].group, &archive).unwrap();
     let texts = members[0].probe.texts();
     propose_many(&members[0].group, "lost", 5);
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
 
     let restore = |options| restoring(&archive, options);
     let mut members = cluster_with(&new, 3, |_| Behaviour::default(), restore);
@@ -152,13 +150,13 @@ fn a_new_cluster_of_three_begins_with_a_backup_and_takes_in_a_fourth_member() {
     assert!(next.index > saved.index && next.term > saved.term, "{next:?} follows {saved:?}");
 
     // A restart ignores the option, even if the archive is gone.
-    members.remove(2).node.close().unwrap();
+    members.remove(2).node.close().wait().unwrap();
     let options = GroupOptions {
         restore_from: Some(open_archive(&old.node(8))),
         ..keeping_nothing(group_options(&[]))
     };
     let again = reopen(&new, 3, options.clone(), Behaviour::default());
-    again.group.wait_ready(TIMEOUT).unwrap();
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
     same_texts(&again.probe, &members[0].probe);
 
     let fourth = reopen(&new, 4, options, Behaviour::default());
@@ -180,10 +178,10 @@ fn on_disk_machines_of_a_new_cluster_begin_with_a_backup_and_go_on_after_a_resta
     let node = Node::open(node_options(&old, 1)).unwrap();
     let options = keeping_nothing(group_options(&members_of(std::slice::from_ref(&node))));
     let group = node.start_group(options, FileMachine::open(&state(&old, 1)).0).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     propose_many(&group, "before", 50);
     back_up(&group, &archive).unwrap();
-    node.close().unwrap();
+    node.close().wait().unwrap();
     let saved = records(&state(&old, 1));
 
     let open = |node_id| Node::open(node_options(&new, node_id)).unwrap();
@@ -194,7 +192,7 @@ fn on_disk_machines_of_a_new_cluster_begin_with_a_backup_and_go_on_after_a_resta
         node.start_group(options.clone(), machine).unwrap()
     };
     let groups: Vec<Group> = nodes.iter().zip(1..).map(start).collect();
-    groups.iter().for_each(|group| group.wait_ready(TIMEOUT).unwrap());
+    groups.iter().for_each(|group| group.wait_ready(TIMEOUT).wait().unwrap());
     propose(&groups[2], "after").unwrap();
     groups.iter().for_each(|group| drop(read(group).unwrap()));
     for node_id in 1..=3 {
@@ -203,7 +201,7 @@ fn on_disk_machines_of_a_new_cluster_begin_with_a_backup_and_go_on_after_a_resta
         assert_eq!((records.len(), &*records[50].1), (51, "after"));
     }
 
-    nodes.iter().for_each(|node| node.close().unwrap());
+    nodes.iter().for_each(|node| node.close().wait().unwrap());
     new.expect_elections();
     let nodes: Vec<Node> = (1..=3).map(open).collect();
     let groups: Vec<Group> = nodes.iter().zip(1..).map(start).collect();
@@ -237,9 +235,9 @@ fn a_member_that_begins_without_the_backup_of_the_others_is_refused_and_told_why
         assert_eq!(status(group).role, Role::Forming);
     }
     // Started with the same backup, it is accepted.
-    second.stop().unwrap();
+    second.stop().wait().unwrap();
     let (second, probe) = start(&nodes[1], &with);
-    second.wait_ready(TIMEOUT).unwrap();
+    second.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(probe.texts(), ["before"]);
 }
 
@@ -251,7 +249,7 @@ fn a_group_that_cannot_get_its_backup_says_what_is_wrong() {
     let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
     let (machine, _probe) = recorder(Behaviour::default());
     let group = node.start_group(options, machine).unwrap();
-    let error = group.wait_ready(TIMEOUT).unwrap_err();
+    let error = group.wait_ready(TIMEOUT).wait().unwrap_err();
     assert!(error.message.contains("the archive has no backup of group 1"), "{error}");
 }
 
@@ -309,24 +307,23 @@ fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {
             Behaviour { quick: true, before_apply: Some(before_apply), ..Behaviour::default() };
         let options = GroupOptions { group_id: 2, ..group_options(&own()) };
         let holds_up = node.start_group(options, recorder(behaviour).0).unwrap();
-        holds_up.wait_ready(TIMEOUT).unwrap();
+        holds_up.wait_ready(TIMEOUT).wait().unwrap();
 
         let ((asked, is_asked), (end, ended)) = (mpsc::channel(), mpsc::channel());
         let archive: Arc<dyn Storage> = Arc::new(Silent { asked, end: Mutex::new(ended) });
         let options = restoring(&archive, group_options(&own()));
         let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
         let (sender, ready) = mpsc::channel();
-        let completer = Completer::new(move |result| drop(sender.send(result)));
-        group.wait_ready_async(TIMEOUT, completer).unwrap();
+        group.wait_ready(TIMEOUT).on_complete(move |result| drop(sender.send(result))).unwrap();
         is_asked.recv().unwrap();
 
-        holds_up.propose(b"x", Completer::new(|_| ())).unwrap();
+        holds_up.propose(b"x").on_complete(drop).unwrap();
         is_applying.recv().unwrap();
         let users = Arc::strong_count(&archive);
         if closes {
-            node.close_async(Box::new(|_| ()));
+            node.close().on_complete(drop).unwrap();
         } else {
-            group.stop_async(Box::new(|_| ()));
+            group.stop().on_complete(drop).unwrap();
         }
         drop(end);
         let has_failed = || (Arc::strong_count(&archive) + 2 <= users).then_some(());
@@ -443,7 +440,7 @@ fn after_all_disks_were_set_back_the_new_history_is_backed_up_and_restored() {
     let members = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing);
     let archive = open_archive(&folder.node(9));
     propose_many(&members[0].group, "old", 10);
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
     let (data, copy) = (folder.node(1), folder.node(1).with_extension("copy"));
     let copied = |from: &Path, to: &Path| {
         let copied = Command::new("cp").arg("-a").arg(from).arg(to).status().unwrap();
@@ -454,7 +451,7 @@ fn after_all_disks_were_set_back_the_new_history_is_backed_up_and_restored() {
     let again = open();
     propose_many(&again.group, "lost", 20);
     let lost = back_up(&again.group, &archive).unwrap();
-    again.node.close().unwrap();
+    again.node.close().wait().unwrap();
 
     std::fs::remove_dir_all(&data).unwrap();
     copied(&copy, &data);
@@ -492,16 +489,16 @@ fn a_restore_keeps_the_version_of_the_state_machine_and_refuses_an_older_program
     let members = cluster_with(&old, 1, |_| Behaviour::default(), |options| of_version(5, options));
     propose(&members[0].group, "in the format of version 5").unwrap();
     back_up(&members[0].group, &archive).unwrap();
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
 
     let node = Node::open(node_options(&new, 1)).unwrap();
     let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
     let (machine, probe) = recorder(Behaviour::default());
     let older = node.start_group(of_version(4, options), machine).unwrap();
-    let refused = older.wait_ready(TIMEOUT).unwrap_err();
+    let refused = older.wait_ready(TIMEOUT).wait().unwrap_err();
     assert!(refused.message.contains("has version 5, and this program understands 4"), "{refused}");
     assert_eq!(probe.restores(), 0);
-    let _ = node.close();
+    let _ = node.close().wait();
 
     let restore = |options| of_version(5, restoring(&archive, options));
     for member in cluster_with(&new, 3, |_| Behaviour::default(), restore) {
@@ -519,7 +516,7 @@ fn recover_node_3(folder: &Folder) {
     let members = cluster(folder, 3, |_| Behaviour::default());
     propose(&members[2].group, "old").unwrap();
     same_texts(&members[1].probe, &members[2].probe);
-    members.iter().rev().for_each(|member| member.node.close().unwrap());
+    members.iter().rev().for_each(|member| member.node.close().wait().unwrap());
     let mut stopped = libraft::stopped::StoppedNode::open(&folder.node(3), None, None).unwrap();
     stopped.recover(1).unwrap();
     stopped.close().unwrap();
@@ -564,27 +561,28 @@ fn the_backup_of_a_deposed_leader_does_not_displace_a_newer_one() {
     propose(&members[0].group, "old").unwrap();
     members[1..].iter().for_each(|member| same_texts(&member.probe, &members[0].probe));
     // Node 1 is cut off, with ten entries that are never committed.
-    members[1..].iter().for_each(|member| member.node.close().unwrap());
+    members[1..].iter().for_each(|member| member.node.close().wait().unwrap());
     let last_index = status(&members[0].group).last_index;
-    (0..10).for_each(|_| members[0].group.propose(&b"never"[..], completer().0).unwrap());
+    (0..10)
+        .for_each(|_| members[0].group.propose(&b"never"[..]).on_complete(callback().0).unwrap());
     eventually("the entries", || {
         (status(&members[0].group).last_index >= last_index + 10).then_some(())
     });
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
 
     folder.expect_elections();
     let others = [again(&folder, 2), again(&folder, 3)];
-    others[0].group.wait_ready(TIMEOUT).unwrap();
+    others[0].group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&others[0].group, "acknowledged and backed up").unwrap();
     let archive = open_archive(&folder.node(9));
     back_up(&others[0].group, &archive).unwrap();
-    others.iter().for_each(|member| member.node.close().unwrap());
+    others.iter().for_each(|member| member.node.close().wait().unwrap());
 
     // The hourly backup on node 1, which is still isolated.
     let first = again(&folder, 1);
     eventually("its state", || (!first.probe.texts().is_empty()).then_some(()));
     assert_eq!(back_up(&first.group, &archive).unwrap_err().code, Code::Busy);
-    first.node.close().unwrap();
+    first.node.close().wait().unwrap();
     assert_eq!(newest_texts(&archive), ["old", "acknowledged and backed up"]);
 }
 
@@ -593,15 +591,15 @@ fn the_backup_of_a_former_formation_does_not_displace_those_of_the_recovered_gro
     let folder = Folder::new();
     recover_node_3(&folder);
     let recovered = again(&folder, 3);
-    recovered.group.wait_ready(TIMEOUT).unwrap();
+    recovered.group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&recovered.group, "acknowledged and backed up").unwrap();
     let archive = open_archive(&folder.node(9));
     back_up(&recovered.group, &archive).unwrap();
-    recovered.node.close().unwrap();
+    recovered.node.close().wait().unwrap();
     let lost = again(&folder, 2);
     eventually("its state", || (!lost.probe.texts().is_empty()).then_some(()));
     assert_eq!(back_up(&lost.group, &archive).unwrap_err().code, Code::Busy);
-    lost.node.close().unwrap();
+    lost.node.close().wait().unwrap();
     assert_eq!(newest_texts(&archive), ["old", "acknowledged and backed up"]);
 }
 
@@ -611,17 +609,17 @@ fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
     recover_node_3(&folder);
     folder.expect_elections();
     let others = [again(&folder, 1), again(&folder, 2)];
-    others[0].group.wait_ready(TIMEOUT).unwrap();
+    others[0].group.wait_ready(TIMEOUT).wait().unwrap();
     eventually("a write", || propose(&others[0].group, "given up").ok());
     let kept = again(&folder, 3);
-    kept.group.wait_ready(TIMEOUT).unwrap();
+    kept.group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&kept.group, "kept").unwrap();
     let archive = open_archive(&folder.node(9));
     back_up(&kept.group, &archive).unwrap();
     eventually("a backup", || back_up(&others[0].group, &archive).ok());
-    others.iter().for_each(|member| drop(member.node.close()));
+    others.iter().for_each(|member| drop(member.node.close().wait()));
     back_up(&kept.group, &archive).unwrap();
-    kept.node.close().unwrap();
+    kept.node.close().wait().unwrap();
     assert_eq!(newest_texts(&archive), ["old", "kept"]);
 }
 

@@ -6,14 +6,15 @@ use std::sync::{mpsc, Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use crate::support::{
-    cluster, completer, eventually, group_options, members_of, node_options, propose, recorder,
+    callback, cluster, eventually, group_options, members_of, node_options, propose, recorder,
     Behaviour, Folder, TIMEOUT,
 };
 use libraft::machine::{
-    Apply, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply, SnapshotReader,
-    SnapshotWriter,
+    Apply, Machine, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply, Request,
+    RequestHandler, SnapshotWriter,
 };
-use libraft::{BatchCompleter, Change, Code, Completer, GroupOptions, Node, Outcome, StateMachine};
+use libraft::Bytes;
+use libraft::{Change, Code, GroupOptions, Node, Outcome};
 
 /// Answers `apply` at once. Answers `open` at once if `opens` is set; otherwise it leaves the reply
 /// in `opening` for the test.
@@ -23,40 +24,28 @@ struct Sluggard {
     opening: Arc<Mutex<Option<Reply<Opened>>>>,
 }
 
-impl StateMachine for Sluggard {
+impl RequestHandler for Sluggard {
     fn kind(&self) -> MachineKind {
         MachineKind::Concurrent
     }
 
-    fn open(&mut self, reply: Reply<Opened>) {
-        if self.opens {
-            return reply.send(Ok(Opened::default()));
+    fn handle(&mut self, request: Request) {
+        match request {
+            Request::Open(reply) if self.opens => reply.send(Ok(Opened::default())),
+            Request::Open(reply) => *self.opening.lock().unwrap() = Some(reply),
+            Request::Apply(Apply { entries, reply }) => {
+                reply.send(Ok(vec![Bytes::new(); entries.len()]))
+            }
+            Request::PrepareSnapshot(reply) => reply.send(Ok(Panics.into_saver())),
+            _ => {}
         }
-        *self.opening.lock().unwrap() = Some(reply);
-    }
-
-    fn apply(&mut self, request: Apply) {
-        let results = request.entries.iter().map(|_| Default::default()).collect();
-        request.reply.send(Ok(results));
-    }
-
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
-        reply.send(Ok(Box::new(Panics)));
-    }
-
-    fn save_snapshot(&mut self, _writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(Ok(()));
-    }
-
-    fn restore_snapshot(&mut self, _reader: SnapshotReader, reply: Reply<()>) {
-        reply.send(Ok(()));
     }
 }
 
 struct Panics;
 
 impl PreparedSnapshot for Panics {
-    fn save(self: Box<Self>, _writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, _writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         panic!("on purpose");
     }
 }
@@ -69,13 +58,13 @@ fn a_membership_change_that_still_asks_the_new_node_completes_when_its_group_sto
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
     let add = |node_id| {
-        let (completer, receiver) = completer();
+        let (callback, receiver) = callback();
         let change = Change::add_learner(node_id, address.clone());
-        members[0].group.change_membership(vec![change], completer).unwrap();
+        members[0].group.change_membership(vec![change]).on_complete(callback).unwrap();
         receiver
     };
     let waiting: Vec<_> = (2..10).map(add).collect();
-    members[0].group.stop().unwrap();
+    members[0].group.stop().wait().unwrap();
     for receiver in waiting {
         let error = receiver.recv_timeout(TIMEOUT).expect("it completes").unwrap_err();
         assert_eq!((error.code, error.outcome), (Code::Stopped, Outcome::Rejected));
@@ -96,16 +85,16 @@ fn time_to_close_while_a_new_node_is_asked() -> Duration {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
     let add = |node_id| {
-        let (completer, receiver) = completer();
+        let (callback, receiver) = callback();
         let change = Change::add_voter(node_id, address.clone());
-        members[0].group.change_membership(vec![change], completer).unwrap();
+        members[0].group.change_membership(vec![change]).on_complete(callback).unwrap();
         receiver
     };
     let waiting: Vec<_> = (2..10).map(add).collect();
     // One of the new nodes is being asked for its identity now.
     let asked = silent.accept().unwrap();
     let started = Instant::now();
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
     let took = started.elapsed();
     drop(asked);
     for receiver in waiting {
@@ -123,20 +112,22 @@ fn completions_that_nobody_takes_count_against_the_limit_on_what_is_pending() {
     let members = members_of(std::slice::from_ref(&node));
     let options = GroupOptions { pending_count_max: 10, ..group_options(&members) };
     let group = node.start_group(options, machine).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     let (release, released) = mpsc::channel::<()>();
-    let blocking = Completer::new(move |_| {
-        let _ = released.recv();
-    });
-    group.propose(b"blocks the completion thread", blocking).unwrap();
+    group
+        .propose(b"blocks the completion thread")
+        .on_complete(move |_| {
+            let _ = released.recv();
+        })
+        .unwrap();
     eventually("the first entry to be applied", || (probe.texts().len() == 1).then_some(()));
     let mut accepted = Vec::new();
     let started = Instant::now();
     // Entries are applied at once, but the completion thread is blocked, so no
     // completion is delivered.
     while started.elapsed() < Duration::from_millis(500) {
-        let (completer, receiver) = completer();
-        if group.propose(b"x", completer).is_ok() {
+        let (callback, receiver) = callback();
+        if group.propose(b"x").on_complete(callback).is_ok() {
             accepted.push(receiver);
         }
         std::thread::yield_now();
@@ -164,8 +155,8 @@ fn a_completion_finds_room_for_the_next_call_under_a_limit_of_one() {
                 _ => next(again, left - 1, quick, done),
             }
         };
-        let completer = if quick { Completer::quick(deliver) } else { Completer::new(deliver) };
-        group.propose(b"again", completer).unwrap();
+        let call = group.propose(b"again");
+        if quick { call.on_complete_quick(deliver) } else { call.on_complete(deliver) }.unwrap();
     }
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
@@ -173,17 +164,19 @@ fn a_completion_finds_room_for_the_next_call_under_a_limit_of_one() {
     let members = members_of(std::slice::from_ref(&node));
     let options = GroupOptions { pending_count_max: 1, ..group_options(&members) };
     let group = node.start_group(options, machine).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     for quick in [false, true] {
         let (sender, receiver) = mpsc::channel();
         next(group.clone(), 50, quick, sender);
         receiver.recv_timeout(TIMEOUT).unwrap();
     }
     let (sender, receiver) = mpsc::channel();
-    let refused = group.propose_batch(b"ab", &[0, 1, 2], BatchCompleter::new(|_| {}));
+    let refused = group.propose_packed(b"ab", &[0, 1, 2]).on_complete(drop);
     assert_eq!(refused.unwrap_err().code, Code::Busy);
-    let completer = BatchCompleter::new(move |results| sender.send(results.len()).unwrap());
-    group.propose_batch(b"..b..", &[2, 3], completer).unwrap();
+    group
+        .propose_packed(b"..b..", &[2, 3])
+        .on_complete(move |results| sender.send(results.unwrap().len()).unwrap())
+        .unwrap();
     assert_eq!(receiver.recv_timeout(TIMEOUT).unwrap(), 1);
 }
 
@@ -193,7 +186,7 @@ fn calls_to_a_group_whose_machine_does_not_open_time_out_and_do_not_wait_for_eve
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let members = members_of(std::slice::from_ref(&node));
     let opening = Arc::new(Mutex::new(None));
-    let machine = Box::new(Sluggard { opens: false, opening: opening.clone() });
+    let machine = Machine::deferred(Sluggard { opens: false, opening: opening.clone() });
     let options = GroupOptions { proposal_timeout_ms: 50, ..group_options(&members) };
     let group = node.start_group(options, machine).unwrap();
     // The group accepts the proposal, and applies it once the state machine is open, so the outcome
@@ -204,11 +197,11 @@ fn calls_to_a_group_whose_machine_does_not_open_time_out_and_do_not_wait_for_eve
         assert_eq!(error.code, Code::Timeout);
         (error.outcome == Outcome::Unknown).then_some(())
     });
-    let error = group.wait_ready(Duration::from_millis(50)).unwrap_err();
+    let error = group.wait_ready(Duration::from_millis(50)).wait().unwrap_err();
     assert_eq!(error.code, Code::Timeout);
     let reply = eventually("open to be called", || opening.lock().unwrap().take());
     reply.send(Ok(Opened::default()));
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&group, "y").unwrap();
 }
 
@@ -216,7 +209,7 @@ fn calls_to_a_group_whose_machine_does_not_open_time_out_and_do_not_wait_for_eve
 fn the_longest_timeout_there_is_means_to_wait_and_not_to_panic() {
     let folder = Folder::new();
     let members = cluster(&folder, 1, |_| Behaviour::default());
-    members[0].group.wait_ready(Duration::MAX).unwrap();
+    members[0].group.wait_ready(Duration::MAX).wait().unwrap();
 }
 
 #[test]
@@ -224,16 +217,16 @@ fn a_panic_in_saving_beside_apply_fails_that_snapshot_only_and_its_caller_hears_
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let members = members_of(std::slice::from_ref(&node));
-    let machine = Box::new(Sluggard { opens: true, ..Sluggard::default() });
+    let machine = Machine::deferred(Sluggard { opens: true, ..Sluggard::default() });
     let group = node.start_group(group_options(&members), machine).unwrap();
     propose(&group, "x").unwrap();
     for _ in 0..2 {
-        let (taken, result) = completer();
-        group.take_snapshot(taken).unwrap();
+        let (taken, result) = callback();
+        group.take_snapshot().on_complete(taken).unwrap();
         let error = result.recv_timeout(TIMEOUT).expect("it completes").unwrap_err();
         assert_eq!(error.code, Code::SaveFailed);
         assert!(error.message.contains("panic"), "{}", error.message);
     }
     propose(&group, "y").unwrap();
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }

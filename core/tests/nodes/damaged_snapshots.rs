@@ -50,11 +50,11 @@ fn a_member_whose_snapshot_is_damaged_gets_the_state_from_another_one() {
     let mut members = with_snapshots(&folder, 3);
     for (kind, damage) in damages {
         let closed = members.pop().unwrap();
-        closed.node.close().unwrap();
+        closed.node.close().wait().unwrap();
         files(&folder, 3, kind).iter().for_each(damage);
         let options = keeping_nothing(group_options(&[]));
         let again = reopen(&folder, 3, options, Behaviour::default());
-        again.group.wait_ready(TIMEOUT).unwrap();
+        again.group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(again.probe.texts(), members[0].probe.texts());
         assert!(status(&again.group).warning.is_none());
         propose(&again.group, "goes on").unwrap();
@@ -64,9 +64,9 @@ fn a_member_whose_snapshot_is_damaged_gets_the_state_from_another_one() {
     }
     // Its snapshot is intact now: it restarts without the others.
     let last = members.pop().unwrap();
-    last.node.close().unwrap();
+    last.node.close().wait().unwrap();
     let again = reopen(&folder, 3, keeping_nothing(group_options(&[])), Behaviour::default());
-    again.group.wait_ready(TIMEOUT).unwrap();
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.restores(), 1);
 }
 
@@ -74,20 +74,20 @@ fn a_member_whose_snapshot_is_damaged_gets_the_state_from_another_one() {
 fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_go_on() {
     let folder = Folder::new();
     let members = with_snapshots(&folder, 1);
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
     let damaged = &files(&folder, 1, "blocks")[0];
     let whole = fs::read(damaged).unwrap();
     flip_a_bit(damaged);
     let again = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
-    let error = again.group.wait_ready(TIMEOUT).unwrap_err();
+    let error = again.group.wait_ready(TIMEOUT).wait().unwrap_err();
     assert_eq!(error.code, Code::Corrupted);
     assert!(error.message.contains(&damaged.display().to_string()), "{error}");
     assert!(error.message.contains("no other member has the state"), "{error}");
-    again.node.close().unwrap();
+    again.node.close().wait().unwrap();
     // Nothing was deleted: restoring the file from a copy of the disk brings the group back.
     fs::write(damaged, whole).unwrap();
     let third = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
-    third.group.wait_ready(TIMEOUT).unwrap();
+    third.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(third.probe.texts().len(), 20);
 }
 
@@ -97,10 +97,10 @@ fn a_single_member_builds_its_state_from_the_log_if_that_has_all_entries() {
     let members = cluster_with(&folder, 1, |_| Behaviour::default(), |options| options);
     propose_many(&members[0].group, "entry", 20);
     take_snapshot(&members[0].group).unwrap();
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
     files(&folder, 1, "blocks").iter().for_each(flip_a_bit);
     let again = reopen(&folder, 1, group_options(&[]), Behaviour::default());
-    again.group.wait_ready(TIMEOUT).unwrap();
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.texts(), members[0].probe.texts());
     assert_eq!(again.probe.restores(), 0);
 }
@@ -111,12 +111,12 @@ fn a_member_that_joined_with_an_older_snapshot_gets_that_state_again_in_a_quiet_
     let members = with_snapshots(&folder, 2);
     let joined = reopen(&folder, 3, waiting(), Behaviour::default());
     change_at_leader(&members, &[add_voter(&folder, 3)]);
-    joined.group.wait_ready(TIMEOUT).unwrap();
+    joined.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(joined.probe.restores(), 1);
-    joined.node.close().unwrap();
+    joined.node.close().wait().unwrap();
     files(&folder, 3, "blocks").iter().for_each(flip_a_bit);
     let again = reopen(&folder, 3, keeping_nothing(group_options(&[])), Behaviour::default());
-    again.group.wait_ready(TIMEOUT).unwrap();
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.texts(), members[0].probe.texts());
 }
 
@@ -124,7 +124,7 @@ fn a_member_that_joined_with_an_older_snapshot_gets_that_state_again_in_a_quiet_
 fn a_leader_whose_snapshot_is_damaged_takes_a_new_one_for_a_member_that_needs_it() {
     let folder = Folder::new();
     let mut members = with_snapshots(&folder, 3);
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     eventually("a leader of two", || propose(&members[0].group, "missed").ok());
     for member in &members {
         read(&member.group).unwrap();
@@ -136,7 +136,7 @@ fn a_leader_whose_snapshot_is_damaged_takes_a_new_one_for_a_member_that_needs_it
         flip_a_bit(&blocks[0]);
     }
     let back = reopen(&folder, 3, keeping_nothing(group_options(&[])), Behaviour::default());
-    back.group.wait_ready(TIMEOUT).unwrap();
+    back.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(back.probe.texts(), members[0].probe.texts());
     assert_eq!(back.probe.restores(), 2, "its own old snapshot, and the new one");
 }

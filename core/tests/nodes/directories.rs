@@ -39,8 +39,8 @@ fn roll_back_node_3(folder: &Folder) {
     let failure = failure_of(&old.node);
     assert_eq!(failure.code, Code::WrongIdentity, "{failure}");
     eventually("the end of its replica", || status(&old.group).failure);
-    old.node.close().unwrap_err();
-    first.node.close().unwrap();
+    old.node.close().wait().unwrap_err();
+    first.node.close().wait().unwrap();
 }
 
 /// The first half of `roll_back_node_3`. Returns node 1, which is still running.
@@ -51,14 +51,14 @@ fn put_node_3_back(folder: &Folder) -> Member {
     if leader(&members) != 0 {
         transfer(&members[leader(&members)].group, 1).unwrap();
     }
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     let backup = folder.node(3).with_extension("backup");
     copy(&folder.node(3), &backup);
     let third = reopen(folder, 3, group_options(&[]), Behaviour::default());
-    third.group.wait_ready(TIMEOUT).unwrap();
-    members.pop().unwrap().node.close().unwrap();
+    third.group.wait_ready(TIMEOUT).wait().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     propose(&members[0].group, "acknowledged").unwrap();
-    third.node.close().unwrap();
+    third.node.close().wait().unwrap();
 
     put_back(folder, 3, &backup);
     members.remove(0)
@@ -77,7 +77,7 @@ fn a_member_that_joined_after_the_copy_was_made_marks_it() {
     for folder in [Folder::with_key(), Folder::new()] {
         folder.expect_elections();
         let mut members = cluster(&folder, 3, |_| Behaviour::default());
-        members.pop().unwrap().node.close().unwrap();
+        members.pop().unwrap().node.close().wait().unwrap();
         let backup = folder.node(3).with_extension("backup");
         copy(&folder.node(3), &backup);
         members.push(reopen(&folder, 3, waiting(), Behaviour::default()));
@@ -86,7 +86,7 @@ fn a_member_that_joined_after_the_copy_was_made_marks_it() {
         eventually("that node 4 leads", || transfer(&members[leader(&members)].group, 4).ok());
         propose(&members[3].group, "acknowledged").unwrap();
         same_texts(&members[2].probe, &members[3].probe);
-        members[..3].iter().for_each(|member| member.node.close().unwrap());
+        members[..3].iter().for_each(|member| member.node.close().wait().unwrap());
 
         put_back(&folder, 3, &backup);
         let old = Node::open(node_options(&folder, 3)).unwrap();
@@ -98,7 +98,7 @@ fn a_member_that_joined_after_the_copy_was_made_marks_it() {
 fn a_node_notices_that_a_second_start_has_claimed_its_emptied_directory() {
     let folder = Folder::new();
     let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
-    Node::open(node_options(&folder, 2)).unwrap().close().unwrap();
+    Node::open(node_options(&folder, 2)).unwrap().close().wait().unwrap();
     // Atomically, so that the node never finds the file missing.
     fs::rename(folder.node(2).join("identity"), folder.node(1).join("identity")).unwrap();
     assert!(failure_of(&member.node).message.contains("while the node was running"));
@@ -147,21 +147,21 @@ fn a_directory_that_was_replaced_by_an_older_copy_is_refused_until_the_node_is_a
     let folder = Folder::new();
     let mut members = cluster(&folder, 3, |_| Behaviour::default());
     propose_many(&members[0].group, "early", 5);
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     let backup = folder.node(3).with_extension("backup");
     copy(&folder.node(3), &backup);
     let back = reopen(&folder, 3, group_options(&[]), Behaviour::default());
-    back.group.wait_ready(TIMEOUT).unwrap();
+    back.group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&back.group, "the backup lacks this").unwrap();
-    back.node.close().unwrap();
+    back.node.close().wait().unwrap();
 
     put_back(&folder, 3, &backup);
     let old = reopen(&folder, 3, group_options(&[]), Behaviour::default());
     failure_of(&old.node);
-    let refused = old.group.wait_ready(Duration::from_millis(100));
+    let refused = old.group.wait_ready(Duration::from_millis(100)).wait();
     assert!(refused.is_err(), "it has forgotten what others count on, and takes part");
     propose(&members[leader(&members)].group, "the others go on").unwrap();
-    old.node.close().unwrap_err();
+    old.node.close().wait().unwrap_err();
 
     // Do what the others' logs advise: empty the directory, and replace the node.
     fs::remove_dir_all(folder.node(3)).unwrap();
@@ -170,20 +170,20 @@ fn a_directory_that_was_replaced_by_an_older_copy_is_refused_until_the_node_is_a
     let group = node.start_group(waiting(), machine).unwrap();
     change_at_leader(&members, &[Change::remove(3)]);
     change_at_leader(&members, &[add_voter(&folder, 3)]);
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     same_texts(&probe, &members[0].probe);
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }
 
 #[test]
 fn a_copy_of_a_directory_that_runs_beside_its_original_takes_no_part() {
     let folder = Folder::new();
     let mut members = cluster(&folder, 3, |_| Behaviour::default());
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     let twin = folder.node(3).with_extension("twin");
     copy(&folder.node(3), &twin);
     let original = reopen(&folder, 3, group_options(&[]), Behaviour::default());
-    original.group.wait_ready(TIMEOUT).unwrap();
+    original.group.wait_ready(TIMEOUT).wait().unwrap();
     eventually("connections to both peers", || {
         (original.node.status().unwrap().connected_peers == 2).then_some(())
     });
@@ -197,11 +197,11 @@ fn a_copy_of_a_directory_that_runs_beside_its_original_takes_no_part() {
     let (machine, _) = recorder(Behaviour::default());
     let group = copied.start_group(group_options(&[]), machine).unwrap();
     failure_of(&copied);
-    let refused = group.wait_ready(Duration::from_millis(100));
+    let refused = group.wait_ready(Duration::from_millis(100)).wait();
     assert!(refused.is_err(), "the copy takes part beside its original");
     propose(&original.group, "the original goes on").unwrap();
-    copied.close().unwrap_err();
-    original.node.close().unwrap();
+    copied.close().wait().unwrap_err();
+    original.node.close().wait().unwrap();
     let refused = Node::open(options).err().expect("the copy starts once its original is away");
     assert!(refused.message.contains("is marked"), "{refused}");
 }
@@ -220,11 +220,11 @@ fn log_snapshots_and_data_may_each_be_on_a_disk_of_its_own() {
         let (machine, probe) = recorder(Behaviour::default());
         let members = members_of(std::slice::from_ref(&node));
         let group = node.start_group(keeping_nothing(group_options(&members)), machine).unwrap();
-        group.wait_ready(TIMEOUT).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         propose(&group, "one more").unwrap();
         take_snapshot(&group).unwrap();
         assert_eq!(probe.texts().len(), count);
-        node.close().unwrap();
+        node.close().wait().unwrap();
     }
     assert!(!folder.node(1).join("log").exists() && !folder.node(1).join("snapshots").exists());
 }
@@ -255,7 +255,7 @@ fn a_node_whose_data_or_log_directory_is_emptied_while_it_runs_stops_acknowledgi
         assert!(failure.message.contains("while the node was running"), "{failure}");
         assert!(!member.node.health().unwrap().healthy);
         propose(&member.group, "after").unwrap_err();
-        member.node.close().unwrap_err();
+        member.node.close().wait().unwrap_err();
     }
 }
 
@@ -267,7 +267,7 @@ fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of
     propose_many(&members[2].group, "kept", 5);
     take_snapshot(&members[2].group).unwrap();
     let raft_id = status(&members[2].group).raft_id;
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     let snapshots = folder.node(3).join("snapshots");
     fs::remove_dir_all(&snapshots).unwrap();
     let refused = Node::open(node_options(&folder, 3)).err().expect("the node starts");
@@ -299,7 +299,7 @@ fn assert_doubted_but_serving(member: &Member) {
 #[test]
 fn a_stranger_that_has_met_a_copy_cannot_stop_the_original() {
     let folder = Folder::with_key();
-    cluster(&folder, 1, |_| Behaviour::default()).remove(0).node.close().unwrap();
+    cluster(&folder, 1, |_| Behaviour::default()).remove(0).node.close().wait().unwrap();
     let original = folder.node(1).with_extension("original");
     copy(&folder.node(1), &original);
     let nodes = [1, 4].map(|node_id| Node::open(node_options(&folder, node_id)).unwrap());
@@ -307,7 +307,7 @@ fn a_stranger_that_has_met_a_copy_cannot_stop_the_original() {
     let options = GroupOptions { group_id: 2, ..group_options(&members_of(&nodes)) };
     let stranger = start(nodes[1].clone(), options, Behaviour::default());
     eventually("a handshake", || stranger.node.status().ok().filter(|s| s.connected_peers == 1));
-    nodes[0].close().unwrap();
+    nodes[0].close().wait().unwrap();
     put_back(&folder, 1, &original);
     assert_doubted_but_serving(&reopen(&folder, 1, waiting(), Behaviour::default()));
 }
@@ -321,12 +321,12 @@ fn a_former_member_cannot_stop_a_node_that_recovered_one_group_and_forgot_the_ot
     let options = GroupOptions { group_id: 2, ..group_options(&members_of(&nodes)) };
     let others = nodes.map(|node| start(node, options.clone(), Behaviour::default()));
     propose(&others[1].group, "formed").unwrap();
-    members[1].node.close().unwrap();
+    members[1].node.close().wait().unwrap();
     let backup = folder.node(2).with_extension("backup");
     copy(&folder.node(2), &backup);
     let back = reopen(&folder, 2, waiting(), Behaviour::default());
     eventually("a write", || propose(&members[0].group, "later").ok());
-    [&members[0], &back].iter().for_each(|member| member.node.close().unwrap());
+    [&members[0], &back].iter().for_each(|member| member.node.close().wait().unwrap());
     put_back(&folder, 2, &backup);
 
     let mut stopped = StoppedNode::open(&folder.node(2), None, None).unwrap();

@@ -4,12 +4,10 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::support::{
-    completer, eventually, group_options, keeping_nothing, members_of, node_options, propose, read,
+    callback, eventually, group_options, keeping_nothing, members_of, node_options, propose, read,
     recorder, reopen, same_texts, status, take_snapshot, Behaviour, Folder, Hook, Probe, TIMEOUT,
 };
-use libraft::{
-    BatchCompleter, Code, Completer, Group, GroupOptions, InitialMember, Node, NodeOptions,
-};
+use libraft::{Code, Group, GroupOptions, InitialMember, Node, NodeOptions};
 
 const GROUPS: u64 = 50;
 
@@ -21,7 +19,7 @@ fn start(node: &Node, members: &[InitialMember], group_id: u64) -> (Group, Probe
 
 fn start_all(node: &Node, members: &[InitialMember]) -> Vec<(Group, Probe)> {
     let groups: Vec<_> = (1..=GROUPS).map(|group_id| start(node, members, group_id)).collect();
-    groups.iter().for_each(|(group, _)| group.wait_ready(TIMEOUT).unwrap());
+    groups.iter().for_each(|(group, _)| group.wait_ready(TIMEOUT).wait().unwrap());
     groups
 }
 
@@ -31,8 +29,10 @@ fn propose_everywhere(groups: &[(Group, Probe)], name: &str) {
     for (group, _) in groups {
         let sender = sender.clone();
         let text = format!("{name} of {}", group.group_id());
-        let done = Completer::new(move |result| sender.send(result.map(|_| ())).unwrap());
-        group.propose(text.as_bytes(), done).unwrap();
+        group
+            .propose(text.as_bytes())
+            .on_complete(move |result| sender.send(result.map(|_| ())).unwrap())
+            .unwrap();
     }
     for _ in groups {
         receiver.recv_timeout(TIMEOUT).unwrap().unwrap();
@@ -60,7 +60,7 @@ fn fifty_groups_on_one_node_keep_their_data_apart_through_stops_and_restarts() {
     }
     // Some are restarted, while the others continue.
     for (group, probe) in groups.iter().step_by(3) {
-        group.stop().unwrap();
+        group.stop().wait().unwrap();
         assert!(probe.is_dropped());
     }
     assert_eq!(node.status().unwrap().groups, GROUPS - GROUPS.div_ceil(3));
@@ -70,12 +70,12 @@ fn fifty_groups_on_one_node_keep_their_data_apart_through_stops_and_restarts() {
     }
     for (group, _) in groups.iter().step_by(3) {
         let (again, probe) = start(&node, &[], group.group_id());
-        again.wait_ready(TIMEOUT).unwrap();
+        again.wait_ready(TIMEOUT).wait().unwrap();
         assert_own_data(&again, &probe, &["first", "second"]);
         propose(&again, &format!("third of {}", group.group_id())).unwrap();
         assert_eq!(propose(group, "by the old handle").unwrap_err().code, Code::Stopped);
     }
-    node.close().unwrap();
+    node.close().wait().unwrap();
 
     let node = Node::open(node_options(&folder, 1)).unwrap();
     // Start them in reverse order.
@@ -83,10 +83,10 @@ fn fifty_groups_on_one_node_keep_their_data_apart_through_stops_and_restarts() {
         (1..=GROUPS).rev().map(|group_id| start(&node, &[], group_id)).collect();
     groups.reverse();
     for (group, probe) in &groups {
-        group.wait_ready(TIMEOUT).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         assert_own_data(group, probe, &["first", "second", "third"]);
     }
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }
 
 #[test]
@@ -100,10 +100,10 @@ fn fifty_groups_of_three_nodes_survive_the_loss_of_one() {
         .map(|node| (1..=GROUPS).map(|group_id| start(node, &members, group_id)).collect())
         .collect();
     for groups in &all {
-        groups.iter().for_each(|(group, _)| group.wait_ready(TIMEOUT).unwrap());
+        groups.iter().for_each(|(group, _)| group.wait_ready(TIMEOUT).wait().unwrap());
         propose_everywhere(groups, "entry");
     }
-    nodes.pop().unwrap().close().unwrap();
+    nodes.pop().unwrap().close().wait().unwrap();
     drop(all.pop());
     folder.expect_elections();
     for (group, _) in &all[0] {
@@ -117,7 +117,7 @@ fn fifty_groups_of_three_nodes_survive_the_loss_of_one() {
         assert!(probe.texts().len() >= 4);
     }
     for node in nodes.iter().chain([&node]) {
-        node.close().unwrap();
+        node.close().wait().unwrap();
     }
 }
 
@@ -129,20 +129,22 @@ fn a_group_that_is_stopped_under_load_completes_every_call_once_and_loses_nothin
     let (neighbour, _beside) = start(&node, &members, 2);
     for round in 0..5 {
         let (group, probe) = start(&node, &members, 1);
-        group.wait_ready(TIMEOUT).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         let (sender, receiver) = mpsc::channel();
         let mut accepted = 0;
         for batch in 0..50 {
             let sender = sender.clone();
             let data = format!("{round:02}{batch:02}").repeat(10);
             let offsets: Vec<usize> = (0..=10).map(|entry| entry * 4).collect();
-            let done = BatchCompleter::new(move |results| sender.send(results).unwrap());
-            group.propose_batch(data.as_bytes(), &offsets, done).unwrap();
+            group
+                .propose_packed(data.as_bytes(), &offsets)
+                .on_complete(move |results| sender.send(results.unwrap()).unwrap())
+                .unwrap();
             accepted += 10;
         }
-        let (one, one_done) = completer();
-        group.read_index(one).unwrap();
-        group.stop().unwrap();
+        let (one, one_done) = callback();
+        group.read_index().on_complete(one).unwrap();
+        group.stop().wait().unwrap();
         drop(sender);
         let results: Vec<_> = receiver.iter().flatten().collect();
         assert_eq!(results.len(), accepted, "each completes, and none twice");
@@ -157,14 +159,14 @@ fn a_group_that_is_stopped_under_load_completes_every_call_once_and_loses_nothin
         propose(&neighbour, "not concerned").unwrap();
 
         let (again, probe) = start(&node, &[], 1);
-        again.wait_ready(TIMEOUT).unwrap();
+        again.wait_ready(TIMEOUT).wait().unwrap();
         let own = format!("{round:02}");
         let kept = probe.texts().into_iter().filter(|text| text.starts_with(&own)).count();
         assert!((acknowledged..=accepted).contains(&kept), "{kept} of {acknowledged}");
         assert!(status(&again).failure.is_none());
-        again.stop().unwrap();
+        again.stop().wait().unwrap();
     }
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }
 
 #[test]
@@ -174,27 +176,27 @@ fn a_group_that_could_not_form_is_forgotten_and_formed_anew() {
     let mut members = members_of(std::slice::from_ref(&node));
     let alone = members.clone();
     members.push(InitialMember { node_id: 2, address: folder.address(2) });
-    assert_eq!(node.forget_group(1).unwrap_err().code, Code::GroupNotFound);
+    assert_eq!(node.forget_group(1).wait().unwrap_err().code, Code::GroupNotFound);
     let (group, _) = start(&node, &members, 1);
-    let error = group.wait_ready(Duration::from_millis(300)).unwrap_err();
+    let error = group.wait_ready(Duration::from_millis(300)).wait().unwrap_err();
     assert!(error.message.contains("forming: node 2 at"), "it says who is missing: {error}");
-    assert_eq!(node.forget_group(1).unwrap_err().code, Code::GroupExists);
-    group.stop().unwrap();
-    node.forget_group(1).unwrap();
-    assert_eq!(node.forget_group(1).unwrap_err().code, Code::GroupNotFound);
+    assert_eq!(node.forget_group(1).wait().unwrap_err().code, Code::GroupExists);
+    group.stop().wait().unwrap();
+    node.forget_group(1).wait().unwrap();
+    assert_eq!(node.forget_group(1).wait().unwrap_err().code, Code::GroupNotFound);
 
     let (group, _) = start(&node, &alone, 1);
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&group, "formed").unwrap();
-    group.stop().unwrap();
-    let error = node.forget_group(1).unwrap_err();
+    group.stop().wait().unwrap();
+    let error = node.forget_group(1).wait().unwrap_err();
     assert_eq!(error.code, Code::MembershipInvalid, "it has formed: {error}");
-    node.close().unwrap();
+    node.close().wait().unwrap();
     let back = reopen(&folder, 1, group_options(&[]), Behaviour::default());
-    back.group.wait_ready(TIMEOUT).unwrap();
+    back.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(back.probe.texts(), ["formed"]);
-    assert_eq!(back.node.forget_group(2).unwrap_err().code, Code::GroupNotFound);
-    back.node.close().unwrap();
+    assert_eq!(back.node.forget_group(2).wait().unwrap_err().code, Code::GroupNotFound);
+    back.node.close().wait().unwrap();
 }
 
 #[test]
@@ -215,17 +217,17 @@ fn machines_that_block_hold_up_their_own_groups_only() {
         let (machine, _) = recorder(Behaviour { before_apply: Some(hook), ..Behaviour::default() });
         let options = GroupOptions { group_id, ..group_options(&members) };
         let group = node.start_group(options, machine).unwrap();
-        group.propose(b"blocks", Completer::new(|_| ())).unwrap();
+        group.propose(b"blocks").on_complete(drop).unwrap();
         gates.push((group, open));
     }
     for _ in &gates {
         is_blocked.recv_timeout(TIMEOUT).expect("each of them has a thread of its own");
     }
     let (neighbour, _) = start(&node, &members, 6);
-    neighbour.wait_ready(TIMEOUT).unwrap();
+    neighbour.wait_ready(TIMEOUT).wait().unwrap();
     propose(&neighbour, "goes on").unwrap();
     drop(gates);
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }
 
 #[test]
@@ -237,17 +239,17 @@ fn a_restarted_node_is_not_healthy_before_all_groups_in_which_it_votes_are_start
     let members = members_of(&nodes);
     let start_both = |node| [1, 2].map(|group_id| start(node, &members, group_id).0);
     for group in nodes.iter().flat_map(start_both).collect::<Vec<Group>>() {
-        group.wait_ready(TIMEOUT).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
     }
-    nodes[1].close().unwrap();
+    nodes[1].close().wait().unwrap();
     let node = open(2);
-    start(&node, &members, 1).0.wait_ready(TIMEOUT).unwrap();
+    start(&node, &members, 1).0.wait_ready(TIMEOUT).wait().unwrap();
     let problems = node.health().unwrap().problems.join("; ");
     assert!(problems.contains("group 2: this node is a voter"), "{problems}");
     // A start that is refused does not count.
     let refused = start(&node, &members[1..], 2).0;
-    refused.wait_ready(TIMEOUT).unwrap_err();
-    refused.stop().unwrap();
+    refused.wait_ready(TIMEOUT).wait().unwrap_err();
+    refused.stop().wait().unwrap();
     let problems = node.health().unwrap().problems.join("; ");
     assert!(problems.contains("group 2: this node is a voter"), "{problems}");
     start(&node, &members, 2);
@@ -263,22 +265,22 @@ fn a_node_is_not_healthy_while_a_leader_addresses_it_for_a_group_that_does_not_r
     let members = members_of(&nodes);
     let start_both = |node| [1, 2].map(|group_id| start(node, &members, group_id).0);
     let groups = nodes.each_ref().map(start_both);
-    groups.iter().flatten().for_each(|group| group.wait_ready(TIMEOUT).unwrap());
+    groups.iter().flatten().for_each(|group| group.wait_ready(TIMEOUT).wait().unwrap());
     let misses_only_group_2 = |node: &Node| {
         eventually("the problem", || {
             let problems = node.health().unwrap().problems;
             matches!(&problems[..], [only] if only.starts_with("group 2: its leader")).then_some(())
         })
     };
-    groups[2][1].stop().unwrap();
+    groups[2][1].stop().wait().unwrap();
     misses_only_group_2(&nodes[2]);
 
-    nodes[2].close().unwrap();
+    nodes[2].close().wait().unwrap();
     std::fs::remove_dir_all(folder.node(3)).unwrap();
     nodes[2] = open(3);
-    start(&nodes[2], &members, 1).0.wait_ready(TIMEOUT).unwrap();
+    start(&nodes[2], &members, 1).0.wait_ready(TIMEOUT).wait().unwrap();
     misses_only_group_2(&nodes[2]);
 
-    groups[..2].iter().for_each(|groups| groups[1].stop().unwrap());
+    groups[..2].iter().for_each(|groups| groups[1].stop().wait().unwrap());
     eventually("health", || nodes[2].health().unwrap().healthy.then_some(()));
 }

@@ -3,9 +3,9 @@
 use std::sync::mpsc;
 
 use crate::support::{
-    completer, group_options, members_of, node_options, recorder, Behaviour, Folder, TIMEOUT,
+    callback, group_options, members_of, node_options, recorder, Behaviour, Folder, TIMEOUT,
 };
-use libraft::{BatchCompleter, Code, Group, GroupOptions, Node, NodeOptions};
+use libraft::{Code, Group, GroupOptions, Node, NodeOptions};
 
 /// The default limit for a proposal in bytes.
 const LARGE_BYTES: usize = 8 << 20;
@@ -27,7 +27,7 @@ fn groups(folder: &Folder, count: u64) -> Vec<(Node, Group)> {
             (node, group)
         })
         .collect();
-    groups.iter().for_each(|(_, group)| group.wait_ready(TIMEOUT).expect("the group forms"));
+    groups.iter().for_each(|(_, group)| group.wait_ready(TIMEOUT).wait().expect("the group forms"));
     groups
 }
 
@@ -36,8 +36,8 @@ fn an_entry_larger_than_the_journal_is_replicated_from_every_member() {
     let folder = Folder::new();
     let entry = vec![7; LARGE_BYTES];
     for (_, group) in &groups(&folder, 3) {
-        let (completer, receiver) = completer();
-        group.propose(&entry, completer).expect("the proposal is accepted");
+        let (callback, receiver) = callback();
+        group.propose(&entry).on_complete(callback).expect("the proposal is accepted");
         let completion = receiver.recv_timeout(TIMEOUT).expect("every proposal completes");
         assert_eq!(completion.expect("it is applied").result.len(), LARGE_BYTES);
     }
@@ -51,10 +51,13 @@ fn of_a_burst_larger_than_the_journal_what_fits_is_made_and_the_rest_is_told_to_
     let data = vec![7; count * entry_bytes];
     let offsets: Vec<usize> = (0..=count).map(|position| position * entry_bytes).collect();
     let (sender, receiver) = mpsc::channel();
-    let completer = BatchCompleter::new(move |results| {
-        let _ = sender.send(results);
-    });
-    groups[0].1.propose_batch(&data, &offsets, completer).expect("the batch is accepted");
+    groups[0]
+        .1
+        .propose_packed(&data, &offsets)
+        .on_complete(move |results| {
+            let _ = sender.send(results.unwrap());
+        })
+        .expect("the batch is accepted");
     let results = receiver.recv_timeout(TIMEOUT).expect("every batch completes");
     let made = results.iter().take_while(|result| result.is_ok()).count();
     assert!(made > 0, "what fits is made");

@@ -7,6 +7,7 @@ mod support;
 
 mod addresses;
 mod backups;
+mod calls;
 mod comparisons;
 mod completions;
 mod damaged_snapshots;

@@ -5,7 +5,7 @@ use crate::support::membership::{
     add_learner, add_voter, change_at_leader, restart_all, roles, same_everywhere, waiting,
 };
 use crate::support::{
-    change, cluster, cluster_to_grow, cluster_with, completer, eventually, group_options,
+    callback, change, cluster, cluster_to_grow, cluster_with, eventually, group_options,
     keeping_nothing, leader, members_of, node_options, propose, propose_many, recorder, reopen,
     start, status, take_snapshot, transfer, Behaviour, Folder, TIMEOUT,
 };
@@ -21,7 +21,7 @@ fn a_fourth_node_is_added_as_a_voter_catches_up_by_snapshot_and_survives_restart
     members.push(reopen(&folder, 4, waiting(), Behaviour::default()));
     assert_eq!(status(&members[3].group).role, Role::Forming, "it waits to be added");
     change_at_leader(&members[..3], &[add_voter(&folder, 4)]);
-    members[3].group.wait_ready(TIMEOUT).unwrap();
+    members[3].group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(members[3].probe.restores(), 1);
     let voters = [1, 2, 3, 4].map(|node_id| (node_id, MemberRole::Voter));
     eventually("the members at the joiner", || (roles(&members[3].group) == voters).then_some(()));
@@ -42,14 +42,14 @@ fn a_learner_receives_everything_votes_for_nobody_and_is_promoted_once_it_has_ca
     propose_many(&members[0].group, "before", 10);
     members.push(reopen(&folder, 2, waiting(), Behaviour::default()));
     change(&members[0].group, vec![add_learner(&folder, 2)]).unwrap();
-    members[1].group.wait_ready(TIMEOUT).unwrap();
+    members[1].group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(status(&members[1].group).role, Role::Learner);
     same_everywhere(&members);
     // A learner does not vote, so the group continues without it.
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     propose(&members[0].group, "without the learner").unwrap();
     members.push(reopen(&folder, 2, waiting(), Behaviour::default()));
-    members[1].group.wait_ready(TIMEOUT).unwrap();
+    members[1].group.wait_ready(TIMEOUT).wait().unwrap();
     change_at_leader(&members, &[Change::promote(2)]);
     let both = [(1, MemberRole::Voter), (2, MemberRole::Voter)];
     eventually("the promotion", || (roles(&members[1].group) == both).then_some(()));
@@ -73,7 +73,7 @@ fn a_wiped_node_is_refused_under_its_old_identity_and_replaced_in_one_change() {
     let initial = members.iter().map(|member| member.node.clone()).collect::<Vec<_>>();
     let initial = crate::support::members_of(&initial);
     let old_id = status(&members[2].group).raft_id;
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     std::fs::remove_dir_all(folder.node(3)).unwrap();
 
     // It restarts with an empty directory and the same configuration.
@@ -88,17 +88,17 @@ fn a_wiped_node_is_refused_under_its_old_identity_and_replaced_in_one_change() {
 
     let steps = [Change::remove(3), add_voter(&folder, 3)];
     change_at_leader(&members, &steps);
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     let raft_id = status(&group).raft_id;
     assert!(raft_id > old_id, "{raft_id} is a new id, never one that was used");
     assert!(status(&group).warning.is_none());
     eventually("one replica of it is left", || (roles(&group).len() == 3).then_some(()));
     propose(&group, "back").unwrap();
     assert_eq!(_probe.texts().len(), 7);
-    node.close().unwrap();
+    node.close().wait().unwrap();
     // After a restart it is a normal member: everything it needs is in its directory.
     members.push(reopen(&folder, 3, waiting(), Behaviour::default()));
-    members[2].group.wait_ready(TIMEOUT).unwrap();
+    members[2].group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(status(&members[2].group).raft_id, raft_id);
     same_everywhere(&members);
 }
@@ -108,12 +108,12 @@ fn a_wiped_node_that_is_started_without_initial_members_is_replaced_in_the_same_
     let folder = Folder::new();
     let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     propose_many(&members[0].group, "before", 5);
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     std::fs::remove_dir_all(folder.node(3)).unwrap();
     members.push(reopen(&folder, 3, waiting(), Behaviour::default()));
     let steps = [Change::remove(3), add_voter(&folder, 3)];
     change_at_leader(&members[..2], &steps);
-    members[2].group.wait_ready(TIMEOUT).unwrap();
+    members[2].group.wait_ready(TIMEOUT).wait().unwrap();
     same_everywhere(&members);
     let members = restart_all(&folder, members);
     propose(&members[2].group, "after").unwrap();
@@ -148,7 +148,7 @@ fn impossible_changes_have_a_code_each_and_change_nothing() {
     let twice = Node::open(node_options(&folder, 4)).unwrap();
     let double = vec![add_voter(&folder, 4), add_learner(&folder, 4)];
     assert_eq!(refused(double), Code::MembershipInvalid);
-    twice.close().unwrap();
+    twice.close().wait().unwrap();
 
     let follower = &members[(leading + 1) % 3].group;
     let error = change(follower, vec![Change::remove(1)]).unwrap_err();
@@ -166,17 +166,17 @@ fn a_second_change_while_one_is_in_progress_is_refused_as_busy() {
     let group = &members[leading].group;
     // Without a quorum the first change cannot complete.
     for follower in [(leading + 1) % 3, (leading + 2) % 3] {
-        members[follower].node.close().unwrap();
+        members[follower].node.close().wait().unwrap();
     }
     let step = Change::set_address(1, folder.address(1));
-    let (first, first_done) = completer();
-    group.change_membership(vec![step.clone()], first).unwrap();
-    let (second, second_done) = completer();
-    group.change_membership(vec![step], second).unwrap();
+    let (first, first_done) = callback();
+    group.change_membership(vec![step.clone()]).on_complete(first).unwrap();
+    let (second, second_done) = callback();
+    group.change_membership(vec![step]).on_complete(second).unwrap();
     let error = second_done.recv_timeout(TIMEOUT).unwrap().unwrap_err();
     assert_eq!(error.code, Code::MembershipBusy);
     assert!(error.retriable());
-    members[leading].node.close().unwrap();
+    members[leading].node.close().wait().unwrap();
     let error = first_done.recv_timeout(TIMEOUT).unwrap().unwrap_err();
     assert_eq!((error.code, error.outcome), (Code::Closed, Outcome::Unknown));
 }
@@ -212,19 +212,19 @@ fn a_node_that_formed_its_group_alone_adds_members_and_restarts_only_without_tha
     let refused = change(&first.group, vec![add_voter(&folder, 2)]).unwrap_err();
     assert_eq!(refused.code, Code::InitialMembersConflict, "{refused}");
 
-    first.group.stop().unwrap();
+    first.group.stop().wait().unwrap();
     let first = start(first.node, waiting(), Behaviour::default());
-    first.group.wait_ready(TIMEOUT).unwrap();
+    first.group.wait_ready(TIMEOUT).wait().unwrap();
     change(&first.group, vec![add_voter(&folder, 2)]).unwrap();
     assert_eq!(second.probe.texts(), ["kept"]);
 
-    first.group.stop().unwrap();
+    first.group.stop().wait().unwrap();
     let first = start(first.node, alone, Behaviour::default());
-    let refused = first.group.wait_ready(TIMEOUT).unwrap_err();
+    let refused = first.group.wait_ready(TIMEOUT).wait().unwrap_err();
     assert_eq!(refused.code, Code::InitialMembersConflict, "{refused}");
 
     // The refusal has lost no data.
-    first.group.stop().unwrap();
+    first.group.stop().wait().unwrap();
     let first = start(first.node, waiting(), Behaviour::default());
     eventually("its state", || (first.probe.texts() == ["kept"]).then_some(()));
 }

@@ -34,7 +34,7 @@ impl OnDisk {
     }
 
     fn ready(self) -> OnDisk {
-        self.group.wait_ready(TIMEOUT).unwrap();
+        self.group.wait_ready(TIMEOUT).wait().unwrap();
         self
     }
 
@@ -88,7 +88,7 @@ fn a_machine_goes_on_at_its_own_index_and_nothing_is_applied_twice() {
     let member = cluster(&folder, 1).pop().unwrap();
     propose_many(&member.group, "entry", 10);
     let applied = status(&member.group).applied_index;
-    member.node.close().unwrap();
+    member.node.close().wait().unwrap();
     for round in 0..3 {
         let again = OnDisk::reopen(&folder, 1).ready();
         assert!(again.seen.lock().unwrap().opened_at >= applied + round);
@@ -96,7 +96,7 @@ fn a_machine_goes_on_at_its_own_index_and_nothing_is_applied_twice() {
         propose(&again.group, &format!("round {round}")).unwrap();
         assert_eq!(again.texts().len(), 11 + round as usize);
         indexes_ascend(&again.path);
-        again.node.close().unwrap();
+        again.node.close().wait().unwrap();
     }
 }
 
@@ -111,7 +111,7 @@ fn what_a_power_cut_took_from_the_machine_is_applied_again_from_the_log() {
     eventually("compaction", || (status(&member.group).first_index == snapshot + 1).then_some(()));
     propose_many(&member.group, "not synced", 5);
     let texts = member.texts();
-    member.node.close().unwrap();
+    member.node.close().wait().unwrap();
     lose_what_was_not_synced(&member);
     assert_eq!(records(&member.path).len(), 5);
 
@@ -132,7 +132,7 @@ fn snapshots_hold_no_state_and_let_the_log_be_compacted_by_themselves() {
     eventually("compaction", || (status(&member.group).first_index > 50).then_some(()));
     assert!(bytes_below(&folder.node(1).join("snapshots")) < 20 << 10);
     assert_eq!(member.seen.lock().unwrap().streams, 0);
-    member.node.close().unwrap();
+    member.node.close().wait().unwrap();
     let again = OnDisk::reopen(&folder, 1).ready();
     assert_eq!(again.texts().len(), 60);
     assert_eq!(again.applied(), [0; 0]);
@@ -158,13 +158,13 @@ fn a_group_whose_last_entries_were_the_librarys_own_starts_again_when_they_are_c
     read(&member.group).unwrap();
     let snapshot = take_snapshot(&member.group).unwrap();
     eventually("compaction", || (status(&member.group).first_index == snapshot + 1).then_some(()));
-    member.node.close().unwrap();
+    member.node.close().wait().unwrap();
     for _ in 0..2 {
         let again = OnDisk::reopen(&folder, 1).ready();
         assert!(again.seen.lock().unwrap().opened_at < snapshot);
         assert!(status(&again.group).failure.is_none());
         assert_eq!(again.texts().len(), 1);
-        again.node.close().unwrap();
+        again.node.close().wait().unwrap();
     }
     // New entries are applied as usual.
     let last = OnDisk::reopen(&folder, 1).ready();
@@ -180,13 +180,13 @@ fn a_machine_in_memory_never_starts_from_a_snapshot_that_holds_no_state() {
     let snapshot = take_snapshot(&member.group).unwrap();
     eventually("compaction", || (status(&member.group).first_index == snapshot + 1).then_some(()));
     propose(&member.group, "behind it").unwrap();
-    member.node.close().unwrap();
+    member.node.close().wait().unwrap();
     let again = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
     let failure = eventually("the complaint", || status(&again.group).warning);
     assert_eq!(failure.code, Code::RestoreFailed);
     assert!(failure.message.contains("state ends before the log begins"), "{failure}");
     assert_eq!((again.probe.texts().len(), again.probe.restores()), (0, 0));
-    again.node.close().unwrap();
+    again.node.close().wait().unwrap();
     // With an on-disk state machine, as before, nothing is missing.
     let back = OnDisk::reopen(&folder, 1).ready();
     assert_eq!(back.texts().len(), 4);
@@ -206,7 +206,7 @@ fn a_joiner_is_streamed_the_state_of_now_and_starts_from_it_the_next_time() {
     assert_eq!(joiner.texts(), members[0].texts());
     assert_eq!(joiner.restores(), 1);
     assert!(members[0].seen.lock().unwrap().streams >= 1);
-    joiner.node.close().unwrap();
+    joiner.node.close().wait().unwrap();
     // The last entries before its state added it to the group. They are never passed to the state
     // machine, so its index is lower.
     let joiner = OnDisk::reopen(&folder, 2).ready();
@@ -223,7 +223,7 @@ fn a_follower_that_was_away_is_streamed_the_state_of_the_leader() {
     let folder = Folder::new();
     let mut members = cluster(&folder, 3);
     propose(&members[0].group, "seen by all").unwrap();
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     eventually("a leader of two", || propose(&members[0].group, "missed").ok());
     propose_many(&members[1].group, "missed too", 10);
     for member in &members {
@@ -233,7 +233,7 @@ fn a_follower_that_was_away_is_streamed_the_state_of_the_leader() {
     let back = OnDisk::reopen(&folder, 3).ready();
     assert_eq!(back.texts(), members[0].texts());
     assert_eq!(back.restores(), 1);
-    back.node.close().unwrap();
+    back.node.close().wait().unwrap();
     let again = OnDisk::reopen(&folder, 3).ready();
     assert_eq!(again.restores(), 0);
     assert_eq!(again.texts(), members[0].texts());
@@ -244,13 +244,13 @@ fn a_machine_beyond_the_log_is_refused() {
     let folder = Folder::new();
     let member = cluster(&folder, 1).pop().unwrap();
     propose(&member.group, "entry").unwrap();
-    member.node.close().unwrap();
+    member.node.close().wait().unwrap();
     // The data directory is lost, but the state machine's file is still there.
     std::fs::remove_dir_all(folder.node(1)).unwrap();
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let options = group_options(&members_of(std::slice::from_ref(&node)));
     let again = OnDisk::start(&folder, node, options);
-    let error = again.group.wait_ready(TIMEOUT).unwrap_err();
+    let error = again.group.wait_ready(TIMEOUT).wait().unwrap_err();
     assert_eq!(error.code, Code::MachineAhead);
     assert_eq!(status(&again.group).failure.map(|error| error.code), Some(Code::MachineAhead));
     assert_eq!(propose(&again.group, "refused").unwrap_err().code, Code::MachineAhead);
@@ -282,10 +282,10 @@ fn fetches_the_state_after(lose: impl FnOnce(&Path, &[u8])) {
         take_snapshot(&member.group).unwrap();
     }
     let lost = members.pop().unwrap();
-    lost.node.close().unwrap();
+    lost.node.close().wait().unwrap();
     lose(&lost.path, &older);
     // Without the other members it reports what is missing, and waits.
-    members.iter().for_each(|member| member.node.close().unwrap());
+    members.iter().for_each(|member| member.node.close().wait().unwrap());
     let lost = OnDisk::reopen(&folder, 3);
     let failure = eventually("the complaint", || status(&lost.group).warning);
     assert_eq!(failure.code, Code::RestoreFailed);
@@ -296,7 +296,7 @@ fn fetches_the_state_after(lose: impl FnOnce(&Path, &[u8])) {
     assert_eq!(lost.texts(), members[0].texts());
     assert_eq!(lost.restores(), 1);
     propose(&lost.group, "back").unwrap();
-    lost.node.close().unwrap();
+    lost.node.close().wait().unwrap();
     let again = OnDisk::reopen(&folder, 3).ready();
     assert_eq!((again.restores(), again.texts().len()), (0, 11));
 }
@@ -317,7 +317,7 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
         take_snapshot(&leader.group).unwrap();
         (status(&leader.group).first_index > index).then_some(())
     });
-    joiner.node.close().unwrap();
+    joiner.node.close().wait().unwrap();
     propose(&leader.group, "missed").unwrap();
     take_snapshot(&leader.group).unwrap();
 
@@ -341,7 +341,7 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
 fn a_leader_that_cannot_save_its_state_for_a_member_says_so_and_lets_another_one_lead() {
     let folder = Folder::new();
     let mut members = cluster(&folder, 3);
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     propose_many(&members[0].group, "missed", 5);
     for member in &members {
         read(&member.group).unwrap();

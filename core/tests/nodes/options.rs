@@ -62,16 +62,16 @@ fn use_group(node: &Node, options: &GroupOptions) -> Result<(), Error> {
     for _ in 0..2 {
         let (machine, _) = recorder(Behaviour::default());
         let group = node.start_group(options.clone(), machine)?;
-        group.wait_ready(Duration::MAX).or_else(|error| match error.code {
+        group.wait_ready(Duration::MAX).wait().or_else(|error| match error.code {
             // A very short timeout is valid; it just expires.
             Code::Timeout | Code::RestoreFailed => Ok(()),
             _ => Err(error),
         })?;
-        let (completer, receiver) = crate::support::completer();
-        if group.take_snapshot(completer).is_ok() {
+        let (callback, receiver) = crate::support::callback();
+        if group.take_snapshot().on_complete(callback).is_ok() {
             let _ = receiver.recv_timeout(TIMEOUT).expect("it completes");
         }
-        group.stop()?;
+        group.stop().wait()?;
     }
     Ok(())
 }
@@ -88,7 +88,7 @@ fn a_node_refuses_a_number_by_name_or_works_with_it() {
                     let used =
                         use_group(&node, &group_options(&members_of(std::slice::from_ref(&node))));
                     used.unwrap_or_else(|error| panic!("{name} = {number}: {error}"));
-                    node.close().expect("it closes");
+                    node.close().wait().expect("it closes");
                 }
                 Err(error) => check_refusal(name, number, &error),
             }
@@ -107,7 +107,7 @@ fn a_group_refuses_a_number_by_name_or_works_with_it() {
             if let Err(error) = use_group(&node, &options) {
                 check_refusal(name, number, &error);
             }
-            node.close().expect("it closes");
+            node.close().wait().expect("it closes");
         }
     }
 }

@@ -71,7 +71,7 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     let both = [leading.node.clone(), outsider.clone()];
     let options = GroupOptions { group_id: 2, ..group_options(&members_of(&both)) };
     let others = both.map(|node| start(node, options.clone(), Behaviour::default()));
-    others.iter().for_each(|member| member.group.wait_ready(TIMEOUT).unwrap());
+    others.iter().for_each(|member| member.group.wait_ready(TIMEOUT).wait().unwrap());
     let (before, victim) = (roles(&leading.group), follower.node_id.to_string());
     let remove = ["change", "1", "remove", &victim, "", "", "force"];
     for words in [&remove[..], &["group", "1"], &["transfer", "1", &victim], &["skip", "1", "2"]] {

@@ -6,27 +6,15 @@ use std::sync::{mpsc, Arc, Mutex};
 use std::thread::JoinHandle;
 
 use crate::support::{
-    completer, eventually, group_options, keeping_nothing, members_of, node_options, propose,
+    callback, eventually, group_options, keeping_nothing, members_of, node_options, propose,
     propose_many, status, take_snapshot, Folder, TIMEOUT,
 };
 use bytes::Bytes;
 use libraft::machine::{
-    Apply, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply, SnapshotReader,
-    SnapshotWriter,
+    AppliedEntry, Apply, Machine, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
+    Request, RequestHandler, SnapshotReader, SnapshotWriter, StateMachine,
 };
-use libraft::{
-    BatchCompleter, Code, Group, GroupOptions, InitialMember, Node, Outcome, StateMachine,
-};
-
-/// A request that was passed to the program's thread.
-enum Request {
-    Open(Reply<Opened>),
-    Apply(Apply),
-    Sync(Reply<()>),
-    Prepare(Reply<Box<dyn PreparedSnapshot>>),
-    Save(Box<dyn SnapshotWriter>, Reply<()>),
-    Restore(SnapshotReader, Reply<()>),
-}
+use libraft::{Code, Group, GroupOptions, InitialMember, Node, Outcome};
 
 /// Passes every request to the program's thread, and returns at once.
 struct Deferring {
@@ -34,46 +22,20 @@ struct Deferring {
     requests: mpsc::Sender<Request>,
 }
 
-impl Deferring {
-    fn hand_over(&self, request: Request) {
+impl RequestHandler for Deferring {
+    fn kind(&self) -> MachineKind {
+        self.kind
+    }
+
+    fn handle(&mut self, request: Request) {
         // If the program's thread has ended, the request is dropped here without an answer.
         let _ = self.requests.send(request);
     }
 }
 
-impl StateMachine for Deferring {
-    fn kind(&self) -> MachineKind {
-        self.kind
-    }
-
-    fn open(&mut self, reply: Reply<Opened>) {
-        self.hand_over(Request::Open(reply));
-    }
-
-    fn apply(&mut self, request: Apply) {
-        self.hand_over(Request::Apply(request));
-    }
-
-    fn sync(&mut self, reply: Reply<()>) {
-        self.hand_over(Request::Sync(reply));
-    }
-
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
-        self.hand_over(Request::Prepare(reply));
-    }
-
-    fn save_snapshot(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        self.hand_over(Request::Save(writer, reply));
-    }
-
-    fn restore_snapshot(&mut self, reader: SnapshotReader, reply: Reply<()>) {
-        self.hand_over(Request::Restore(reader, reply));
-    }
-}
-
-fn deferring(kind: MachineKind) -> (Box<Deferring>, mpsc::Receiver<Request>) {
+fn deferring(kind: MachineKind) -> (Machine, mpsc::Receiver<Request>) {
     let (requests, receiver) = mpsc::channel();
-    (Box::new(Deferring { kind, requests }), receiver)
+    (Machine::deferred(Deferring { kind, requests }), receiver)
 }
 
 /// The program's own thread. It owns the state.
@@ -114,9 +76,9 @@ fn name(request: &Request) -> &'static str {
         Request::Open(_) => "open",
         Request::Apply(_) => "apply",
         Request::Sync(_) => "sync",
-        Request::Prepare(_) => "prepare",
-        Request::Save(..) => "save",
-        Request::Restore(..) => "restore",
+        Request::PrepareSnapshot(_) => "prepare",
+        Request::SaveSnapshot(..) => "save",
+        Request::RestoreSnapshot(..) => "restore",
     }
 }
 
@@ -130,9 +92,9 @@ fn answer(request: Request, state: &mut Vec<Bytes>, applied_index: u64) {
             request.reply.send(Ok(entries));
         }
         Request::Sync(reply) => reply.send(Ok(())),
-        Request::Prepare(reply) => reply.send(Ok(Box::new(View(state.clone())))),
-        Request::Save(mut writer, reply) => reply.send(write(state, &mut *writer)),
-        Request::Restore(mut reader, reply) => {
+        Request::PrepareSnapshot(reply) => reply.send(Ok(View(state.clone()).into_saver())),
+        Request::SaveSnapshot(mut writer, reply) => reply.send(write(state, &mut *writer)),
+        Request::RestoreSnapshot(mut reader, reply) => {
             let mut bytes = String::new();
             let read = reader.read_to_string(&mut bytes);
             *state = bytes.lines().map(|line| Bytes::copy_from_slice(line.as_bytes())).collect();
@@ -144,7 +106,7 @@ fn answer(request: Request, state: &mut Vec<Bytes>, applied_index: u64) {
 struct View(Vec<Bytes>);
 
 impl PreparedSnapshot for View {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         write(&self.0, writer)
     }
 }
@@ -190,7 +152,7 @@ fn every_kind_of_request_may_be_answered_later_from_another_thread() {
             MachineKind::OnDisk => "sync",
         };
         assert!(program.saw(saves), "{saves}");
-        node.close().unwrap();
+        node.close().wait().unwrap();
         let state = program.end();
         let expected: Vec<String> = (0..50).map(|number| format!("entry {number}")).collect();
         let texts: Vec<&str> = state.iter().map(|e| std::str::from_utf8(e).unwrap()).collect();
@@ -203,9 +165,9 @@ fn every_kind_of_request_may_be_answered_later_from_another_thread() {
             _ => (Vec::new(), 0),
         };
         let program = Program::start(requests, kept, index);
-        group.wait_ready(TIMEOUT).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(program.saw("restore"), kind != MachineKind::OnDisk);
-        node.close().unwrap();
+        node.close().wait().unwrap();
         assert_eq!(program.end(), state);
     }
 }
@@ -217,18 +179,18 @@ fn nothing_else_is_asked_of_a_machine_before_it_has_answered() {
     let (group, requests) = start(&node, &members, 1, MachineKind::InMemory);
     let next = || requests.recv_timeout(TIMEOUT).unwrap();
     answer(next(), &mut Vec::new(), 0);
-    let (first, first_done) = completer();
-    group.propose(b"first", first).unwrap();
+    let (first, first_done) = callback();
+    group.propose(b"first").on_complete(first).unwrap();
     let Request::Apply(applying) = next() else { panic!("an apply was expected") };
-    let (second, second_done) = completer();
-    group.propose(b"second", second).unwrap();
+    let (second, second_done) = callback();
+    group.propose(b"second").on_complete(second).unwrap();
     // The group keeps working in the meantime: it commits, and its status advances.
     eventually("the second to be committed", || {
         let status = status(&group);
         (status.commit_index > applying.entries[0].index).then_some(())
     });
-    let (snapshot, snapshot_done) = completer();
-    group.take_snapshot(snapshot).unwrap();
+    let (snapshot, snapshot_done) = callback();
+    group.take_snapshot().on_complete(snapshot).unwrap();
     assert!(requests.try_recv().is_err(), "the machine was asked for two things at once");
     applying.reply.send(Ok(vec![Bytes::from_static(b"one")]));
     assert_eq!(&first_done.recv_timeout(TIMEOUT).unwrap().unwrap().result[..], b"one");
@@ -256,12 +218,12 @@ fn a_node_closes_while_a_request_of_each_kind_is_unanswered() {
         let (group, requests) = start(&node, &members, 1, kind);
         if wanted != "open" {
             answer(requests.recv_timeout(TIMEOUT).unwrap(), &mut Vec::new(), 0);
-            group.wait_ready(TIMEOUT).unwrap();
+            group.wait_ready(TIMEOUT).wait().unwrap();
         }
-        let (proposal, proposed) = completer();
-        group.propose(b"entry", proposal).unwrap();
-        let (snapshot, taken) = completer();
-        group.take_snapshot(snapshot).unwrap();
+        let (proposal, proposed) = callback();
+        group.propose(b"entry").on_complete(proposal).unwrap();
+        let (snapshot, taken) = callback();
+        group.take_snapshot().on_complete(snapshot).unwrap();
         let kept = loop {
             let request = requests.recv_timeout(TIMEOUT).unwrap();
             if name(&request) == wanted {
@@ -269,7 +231,7 @@ fn a_node_closes_while_a_request_of_each_kind_is_unanswered() {
             }
             answer(request, &mut Vec::new(), 0);
         };
-        node.close().unwrap();
+        node.close().wait().unwrap();
         for done in [proposed, taken] {
             if let Err(error) = done.recv_timeout(TIMEOUT).unwrap() {
                 // The snapshot may have been requested before the group had formed.
@@ -279,7 +241,7 @@ fn a_node_closes_while_a_request_of_each_kind_is_unanswered() {
         }
         // An answer after the close is ignored.
         answer(kept, &mut Vec::new(), 0);
-        open(&folder).0.close().unwrap();
+        open(&folder).0.close().wait().unwrap();
     }
 }
 
@@ -292,8 +254,8 @@ fn a_request_that_is_dropped_fails_its_group_and_no_other() {
 
     let (group, requests) = start(&node, &members, 2, MachineKind::InMemory);
     answer(requests.recv_timeout(TIMEOUT).unwrap(), &mut Vec::new(), 0);
-    let (proposal, proposed) = completer();
-    group.propose(b"entry", proposal).unwrap();
+    let (proposal, proposed) = callback();
+    group.propose(b"entry").on_complete(proposal).unwrap();
     drop(requests.recv_timeout(TIMEOUT).unwrap());
     let error = proposed.recv_timeout(TIMEOUT).unwrap().unwrap_err();
     assert_eq!((error.code, error.outcome), (Code::ApplyFailed, Outcome::Unknown));
@@ -302,10 +264,10 @@ fn a_request_that_is_dropped_fails_its_group_and_no_other() {
 
     let (third, requests) = start(&node, &members, 3, MachineKind::InMemory);
     drop(requests);
-    assert_eq!(third.wait_ready(TIMEOUT).unwrap_err().code, Code::OpenFailed);
+    assert_eq!(third.wait_ready(TIMEOUT).wait().unwrap_err().code, Code::OpenFailed);
 
     propose(&healthy, "goes on").unwrap();
-    node.close().unwrap();
+    node.close().wait().unwrap();
     assert_eq!(program.end().len(), 1);
 }
 
@@ -331,42 +293,44 @@ impl StateMachine for Gate {
         true
     }
 
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         self.entered.send(()).unwrap();
         self.go.recv_timeout(TIMEOUT).unwrap();
-        request.reply.send(Ok(vec![Bytes::new(); request.entries.len()]));
+        Ok(vec![Bytes::new(); entries.len()])
     }
 
-    fn save_snapshot(&mut self, _writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn save_snapshot(&mut self, _writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(())
     }
 
-    fn restore_snapshot(&mut self, _reader: SnapshotReader, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn restore_snapshot(&mut self, _reader: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(())
     }
 }
 
-impl StateMachine for Hasty {
+impl RequestHandler for Hasty {
+    fn kind(&self) -> MachineKind {
+        MachineKind::InMemory
+    }
+
     fn quick(&self) -> bool {
         true
     }
 
-    fn apply(&mut self, request: Apply) {
-        let before = self.applied;
-        self.applied += request.entries.len() as u64;
-        let results = (before + 1..=self.applied).map(|count| count.to_string().into()).collect();
-        match self.first.take() {
-            Some(first) => first.send((request.reply, results)).unwrap(),
-            None => request.reply.send(Ok(results)),
+    fn handle(&mut self, request: Request) {
+        match request {
+            Request::Open(reply) => reply.send(Ok(Opened::default())),
+            Request::Apply(Apply { entries, reply }) => {
+                let before = self.applied;
+                self.applied += entries.len() as u64;
+                let results = (before + 1..=self.applied).map(|count| count.to_string().into());
+                match self.first.take() {
+                    Some(first) => first.send((reply, results.collect())).unwrap(),
+                    None => reply.send(Ok(results.collect())),
+                }
+            }
+            _ => {}
         }
-    }
-
-    fn save_snapshot(&mut self, _writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(Ok(()));
-    }
-
-    fn restore_snapshot(&mut self, _reader: SnapshotReader, reply: Reply<()>) {
-        reply.send(Ok(()));
     }
 }
 
@@ -374,10 +338,10 @@ impl StateMachine for Hasty {
 fn an_answer_from_another_thread_is_not_overtaken_by_that_of_the_next_request() {
     let folder = Folder::new();
     let (node, members) = open(&folder);
-    let start = |group_id, machine: Box<dyn StateMachine>| {
+    let start = |group_id, machine: Machine| {
         let options = GroupOptions { group_id, ..group_options(&members) };
         let group = node.start_group(options, machine).unwrap();
-        group.wait_ready(TIMEOUT).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         group
     };
     // One blocking group has a lower id than the tested one, and one a higher id. So the loop
@@ -386,27 +350,30 @@ fn an_answer_from_another_thread_is_not_overtaken_by_that_of_the_next_request() 
     let mut gates = Vec::new();
     let mut gate = |group_id| {
         let (go, going) = mpsc::channel();
-        let group = start(group_id, Box::new(Gate { entered: entered.clone(), go: going }));
+        let group =
+            start(group_id, Machine::in_memory(Gate { entered: entered.clone(), go: going }));
         gates.push((group, go));
     };
     let (first, handed_over) = mpsc::channel();
     gate(1);
-    let hasty = start(2, Box::new(Hasty { applied: 0, first: Some(first) }));
+    let hasty = start(2, Machine::deferred(Hasty { applied: 0, first: Some(first) }));
     gate(3);
-    let (done, first_result) = completer();
-    hasty.propose(b"first", done).unwrap();
+    let (done, first_result) = callback();
+    hasty.propose(b"first").on_complete(done).unwrap();
     let (reply, results) = handed_over.recv_timeout(TIMEOUT).unwrap();
 
     // While the loop is blocked, make all the proposals that it will then commit and
     // apply in one turn.
-    gates[0].0.propose(b"x", completer().0).unwrap();
+    gates[0].0.propose(b"x").on_complete(callback().0).unwrap();
     entering.recv_timeout(TIMEOUT).unwrap();
     for (gate, _) in &gates {
-        gate.propose(b"x", completer().0).unwrap();
+        gate.propose(b"x").on_complete(callback().0).unwrap();
     }
     let (sender, batch_results) = mpsc::channel();
-    let done = BatchCompleter::new(move |results| sender.send(results).unwrap());
-    hasty.propose_batch(b"abc", &[0, 1, 2, 3], done).unwrap();
+    hasty
+        .propose_packed(b"abc", &[0, 1, 2, 3])
+        .on_complete(move |results| sender.send(results.unwrap()).unwrap())
+        .unwrap();
     gates[0].1.send(()).unwrap();
     // In that turn the loop blocks again. Answer the first request only now.
     entering.recv_timeout(TIMEOUT).unwrap();
@@ -417,5 +384,5 @@ fn an_answer_from_another_thread_is_not_overtaken_by_that_of_the_next_request() 
     let results = batch_results.recv_timeout(TIMEOUT).unwrap();
     let results: Vec<_> = results.into_iter().map(|result| result.unwrap().result).collect();
     assert_eq!(results, ["2", "3", "4"]);
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }

@@ -4,7 +4,7 @@
 use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, cluster, cluster_to_grow, completer, eventually, form_alone, group_options, hear,
+    callback, change, cluster, cluster_to_grow, eventually, form_alone, group_options, hear,
     keeping_nothing, large, leader, listen, members_of, node_options, propose, propose_many,
     recorder, start, status, take_snapshot, Behaviour, Folder, TIMEOUT,
 };
@@ -18,7 +18,7 @@ fn both_sides_hear_how_far_a_snapshot_is_and_the_newcomer_when_it_is_installed()
     let options = form_alone(&first, group_options(&[]));
     let (machine, _probe) = recorder(Behaviour::default());
     let group = first.start_group(options, machine).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&group, &"x".repeat(1000)).unwrap();
     let at_leader = listen(&group);
 
@@ -28,9 +28,9 @@ fn both_sides_hear_how_far_a_snapshot_is_and_the_newcomer_when_it_is_installed()
     let joined = second.start_group(waits, machine).unwrap();
     let at_newcomer = listen(&joined);
     let address = second.status().unwrap().address;
-    let (added, result) = completer();
+    let (added, result) = callback();
     let change = Change::add_learner(2, address);
-    group.change_membership(vec![change], added).unwrap();
+    group.change_membership(vec![change]).on_complete(added).unwrap();
     result.recv_timeout(TIMEOUT).unwrap().unwrap();
 
     let sent = hear(&at_leader, |group_event| match *group_event {
@@ -93,7 +93,7 @@ fn a_transfer_that_stands_still_is_reported_with_what_it_has_moved_and_then_goes
     assert!(received.received_snapshot_bytes > 0);
 
     proxy.release();
-    joined.wait_ready(TIMEOUT).unwrap();
+    joined.wait_ready(TIMEOUT).wait().unwrap();
     assert!(probe.texts() == members[0].probe.texts(), "the state differs");
     assert_eq!(status(&joined).received_snapshot_total_bytes, 0);
 }
@@ -125,7 +125,7 @@ fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
     let alone = group_options(&members_of(std::slice::from_ref(&sender.node)));
     let options = GroupOptions { group_id: 2, ..keeping_nothing(alone) };
     let other = sender.node.start_group(options, recorder(concurrent()).0).unwrap();
-    other.wait_ready(TIMEOUT).unwrap();
+    other.wait_ready(TIMEOUT).wait().unwrap();
     for group in [&sender.group, &other] {
         let index = propose(group, "meanwhile").unwrap().index;
         assert!(take_snapshot(group).unwrap() >= index);
@@ -158,7 +158,7 @@ fn the_leader_says_how_far_each_member_is_and_since_when_one_is_silent() {
     assert_eq!(status(&group).feature_level, 1, "the group needs nothing newer");
     let level = u64::from(libraft::ids::FEATURE_LEVEL);
     assert!(group.members().unwrap().iter().all(|member| member.feature_level == level));
-    away.node.close().unwrap();
+    away.node.close().wait().unwrap();
     propose_many(&group, "seen by two", 3);
     // 300 ms are thirty ticks. A running member sends something in each of them.
     let silent = eventually("silence", || {

@@ -21,11 +21,11 @@ fn a_removed_follower_says_so_now_and_after_a_restart_and_the_others_go_on() {
     let error = propose(&members[removed].group, "refused").unwrap_err();
     assert_eq!((error.code, error.outcome), (Code::Removed, Outcome::Rejected));
     propose(&members[leading].group, "two are enough").unwrap();
-    members.remove(removed).node.close().unwrap();
+    members.remove(removed).node.close().wait().unwrap();
     let again = reopen(&folder, node_id, waiting(), Behaviour::default());
     let failure = eventually("it still says so", || status(&again.group).failure);
     assert_eq!(failure.code, Code::Removed);
-    assert_eq!(again.group.wait_ready(TIMEOUT).unwrap_err().code, Code::Removed);
+    assert_eq!(again.group.wait_ready(TIMEOUT).wait().unwrap_err().code, Code::Removed);
     same_everywhere(&members);
 }
 
@@ -36,7 +36,7 @@ fn a_member_that_was_removed_while_it_was_away_learns_it_when_it_comes_back() {
     let leading = leader(&members);
     let removed = (leading + 1) % 3;
     let node_id = removed as u64 + 1;
-    members.remove(removed).node.close().unwrap();
+    members.remove(removed).node.close().wait().unwrap();
     let before = status(&members[leader(&members)].group).term;
     change_at_leader(&members, &[Change::remove(node_id)]);
     folder.expect_elections();
@@ -61,8 +61,8 @@ fn a_leader_that_removes_itself_steps_down_and_another_one_takes_over_at_once() 
     assert_eq!(roles(&members[0].group).len(), 2);
     same_everywhere(&members);
     // Its group can still be stopped, and its node closed.
-    removed.group.stop().unwrap();
-    removed.node.close().unwrap();
+    removed.group.stop().wait().unwrap();
+    removed.node.close().wait().unwrap();
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_removed_node_that_is_added_again_serves_as_before() {
         eventually("the removal", || status(&members[removed].group).failure);
         propose(&members[leading].group, "meanwhile").unwrap();
         if restart {
-            members[removed].node.close().unwrap();
+            members[removed].node.close().wait().unwrap();
             members[removed] = reopen(&folder, node_id, waiting(), Behaviour::default());
             let failure =
                 eventually("it still says so", || status(&members[removed].group).failure);
@@ -87,7 +87,7 @@ fn a_removed_node_that_is_added_again_serves_as_before() {
         }
         change_at_leader(&members, &[add_voter(&folder, node_id)]);
         let back = &members[removed].group;
-        eventually("its return", || back.wait_ready(TIMEOUT).ok());
+        eventually("its return", || back.wait_ready(TIMEOUT).wait().ok());
         assert!(status(back).failure.is_none());
         assert!(status(back).raft_id > old_id, "an id is never used twice");
         assert_eq!(propose(back, "back").unwrap_or_else(|e| panic!("{e}")).result, "back");
@@ -103,7 +103,7 @@ fn the_second_of_two_goes_on_when_the_first_removed_itself_and_takes_it_back_as_
     let old = leader(&members);
     let node_id = old as u64 + 1;
     change(&members[old].group, vec![Change::remove(node_id)]).unwrap();
-    members[old].node.close().unwrap();
+    members[old].node.close().wait().unwrap();
     let left = &members[1 - old];
     eventually("a leader of one", || propose(&left.group, "alone").ok());
     members[old] = reopen(&folder, node_id, waiting(), Behaviour::default());

@@ -26,7 +26,7 @@ fn empty_with(
     let nodes: Vec<Node> = members.iter().map(|member| member.node.clone()).collect();
     let first_options = group_options(&members_of(&nodes));
     let node_id = at as u64 + 1;
-    members[at].node.close().unwrap();
+    members[at].node.close().wait().unwrap();
     std::fs::remove_dir_all(folder.node(node_id)).unwrap();
     let node = Node::open(node_options(folder, node_id)).unwrap();
     members[at] = start(node, options(first_options), Behaviour::default());
@@ -44,7 +44,7 @@ fn a_node_whose_directory_was_emptied_comes_back_by_itself_with_the_state_and_it
         let at = (leader(&members) + 1) % 3;
         let old: Vec<_> = members[at].group.members().unwrap();
         empty(&folder, &mut members, at);
-        members[at].group.wait_ready(TIMEOUT).unwrap();
+        members[at].group.wait_ready(TIMEOUT).wait().unwrap();
         propose(&members[at].group, "from the one that came back").unwrap();
         let all_vote = [1, 2, 3].map(|node_id| (node_id, MemberRole::Voter));
         eventually("three voters, and nobody else", || {
@@ -68,7 +68,7 @@ fn a_learner_takes_the_vote_of_a_node_that_is_away_and_the_group_survives_the_ne
     for _ in 0..2 {
         let away = (leader(&members) + 1) % 3;
         let node_id = away as u64 + 1;
-        members[away].node.close().unwrap();
+        members[away].node.close().wait().unwrap();
         let leading = leader(&members);
         eventually("the exchange", || {
             let roles = roles(&members[leading].group);
@@ -78,7 +78,7 @@ fn a_learner_takes_the_vote_of_a_node_that_is_away_and_the_group_survives_the_ne
         });
         propose(&members[leading].group, "the group goes on").unwrap();
         members[away] = reopen(&folder, node_id, standby(waiting()), Behaviour::default());
-        members[away].group.wait_ready(TIMEOUT).unwrap();
+        members[away].group.wait_ready(TIMEOUT).wait().unwrap();
     }
     same_everywhere(&members);
 }
@@ -110,12 +110,12 @@ fn two_voters_elect_a_leader_after_one_of_them_was_started_once_without_its_volu
     let folder = Folder::with_key();
     folder.expect_elections();
     let mut members = cluster(&folder, 3, |_| Behaviour::default());
-    members.pop().unwrap().node.close().unwrap();
+    members.pop().unwrap().node.close().wait().unwrap();
     std::fs::rename(folder.node(3), folder.node(33)).unwrap();
     let without_volume = Node::open(node_options(&folder, 3)).unwrap();
     eventually("the learner", || (roles(&members[1].group).len() == 4).then_some(()));
-    without_volume.close().unwrap();
-    members[0].node.close().unwrap();
+    without_volume.close().wait().unwrap();
+    members[0].node.close().wait().unwrap();
     std::fs::remove_dir_all(folder.node(3)).unwrap();
     std::fs::rename(folder.node(33), folder.node(3)).unwrap();
 
@@ -139,7 +139,7 @@ fn an_emptied_node_returns_although_restore_from_is_left_in_its_options() {
         let at = (leading + 1) % 3;
         let restore_from = Some(restore_from);
         empty_with(&folder, &mut members, at, |options| GroupOptions { restore_from, ..options });
-        members[at].group.wait_ready(TIMEOUT).unwrap();
+        members[at].group.wait_ready(TIMEOUT).wait().unwrap();
         wait_for_three_voters(&members[at]);
         same_everywhere(&members);
     }
@@ -161,7 +161,7 @@ fn a_node_that_forms_its_group_a_second_time_stops_and_returns_once_it_has_forgo
         assert!(!members[0].node.health().unwrap().healthy);
 
         // Follow the advice in the error.
-        members[0].node.close().unwrap();
+        members[0].node.close().wait().unwrap();
         let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
         stopped.forget_group(1, true).unwrap();
         stopped.close().unwrap();
@@ -184,14 +184,14 @@ fn a_member_whose_group_was_forgotten_by_force_returns_as_a_new_member() {
     take_snapshot(&members[2].group).unwrap();
     let nodes: Vec<Node> = members.iter().map(|member| member.node.clone()).collect();
     let first_options = group_options(&members_of(&nodes));
-    members[2].node.close().unwrap();
+    members[2].node.close().wait().unwrap();
     let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
     stopped.forget_group(1, true).unwrap();
     stopped.close().unwrap();
 
     // The program cannot delete the tombstone.
     let node = Node::open(node_options(&folder, 3)).unwrap();
-    assert_eq!(node.forget_group(1).unwrap_err().code, Code::GroupNotFound);
+    assert_eq!(node.forget_group(1).wait().unwrap_err().code, Code::GroupNotFound);
     members[2] = start(node, first_options, Behaviour::default());
     wait_for_three_voters(&members[2]);
     same_everywhere(&members);

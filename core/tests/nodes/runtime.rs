@@ -5,11 +5,11 @@ use std::sync::{mpsc, Arc};
 use std::time::{Duration, Instant};
 
 use crate::support::{
-    cluster, cluster_with, completer, eventually, group_options, leader, members_of, node_options,
+    callback, cluster, cluster_with, eventually, group_options, leader, members_of, node_options,
     propose, read, recorder, Behaviour, Folder, TIMEOUT,
 };
 use libraft::machine::MachineError;
-use libraft::{BatchCompleter, Code, Completer, GroupOptions, InitialMember, Node, Outcome};
+use libraft::{Code, GroupOptions, InitialMember, Node, Outcome};
 
 fn single_member(node: &Node) -> Vec<InitialMember> {
     members_of(std::slice::from_ref(node))
@@ -23,13 +23,13 @@ fn a_single_node_forms_a_group_applies_proposals_and_has_them_after_reopening() 
         let members = single_member(&node);
         let (machine, probe) = recorder(Behaviour::default());
         let group = node.start_group(group_options(&members), machine).unwrap();
-        group.wait_ready(TIMEOUT).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         let first = propose(&group, "one").unwrap();
         let second = propose(&group, "two").unwrap();
         assert_eq!(&first.result[..], b"one");
         assert!(second.index > first.index);
         assert_eq!(probe.texts(), ["one", "two"]);
-        node.close().unwrap();
+        node.close().wait().unwrap();
         assert!(probe.is_dropped());
         members
     };
@@ -40,9 +40,9 @@ fn a_single_node_forms_a_group_applies_proposals_and_has_them_after_reopening() 
     let _ = members;
     let options = GroupOptions { group_id: 1, ..GroupOptions::default() };
     let group = node.start_group(options, machine).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(probe.texts(), ["one", "two"]);
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn three_nodes_apply_the_same_entries_whoever_proposes_them() {
         assert_eq!(member.probe.texts(), expected);
     }
     for member in &members {
-        member.node.close().unwrap();
+        member.node.close().wait().unwrap();
     }
 }
 
@@ -77,11 +77,10 @@ fn a_batch_completes_once_with_the_results_in_its_order() {
     let members = cluster(&folder, 3, |_| Behaviour::default());
     for member in &members {
         let (sender, receiver) = mpsc::channel();
-        let accepted = member.group.propose_batch(
-            b"abbccc",
-            &[0, 1, 3, 6],
-            BatchCompleter::new(move |results| sender.send(results).unwrap()),
-        );
+        let accepted = member
+            .group
+            .propose_packed(b"abbccc", &[0, 1, 3, 6])
+            .on_complete(move |results| sender.send(results.unwrap()).unwrap());
         accepted.unwrap();
         let results = receiver.recv_timeout(TIMEOUT).unwrap();
         let texts: Vec<Vec<u8>> =
@@ -95,14 +94,16 @@ fn a_batch_completes_once_with_the_results_in_its_order() {
 fn a_proposal_from_its_own_completion_goes_on_for_ever_without_a_thread_of_the_program() {
     fn next(group: libraft::Group, left: u32, done: mpsc::Sender<()>) {
         let again = group.clone();
-        let completer = Completer::quick(move |result| {
-            result.unwrap();
-            match left {
-                0 => done.send(()).unwrap(),
-                _ => next(again, left - 1, done),
-            }
-        });
-        group.propose(b"again", completer).unwrap();
+        group
+            .propose(b"again")
+            .on_complete_quick(move |result| {
+                result.unwrap();
+                match left {
+                    0 => done.send(()).unwrap(),
+                    _ => next(again, left - 1, done),
+                }
+            })
+            .unwrap();
     }
     let folder = Folder::new();
     let members = cluster(&folder, 3, |_| Behaviour { quick: true, ..Behaviour::default() });
@@ -116,12 +117,12 @@ fn bad_proposals_are_refused_with_a_code_and_a_sentence() {
     let folder = Folder::new();
     let members = cluster(&folder, 1, |_| Behaviour::default());
     let group = &members[0].group;
-    let refused = |data: &[u8]| group.propose(data, completer().0).unwrap_err();
+    let refused = |data: &[u8]| group.propose(data).on_complete(callback().0).unwrap_err();
     assert_eq!(refused(b"").code, Code::EmptyProposal);
     let large = refused(&vec![0; (8 << 20) + 1]);
     assert_eq!(large.code, Code::TooLarge);
     assert!(large.message.contains("8388608"), "{}", large.message);
-    let unordered = group.propose_batch(b"abc", &[0, 2, 1], BatchCompleter::new(|_| {}));
+    let unordered = group.propose_packed(b"abc", &[0, 2, 1]).on_complete(drop);
     assert_eq!(unordered.unwrap_err().code, Code::InvalidArgument);
 }
 
@@ -155,8 +156,8 @@ fn what_exceeds_the_pending_limit_is_answered_busy_and_accepted_again_later() {
 type Later = mpsc::Receiver<Result<libraft::Completion, libraft::Error>>;
 
 fn propose_later(group: &libraft::Group) -> Result<Later, libraft::Error> {
-    let (completer, receiver) = completer();
-    group.propose(b"x", completer).map(|()| receiver)
+    let (callback, receiver) = callback();
+    group.propose(b"x").on_complete(callback).map(|()| receiver)
 }
 
 #[test]
@@ -227,7 +228,7 @@ fn a_failing_apply_stops_its_group_on_its_node_only_and_the_error_is_kept() {
     eventually("a proposal at the third member", || propose(&members[2].group, "z").ok());
     assert_eq!(members[2].group.status().unwrap().failure.map(|error| error.code), None);
     for member in &members {
-        member.node.close().unwrap();
+        member.node.close().wait().unwrap();
     }
 }
 
@@ -251,8 +252,8 @@ fn closing_completes_what_is_pending_and_frees_the_directory() {
         let members = vec![InitialMember { node_id: 1, address: "127.0.0.1:1".to_string() }];
         let group = node.start_group(group_options(&members), machine).unwrap();
         let pending: Vec<Later> = (0..200).map(|_| propose_later(&group).unwrap()).collect();
-        node.close().unwrap();
-        node.close().unwrap();
+        node.close().wait().unwrap();
+        node.close().wait().unwrap();
         assert!(probe.is_dropped());
         for receiver in pending {
             if let Err(error) = receiver.recv_timeout(TIMEOUT).unwrap() {
@@ -271,8 +272,8 @@ fn a_directory_in_use_is_refused_and_named() {
     let error = Node::open(node_options(&folder, 1)).err().unwrap();
     assert_eq!(error.code, Code::DirectoryInUse);
     assert!(error.message.contains("node-1"), "{}", error.message);
-    node.close().unwrap();
-    Node::open(node_options(&folder, 1)).unwrap().close().unwrap();
+    node.close().wait().unwrap();
+    Node::open(node_options(&folder, 1)).unwrap().close().wait().unwrap();
 }
 
 #[test]
@@ -281,15 +282,18 @@ fn blocking_calls_on_the_librarys_own_threads_are_refused() {
     let members = cluster(&folder, 1, |_| Behaviour::default());
     let (sender, receiver) = mpsc::channel();
     let (node, group) = (members[0].node.clone(), members[0].group.clone());
-    let completer = Completer::new(move |_| {
-        let waited = group.wait_ready(TIMEOUT).unwrap_err().code;
-        sender.send((waited, node.close().unwrap_err().code)).unwrap();
-    });
-    members[0].group.propose(b"x", completer).unwrap();
+    members[0]
+        .group
+        .propose(b"x")
+        .on_complete(move |_| {
+            let waited = group.wait_ready(TIMEOUT).wait().unwrap_err().code;
+            sender.send((waited, node.close().wait().unwrap_err().code)).unwrap();
+        })
+        .unwrap();
     let codes = receiver.recv_timeout(TIMEOUT).unwrap();
     assert_eq!(codes, (Code::WouldDeadlock, Code::WouldDeadlock));
     // The refused call has still started the close. This call waits for it to finish.
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
 }
 
 #[test]
@@ -302,17 +306,15 @@ fn a_group_that_becomes_ready_can_be_waited_for_without_a_thread() {
         node.start_group(group_options(&members), recorder(Behaviour::default()).0).unwrap()
     };
     let group = start(&node);
-    let (soon, result) = completer();
-    group.wait_ready_async(Duration::from_millis(1), soon).unwrap();
-    assert_eq!(result.recv_timeout(TIMEOUT).unwrap().unwrap_err().code, Code::Timeout);
+    let mut ready = group.wait_ready(Duration::from_millis(1)).submit().unwrap();
+    assert_eq!(ready.wait_timeout(TIMEOUT).unwrap().unwrap_err().code, Code::Timeout);
 
-    let (late, result) = completer();
-    group.wait_ready_async(TIMEOUT, late).unwrap();
+    let mut ready = group.wait_ready(TIMEOUT).submit().unwrap();
     let other = Node::open(node_options(&folder, 2)).unwrap();
     start(&other);
-    result.recv_timeout(TIMEOUT).unwrap().unwrap();
-    other.close().unwrap();
-    node.close().unwrap();
+    ready.wait_timeout(TIMEOUT).unwrap().unwrap();
+    other.close().wait().unwrap();
+    node.close().wait().unwrap();
 }
 
 #[test]
@@ -320,13 +322,13 @@ fn a_stopped_group_starts_again_with_its_data() {
     let folder = Folder::new();
     let members = cluster(&folder, 1, |_| Behaviour::default());
     propose(&members[0].group, "kept").unwrap();
-    members[0].group.stop().unwrap();
+    members[0].group.stop().wait().unwrap();
     assert!(members[0].probe.is_dropped());
     assert_eq!(propose(&members[0].group, "x").unwrap_err().code, Code::Stopped);
     let (machine, probe) = recorder(Behaviour::default());
     let options = GroupOptions { group_id: 1, ..GroupOptions::default() };
     let group = members[0].node.start_group(options, machine).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(probe.texts(), ["kept"]);
 }
 
@@ -347,7 +349,7 @@ fn the_loss_of_the_leader_costs_a_new_term_and_nothing_that_was_acknowledged() {
     let old = leader(&members);
     let term = members[old].group.status().unwrap().term;
     propose(&members[old].group, "before").unwrap();
-    members.remove(old).node.close().unwrap();
+    members.remove(old).node.close().wait().unwrap();
     eventually("a proposal at the others", || propose(&members[0].group, "after").ok());
     assert!(members[0].group.status().unwrap().term > term);
     read(&members[1].group).unwrap();

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, cluster_to_grow, cluster_with, completer, eventually, group_options, keeping_nothing,
+    callback, change, cluster_to_grow, cluster_with, eventually, group_options, keeping_nothing,
     leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
     status, take_snapshot, Behaviour, Folder, Hook, Member, TIMEOUT,
 };
@@ -18,7 +18,7 @@ use libraft::machine::{
     Apply, MachineError, MachineKind, Opened, Reply, Request, RequestHandler, SnapshotSaver,
     SnapshotWriter,
 };
-use libraft::{Code, Completer, GroupEvent, GroupOptions, InitialMember, Node};
+use libraft::{Code, GroupEvent, GroupOptions, InitialMember, Node};
 
 const IN_MEMORY_KINDS: [MachineKind; 2] = [MachineKind::InMemory, MachineKind::Concurrent];
 
@@ -108,18 +108,18 @@ fn a_restarted_node_starts_from_its_snapshot_and_applies_only_the_tail() {
         let snapshot = take_snapshot(&members[0].group).unwrap();
         propose_many(&members[0].group, "after", 3);
         let texts = members[0].probe.texts();
-        members[0].node.close().unwrap();
+        members[0].node.close().wait().unwrap();
 
         let again = reopen(&folder, 1, on_demand(), of_kind(kind));
-        again.group.wait_ready(TIMEOUT).unwrap();
+        again.group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(again.probe.texts(), texts);
         assert_eq!(again.probe.restores(), 1);
         assert_eq!(again.probe.applied(), [snapshot + 1, snapshot + 2, snapshot + 3]);
         // A second restart, with a snapshot in between, restores the newer one.
         take_snapshot(&again.group).unwrap();
-        again.node.close().unwrap();
+        again.node.close().wait().unwrap();
         let third = reopen(&folder, 1, on_demand(), of_kind(kind));
-        third.group.wait_ready(TIMEOUT).unwrap();
+        third.group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!((third.probe.texts(), third.probe.applied()), (texts, Vec::new()));
     }
 }
@@ -129,7 +129,7 @@ fn a_restarted_node_starts_from_its_snapshot_and_applies_only_the_tail() {
 fn leave_behind(folder: &Folder, away: u64, kind: MachineKind) -> Vec<Member> {
     let mut members = cluster_with(folder, 3, |_| of_kind(kind), keeping_nothing);
     propose(&members[0].group, "seen by all").unwrap();
-    members.remove(away as usize - 1).node.close().unwrap();
+    members.remove(away as usize - 1).node.close().wait().unwrap();
     eventually("a leader of two", || propose(&members[0].group, "missed").ok());
     propose_many(&members[1].group, "missed too", 10);
     for member in &members {
@@ -145,18 +145,18 @@ fn a_follower_that_was_away_too_long_catches_up_by_a_snapshot() {
         let folder = Folder::new();
         let others = leave_behind(&folder, 3, kind);
         let back = reopen(&folder, 3, on_demand(), of_kind(kind));
-        back.group.wait_ready(TIMEOUT).unwrap();
+        back.group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(back.probe.texts(), others[0].probe.texts());
         assert_eq!(back.probe.restores(), 1);
         assert!(status(&back.group).first_index > 10);
         // It is a full member again: it and one other member are a majority.
-        others[0].node.close().unwrap();
+        others[0].node.close().wait().unwrap();
         eventually("a proposal at the one that was away", || propose(&back.group, "new").ok());
         same_texts(&others[1].probe, &back.probe);
         // After a restart it starts from the snapshot that it received.
-        back.node.close().unwrap();
+        back.node.close().wait().unwrap();
         let again = reopen(&folder, 3, on_demand(), of_kind(kind));
-        again.group.wait_ready(TIMEOUT).unwrap();
+        again.group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(again.probe.texts(), others[1].probe.texts());
     }
 }
@@ -178,18 +178,18 @@ fn a_concurrent_machine_is_saved_while_entries_go_on_being_applied() {
     };
     let members = cluster_with(&folder, 1, behaviour, keeping_nothing);
     let before = propose(&members[0].group, "before").unwrap().index;
-    let (completer, taken) = crate::support::completer();
-    members[0].group.take_snapshot(completer).unwrap();
+    let (callback, taken) = crate::support::callback();
+    members[0].group.take_snapshot().on_complete(callback).unwrap();
     has_entered.recv_timeout(TIMEOUT).unwrap();
     propose_many(&members[0].group, "meanwhile", 5);
     assert!(taken.try_recv().is_err(), "the snapshot is still being written");
     release.send(()).unwrap();
     let snapshot = taken.recv_timeout(TIMEOUT).unwrap().unwrap().index;
     assert_eq!(snapshot, before);
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
 
     let again = reopen(&folder, 1, on_demand(), of_kind(MachineKind::Concurrent));
-    again.group.wait_ready(TIMEOUT).unwrap();
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.applied().len(), 5, "what came meanwhile is not in the snapshot");
     assert_eq!(again.probe.texts(), members[0].probe.texts());
 }
@@ -218,9 +218,9 @@ fn a_save_that_fails_is_told_and_the_group_goes_on() {
         propose(&members[0].group, "two").unwrap();
         fails.store(false, Ordering::SeqCst);
         take_snapshot(&members[0].group).unwrap();
-        members[0].node.close().unwrap();
+        members[0].node.close().wait().unwrap();
         let again = reopen(&folder, 1, on_demand(), of_kind(kind));
-        again.group.wait_ready(TIMEOUT).unwrap();
+        again.group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(again.probe.texts(), ["one", "two"]);
     }
 }
@@ -242,13 +242,13 @@ fn a_restore_that_fails_stops_the_group_on_that_node_only_until_it_is_opened_aga
     assert!(failure.message.contains("the shelf is full"), "{}", failure.message);
     assert_eq!(propose(&back.group, "refused").unwrap_err().code, Code::RestoreFailed);
     eventually("the others", || propose(&others[0].group, "goes on").ok());
-    back.node.close().unwrap();
+    back.node.close().wait().unwrap();
     // The snapshot is kept, so each start tries to restore it again.
     let second = reopen(&folder, 3, on_demand(), failing_restore(kind));
-    assert_eq!(second.group.wait_ready(TIMEOUT).unwrap_err().code, Code::RestoreFailed);
-    second.node.close().unwrap();
+    assert_eq!(second.group.wait_ready(TIMEOUT).wait().unwrap_err().code, Code::RestoreFailed);
+    second.node.close().wait().unwrap();
     let third = reopen(&folder, 3, on_demand(), of_kind(kind));
-    third.group.wait_ready(TIMEOUT).unwrap();
+    third.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(third.probe.texts(), others[0].probe.texts());
 }
 
@@ -258,14 +258,14 @@ fn a_restore_of_the_nodes_own_snapshot_that_fails_is_what_waiting_for_the_group_
     let members = cluster_with(&folder, 1, |_| Behaviour::default(), keeping_nothing);
     propose(&members[0].group, "one").unwrap();
     take_snapshot(&members[0].group).unwrap();
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
     let again = reopen(&folder, 1, on_demand(), failing_restore(MachineKind::InMemory));
-    let error = again.group.wait_ready(TIMEOUT).unwrap_err();
+    let error = again.group.wait_ready(TIMEOUT).wait().unwrap_err();
     assert_eq!(error.code, Code::RestoreFailed);
     assert!(error.message.contains("the shelf is full"), "{}", error.message);
-    again.node.close().unwrap();
+    again.node.close().wait().unwrap();
     let third = reopen(&folder, 1, on_demand(), Behaviour::default());
-    third.group.wait_ready(TIMEOUT).unwrap();
+    third.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(third.probe.texts(), ["one"]);
 }
 
@@ -298,12 +298,12 @@ fn a_transfer_that_is_cut_in_the_middle_is_made_again() {
     };
     members[0].group.set_listener(Some(Box::new(listener))).unwrap();
     change(&members[0].group, vec![add]).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(probe.texts(), members[0].probe.texts());
     assert_eq!(proxy.cuts(), 2);
     assert_eq!(*interruptions.lock().unwrap(), [(true, Code::Unreachable); 2]);
-    node.close().unwrap();
-    members[0].node.close().unwrap();
+    node.close().wait().unwrap();
+    members[0].node.close().wait().unwrap();
 }
 
 #[test]
@@ -326,7 +326,7 @@ fn a_new_member_gets_the_snapshot_that_is_there_and_the_leaders_machine_need_not
     let (machine, probe) = recorder(Behaviour::default());
     let group = node.start_group(on_demand(), machine).unwrap();
     change(&members[0].group, vec![libraft::Change::add_voter(2, folder.address(2))]).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(probe.texts(), members[0].probe.texts());
     assert_eq!((probe.restores(), saves.load(Ordering::SeqCst)), (1, 1));
 }
@@ -356,13 +356,13 @@ fn snapshots_under_load_never_disturb_what_is_replicated() {
         eventually("compaction", || (status(&member.group).first_index > 200).then_some(()));
     }
     for member in &members {
-        member.node.close().unwrap();
+        member.node.close().wait().unwrap();
     }
     let again: Vec<Member> = (1..=3)
         .map(|node_id| reopen(&folder, node_id, limits(group_options(&[])), Behaviour::default()))
         .collect();
     for member in &again {
-        member.group.wait_ready(TIMEOUT).unwrap();
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
         assert_eq!(member.probe.texts(), members[leading].probe.texts());
         // The log already began after index 200, so the snapshot covers at least the
         // entries up to there.
@@ -381,10 +381,13 @@ fn a_quick_machine_answers_in_order_when_snapshots_take_it_to_another_thread_and
     let propose = |number: usize| {
         let (sender, text) = (sender.clone(), format!("entry {number}"));
         let expected = text.clone();
-        let completer = Completer::quick(move |result| {
-            let _ = sender.send((expected, result));
-        });
-        members[leading].group.propose(text.as_bytes(), completer).unwrap();
+        members[leading]
+            .group
+            .propose(text.as_bytes())
+            .on_complete_quick(move |result| {
+                let _ = sender.send((expected, result));
+            })
+            .unwrap();
     };
     let (count, in_flight) = (20_000, 40);
     (0..in_flight).for_each(propose);
@@ -435,10 +438,6 @@ impl RequestHandler for Overlapping {
         MachineKind::Concurrent
     }
 
-    fn quick(&self) -> bool {
-        false
-    }
-
     fn handle(&mut self, request: Request) {
         match request {
             Request::Open(reply) => reply.send(Ok(Opened::default())),
@@ -465,15 +464,15 @@ fn a_prepared_snapshot_is_released_between_two_callbacks_and_never_beside_one() 
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let members = members_of(std::slice::from_ref(&node));
     let overlap = Arc::new(Overlap::default());
-    let machine = Box::new(Overlapping(overlap.clone()));
-    let group = node.start_group_with(group_options(&members), machine).unwrap();
-    group.wait_ready(TIMEOUT).unwrap();
+    let machine = libraft::Machine::deferred(Overlapping(overlap.clone()));
+    let group = node.start_group(group_options(&members), machine).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&group, "something to save").unwrap();
-    let (taken, result) = completer();
-    group.take_snapshot(taken).unwrap();
+    let (taken, result) = callback();
+    group.take_snapshot().on_complete(taken).unwrap();
     propose(&group, "beside").unwrap();
     result.recv_timeout(TIMEOUT).unwrap().unwrap();
-    node.close().unwrap();
+    node.close().wait().unwrap();
     assert_eq!(Arc::strong_count(&overlap), 1, "everything was released");
     assert!(!overlap.was_released_beside.load(Ordering::SeqCst));
 }

@@ -4,7 +4,7 @@ use std::sync::{mpsc, Arc, Mutex};
 use std::time::Instant;
 
 use crate::support::{
-    cluster, completer, group_options, members_of, node_options, propose, recorder, Behaviour,
+    callback, cluster, group_options, members_of, node_options, propose, recorder, Behaviour,
     Folder, TIMEOUT,
 };
 use libraft::{Code, GroupOptions, Node};
@@ -30,25 +30,25 @@ fn every_stop_of_a_group_ends_when_its_machine_is_gone_and_not_before() {
     let (behaviour, entered, release) = held_up();
     let (machine, probe) = recorder(behaviour);
     let group = node.start_group(group_options(&members), machine).unwrap();
-    group.propose(b"x", completer().0).unwrap();
+    group.propose(b"x").on_complete(callback().0).unwrap();
     entered.recv_timeout(TIMEOUT).unwrap();
     let (sender, receiver) = mpsc::channel();
     for _ in 0..3 {
         let sender = sender.clone();
-        group.stop_async(Box::new(move |result| sender.send(result).unwrap()));
+        group.stop().on_complete(move |result| sender.send(result).unwrap()).unwrap();
     }
     // The event loop handles calls in order, so it has seen all three stops once this
     // later call completes.
     let (machine, _other) = recorder(Behaviour::default());
     let options = GroupOptions { group_id: 2, ..group_options(&members) };
-    node.start_group(options, machine).unwrap().wait_ready(TIMEOUT).unwrap();
+    node.start_group(options, machine).unwrap().wait_ready(TIMEOUT).wait().unwrap();
     assert!(receiver.try_recv().is_err(), "a stop ended while the machine was in use");
     let (machine, _again) = recorder(Behaviour::default());
     let restarted = node.start_group(group_options(&members), machine);
     assert_eq!(restarted.err().unwrap().code, Code::GroupExists);
     let closing = std::thread::spawn({
         let node = node.clone();
-        move || node.close()
+        move || node.close().wait()
     });
     release.send(()).unwrap();
     for _ in 0..3 {
@@ -56,7 +56,7 @@ fn every_stop_of_a_group_ends_when_its_machine_is_gone_and_not_before() {
         assert!(probe.is_dropped());
     }
     closing.join().unwrap().unwrap();
-    group.stop().unwrap();
+    group.stop().wait().unwrap();
 }
 
 #[test]
@@ -70,12 +70,11 @@ fn a_stop_has_ended_after_the_completions_of_what_it_ended() {
         let order = Arc::new(Mutex::new(Vec::new()));
         for _ in 0..20 {
             let order = order.clone();
-            let completer = libraft::Completer::new(move |_| order.lock().unwrap().push("call"));
-            group.propose(b"x", completer).unwrap();
+            group.propose(b"x").on_complete(move |_| order.lock().unwrap().push("call")).unwrap();
         }
-        group.stop().unwrap();
+        group.stop().wait().unwrap();
         order.lock().unwrap().push("stop");
-        node.close().unwrap();
+        node.close().wait().unwrap();
         let order = order.lock().unwrap();
         assert_eq!((order.len(), order[20]), (21, "stop"));
     }
@@ -97,17 +96,17 @@ fn many_threads_close_while_others_start_stop_and_propose() {
                         let (machine, _probe) = recorder(Behaviour::default());
                         let options = GroupOptions { group_id, ..group_options(members) };
                         let Ok(group) = node.start_group(options, machine) else { return };
-                        let (completer, receiver) = completer();
-                        if group.propose(b"x", completer).is_ok() {
+                        let (callback, receiver) = callback();
+                        if group.propose(b"x").on_complete(callback).is_ok() {
                             accepted.send(receiver).unwrap();
                         }
                         match round % 3 {
-                            0 => group.stop().unwrap(),
-                            1 => group.stop_async(Box::new(|_| {})),
+                            0 => group.stop().wait().unwrap(),
+                            1 => group.stop().on_complete(drop).unwrap(),
                             _ => {}
                         }
                         if round == 10 + thread {
-                            node.close().unwrap();
+                            node.close().wait().unwrap();
                         }
                     }
                 });
@@ -122,7 +121,7 @@ fn many_threads_close_while_others_start_stop_and_propose() {
             calls += 1;
         }
         assert!(calls > 0);
-        node.close().unwrap();
+        node.close().wait().unwrap();
     }
 }
 
@@ -132,7 +131,7 @@ fn the_last_handle_may_go_inside_a_callback_and_the_directory_is_free_afterwards
     let mut members = cluster(&folder, 1, |_| Behaviour::default());
     let member = members.remove(0);
     let (closed, has_closed) = mpsc::channel();
-    member.node.close_async(Box::new(move |result| closed.send(result).unwrap()));
+    member.node.close().on_complete(move |result| closed.send(result).unwrap()).unwrap();
     drop(member);
     has_closed.recv_timeout(TIMEOUT).unwrap().unwrap();
 
@@ -141,8 +140,7 @@ fn the_last_handle_may_go_inside_a_callback_and_the_directory_is_free_afterwards
     let options = GroupOptions { group_id: 1, ..GroupOptions::default() };
     let group = node.start_group(options, machine).unwrap();
     let inside = (node.clone(), group.clone());
-    let completer = libraft::Completer::new(move |_| drop(inside));
-    group.propose(b"x", completer).unwrap();
+    group.propose(b"x").on_complete(move |_| drop(inside)).unwrap();
     drop((node, group));
     // The callback held the last handles: the node closes after it and drops the state machine.
     crate::support::eventually("the machine to go", || probe.is_dropped().then_some(()));
@@ -153,7 +151,7 @@ fn the_last_handle_may_go_inside_a_callback_and_the_directory_is_free_afterwards
     let options = GroupOptions { group_id: 1, ..GroupOptions::default() };
     let group = node.start_group(options, machine).unwrap();
     propose(&group, "y").unwrap();
-    node.close().unwrap();
+    node.close().wait().unwrap();
 }
 
 #[test]
@@ -174,10 +172,10 @@ fn a_listener_is_dropped_on_the_completion_thread_and_a_panic_there_ends_there()
         let _ = &last;
     };
     members[0].group.set_listener(Some(Box::new(listener))).unwrap();
-    members[0].group.stop().unwrap();
+    members[0].group.stop().wait().unwrap();
     let name = receiver.recv_timeout(TIMEOUT).unwrap();
     assert_eq!(name.as_deref(), Some("libraft-notify"));
-    members[0].node.close().unwrap();
+    members[0].node.close().wait().unwrap();
 }
 
 #[test]
@@ -185,7 +183,7 @@ fn a_group_that_could_not_start_holds_up_nobody_who_found_it() {
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let members = members_of(std::slice::from_ref(&node));
-    node.close().unwrap();
+    node.close().wait().unwrap();
     // One thread starts groups on the closed node, and another one stops those that it finds
     // in the meantime.
     let (sender, found) = mpsc::channel();
@@ -195,7 +193,7 @@ fn a_group_that_could_not_start_holds_up_nobody_who_found_it() {
             let mut stopped = 0;
             while stopped < 20 {
                 if let Some(group) = node.group(1) {
-                    group.stop().unwrap();
+                    group.stop().wait().unwrap();
                     stopped += 1;
                     sender.send(()).unwrap();
                 }

@@ -92,7 +92,7 @@ fn cluster(folder: &Folder, storage: &Arc<Gate>) -> Vec<Member> {
     let members = members_of(&nodes);
     let start = |node| start(node, &members, MachineKind::InMemory);
     let started: Vec<Member> = nodes.into_iter().map(start).collect();
-    started.iter().for_each(|member| member.group.wait_ready(TIMEOUT).unwrap());
+    started.iter().for_each(|member| member.group.wait_ready(TIMEOUT).wait().unwrap());
     started
 }
 
@@ -112,7 +112,7 @@ fn nodes_share_a_storage_and_each_starts_from_its_own_snapshots() {
         take_snapshot(&member.group).unwrap();
     }
     let texts = members[0].probe.texts();
-    members.into_iter().for_each(|member| member.node.close().unwrap());
+    members.into_iter().for_each(|member| member.node.close().wait().unwrap());
     let of_nodes = bucket(&folder).join("snapshots/tests");
     assert_eq!(names_in(&of_nodes).len(), 3, "each node has names of its own");
     for name in names_in(&of_nodes) {
@@ -135,14 +135,14 @@ fn two_clusters_with_the_same_ids_share_a_storage_and_each_keeps_its_own_state()
         let options = NodeOptions { cluster, snapshot_storage, ..node_options(folder, 1) };
         let members = [InitialMember { node_id: 1, address: options.listen_address.clone() }];
         let member = start(Node::open(options).unwrap(), &members, MachineKind::InMemory);
-        member.group.wait_ready(TIMEOUT).unwrap();
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
         member
     };
     for (name, folder) in &clusters {
         let member = alone(name, folder);
         propose(&member.group, name).unwrap();
         eventually("a snapshot", || take_snapshot(&member.group).ok());
-        member.node.close().unwrap();
+        member.node.close().wait().unwrap();
     }
     for (name, folder) in &clusters {
         assert_eq!(alone(name, folder).probe.texts(), [*name]);
@@ -157,11 +157,11 @@ fn while_the_storage_hangs_a_node_opens_and_votes_and_only_machines_that_need_it
     propose(&members[0].group, "before").unwrap();
     same_texts(&members[2].probe, &members[0].probe);
     take_snapshot(&members[2].group).unwrap();
-    members.remove(2).node.close().unwrap();
+    members.remove(2).node.close().wait().unwrap();
     storage.set_shut(true);
     let again = start(open(&folder, 3, &storage), &[], MachineKind::InMemory);
     // The group now needs the vote and the acknowledgements of the node that waits.
-    members.remove(0).node.close().unwrap_or_else(|error| panic!("{error}"));
+    members.remove(0).node.close().wait().unwrap_or_else(|error| panic!("{error}"));
     eventually("a leader of two", || propose(&members[0].group, "meanwhile").ok());
     assert_eq!(again.probe.restores(), 0);
     // A group without a snapshot needs no storage, nor does a state machine that
@@ -191,7 +191,7 @@ fn a_restore_during_which_the_storage_fails_is_repeated_until_it_succeeds() {
     let member = start(node, &alone, MachineKind::InMemory);
     propose(&member.group, "kept").unwrap();
     take_snapshot(&member.group).unwrap();
-    member.node.close().unwrap();
+    member.node.close().wait().unwrap();
     storage.is_out_of_order.store(true, Ordering::Relaxed);
     let again = start(open(&folder, 1, &storage), &[], MachineKind::InMemory);
     let has_failed = || (storage.failures.load(Ordering::Relaxed) > 0).then_some(());
@@ -199,7 +199,7 @@ fn a_restore_during_which_the_storage_fails_is_repeated_until_it_succeeds() {
     let warning = eventually("the warning", || status(&again.group).warning);
     assert!(warning.message.contains("503 Service Unavailable"), "{warning}");
     storage.is_out_of_order.store(false, Ordering::Relaxed);
-    again.group.wait_ready(TIMEOUT).unwrap();
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.texts(), ["kept"]);
     assert!(status(&again.group).warning.is_none());
 }
@@ -216,8 +216,8 @@ fn a_node_is_not_healthy_while_its_storage_hangs() {
     let health = || member.node.health().unwrap();
     eventually("health", || health().healthy.then_some(()));
     storage.set_shut(true);
-    let (completer, _result) = crate::support::completer();
-    member.group.take_snapshot(completer).unwrap();
+    let (callback, _result) = crate::support::callback();
+    member.group.take_snapshot().on_complete(callback).unwrap();
     let hangs = |problem: &String| problem.starts_with("the snapshot storage hangs: `");
     eventually("the problem", || health().problems.iter().any(hangs).then_some(()));
     assert!(member.node.metrics().unwrap().contains("\nlibraft_healthy 0\n"));
@@ -236,10 +236,10 @@ fn a_node_closes_although_its_storage_hangs() {
     take_snapshot(&member.group).unwrap();
     storage.set_shut(true);
     // `save_snapshot` hangs in the storage, which blocks the state machine.
-    let (completer, _result) = crate::support::completer();
+    let (callback, _result) = crate::support::callback();
     propose(&member.group, "in the log").unwrap();
-    member.group.take_snapshot(completer).unwrap();
-    member.node.close().unwrap();
+    member.group.take_snapshot().on_complete(callback).unwrap();
+    member.node.close().wait().unwrap();
     storage.set_shut(false);
     let again = start(open(&folder, 1, &storage), &[], MachineKind::InMemory);
     eventually("the state", || (again.probe.texts() == ["kept", "in the log"]).then_some(()));

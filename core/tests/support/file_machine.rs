@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use libraft::machine::{
-    Apply, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply, SnapshotReader,
-    SnapshotWriter,
+    AppliedEntry, Machine, MachineError, MachineResult, OnDiskStateMachine, PreparedSnapshot,
+    SnapshotReader, SnapshotWriter,
 };
-use libraft::StateMachine;
+use libraft::Bytes;
 
 const HEAD_BYTES: usize = 12;
 
@@ -40,7 +40,7 @@ pub struct Seen {
 }
 
 impl FileMachine {
-    pub fn open(path: &Path) -> (Box<FileMachine>, Arc<Mutex<Seen>>) {
+    pub fn open(path: &Path) -> (Machine, Arc<Mutex<Seen>>) {
         let mut options = OpenOptions::new();
         let file = options.read(true).append(true).create(true).open(path);
         let seen = Arc::new(Mutex::new(Seen::default()));
@@ -49,7 +49,7 @@ impl FileMachine {
             file: file.expect("the machine's file can be opened"),
             seen: seen.clone(),
         };
-        (Box::new(machine), seen)
+        (Machine::on_disk(machine), seen)
     }
 
     fn seen(&self) -> std::sync::MutexGuard<'_, Seen> {
@@ -65,7 +65,7 @@ impl FileMachine {
         Ok(())
     }
 
-    fn recover(&mut self) -> MachineResult<Opened> {
+    fn recover(&mut self) -> MachineResult<u64> {
         let mut bytes = Vec::new();
         self.file.rewind()?;
         self.file.read_to_end(&mut bytes)?;
@@ -73,7 +73,7 @@ impl FileMachine {
         self.file.set_len(whole as u64)?;
         let applied_index = records.last().map_or(0, |(index, _)| *index);
         self.seen().opened_at = applied_index;
-        Ok(Opened { applied_index })
+        Ok(applied_index)
     }
 
     fn restore(&mut self, reader: &mut dyn Read) -> MachineResult<()> {
@@ -88,68 +88,54 @@ impl FileMachine {
     }
 }
 
-impl StateMachine for FileMachine {
-    fn kind(&self) -> MachineKind {
-        MachineKind::OnDisk
+impl OnDiskStateMachine for FileMachine {
+    type Snapshot = View;
+
+    fn open(&mut self) -> MachineResult<u64> {
+        self.recover()
     }
 
-    fn open(&mut self, reply: Reply<Opened>) {
-        reply.send(self.recover());
-    }
-
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let mut bytes = Vec::new();
-        for entry in &request.entries {
+        for entry in entries {
             bytes.extend_from_slice(&entry.index.to_le_bytes());
             bytes.extend_from_slice(&(entry.data.len() as u32).to_le_bytes());
             bytes.extend_from_slice(&entry.data);
         }
-        if let Err(error) = self.file.write_all(&bytes) {
-            return request.reply.send(Err(error.into()));
-        }
-        self.seen().applied.extend(request.entries.iter().map(|entry| entry.index));
-        let results = request.entries.into_iter().map(|entry| entry.data).collect();
-        request.reply.send(Ok(results));
+        self.file.write_all(&bytes)?;
+        self.seen().applied.extend(entries.iter().map(|entry| entry.index));
+        let results = entries.iter().map(|entry| entry.data.clone()).collect();
+        Ok(results)
     }
 
-    fn sync(&mut self, reply: Reply<()>) {
-        reply.send(FileMachine::sync(self));
+    fn sync(&mut self) -> MachineResult<()> {
+        FileMachine::sync(self)
     }
 
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
+    fn prepare_snapshot(&mut self) -> MachineResult<View> {
         self.seen().streams += 1;
         if self.seen().fails_to_save {
-            return reply.send(Ok(Box::new(Unreadable)));
+            return Ok(View(None));
         }
-        let view = File::open(&self.path).and_then(|file| Ok((file.metadata()?.len(), file)));
-        let view = view.map(|(bytes, file)| Box::new(View(file.take(bytes))) as Box<_>);
-        reply.send(view.map_err(Into::into));
+        let file = File::open(&self.path)?;
+        let bytes = file.metadata()?.len();
+        Ok(View(Some(file.take(bytes))))
     }
 
-    fn save_snapshot(&mut self, _writer: Box<dyn SnapshotWriter>, _reply: Reply<()>) {
-        unreachable!("an on-disk machine prepares its snapshots");
-    }
-
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
-        reply.send(self.restore(&mut reader));
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        self.restore(reader)
     }
 }
 
 /// A prefix of the file, fixed at one moment. It never changes, because the file is append-only.
-struct View(std::io::Take<File>);
+/// `None` if saving it fails.
+pub struct View(Option<std::io::Take<File>>);
 
 impl PreparedSnapshot for View {
-    fn save(mut self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-        std::io::copy(&mut self.0, writer)?;
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        let mut file = self.0.ok_or_else(|| MachineError::new("a page is unreadable"))?;
+        std::io::copy(&mut file, writer)?;
         Ok(())
-    }
-}
-
-struct Unreadable;
-
-impl PreparedSnapshot for Unreadable {
-    fn save(self: Box<Self>, _writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-        Err(std::io::Error::other("a page is unreadable").into())
     }
 }
 

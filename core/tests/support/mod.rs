@@ -16,11 +16,12 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use libraft::machine::{
-    Apply, MachineKind, MachineResult, PreparedSnapshot, Reply, SnapshotReader, SnapshotWriter,
+    AppliedEntry, ConcurrentStateMachine, Machine, MachineKind, MachineResult, OnDiskStateMachine,
+    PreparedSnapshot, SnapshotReader, SnapshotWriter, StateMachine,
 };
 use libraft::{
-    Change, Completer, Completion, Error, Group, GroupEvent, GroupOptions, GroupStatus,
-    InitialMember, Node, NodeOptions, Role, StateMachine,
+    Change, Completion, Error, Group, GroupEvent, GroupOptions, GroupStatus, InitialMember, Node,
+    NodeOptions, Role,
 };
 
 /// A timeout far longer than any operation needs, since the host may be busy.
@@ -171,56 +172,46 @@ impl Probe {
     }
 }
 
-pub fn recorder(behaviour: Behaviour) -> (Box<Recorder>, Probe) {
+pub fn recorder(behaviour: Behaviour) -> (Machine, Probe) {
     let state = Arc::new(Mutex::new(State::default()));
     let (sender, dropped) = mpsc::channel();
     let recorder = Recorder { state: state.clone(), behaviour, _dropped: sender };
-    (Box::new(recorder), Probe { state, dropped })
+    let machine = match recorder.behaviour.kind {
+        MachineKind::InMemory => Machine::in_memory(recorder),
+        MachineKind::Concurrent => Machine::concurrent(recorder),
+        MachineKind::OnDisk => Machine::on_disk(recorder),
+    };
+    (machine, Probe { state, dropped })
 }
 
 impl StateMachine for Recorder {
-    fn kind(&self) -> MachineKind {
-        self.behaviour.kind
-    }
-
     fn quick(&self) -> bool {
         self.behaviour.quick
     }
 
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         if let Some(before_apply) = &mut self.behaviour.before_apply {
-            if let Err(error) = before_apply() {
-                return request.reply.send(Err(error));
-            }
+            before_apply()?;
         }
         let results: Vec<Bytes> =
-            request.entries.iter().map(|entry| Bytes::copy_from_slice(&entry.data)).collect();
+            entries.iter().map(|entry| Bytes::copy_from_slice(&entry.data)).collect();
         let mut state = self.state.lock().expect("it is not poisoned");
         state.entries.extend(results.iter().cloned());
-        state.applied.extend(request.entries.iter().map(|entry| entry.index));
+        state.applied.extend(entries.iter().map(|entry| entry.index));
         drop(state);
-        request.reply.send(Ok(results));
+        Ok(results)
     }
 
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
-        reply.send(Ok(Box::new(self.view())));
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        self.view().save(writer)
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        let saved = Box::new(self.view()).save(&mut *writer);
-        reply.send(saved);
-    }
-
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         if let Some(before_restore) = &mut self.behaviour.before_restore {
-            if let Err(error) = before_restore() {
-                return reply.send(Err(error));
-            }
+            before_restore()?;
         }
         let mut saved = Vec::new();
-        if let Err(error) = reader.read_to_end(&mut saved) {
-            return reply.send(Err(error.into()));
-        }
+        reader.read_to_end(&mut saved)?;
         let mut entries = Vec::new();
         let mut rest = &saved[..];
         while let Some((length, behind)) = rest.split_first_chunk::<4>() {
@@ -233,7 +224,56 @@ impl StateMachine for Recorder {
         state.applied.clear();
         state.restores += 1;
         drop(state);
-        reply.send(Ok(()));
+        Ok(())
+    }
+}
+
+impl ConcurrentStateMachine for Recorder {
+    type Snapshot = View;
+
+    fn quick(&self) -> bool {
+        self.behaviour.quick
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        StateMachine::apply(self, entries)
+    }
+
+    fn prepare_snapshot(&mut self) -> MachineResult<View> {
+        Ok(self.view())
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        StateMachine::restore_snapshot(self, reader)
+    }
+}
+
+/// It keeps nothing, like a state machine whose disk is lost at each restart.
+impl OnDiskStateMachine for Recorder {
+    type Snapshot = View;
+
+    fn quick(&self) -> bool {
+        self.behaviour.quick
+    }
+
+    fn open(&mut self) -> MachineResult<u64> {
+        Ok(0)
+    }
+
+    fn sync(&mut self) -> MachineResult<()> {
+        Ok(())
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        StateMachine::apply(self, entries)
+    }
+
+    fn prepare_snapshot(&mut self) -> MachineResult<View> {
+        Ok(self.view())
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        StateMachine::restore_snapshot(self, reader)
     }
 }
 
@@ -245,13 +285,13 @@ impl Recorder {
 }
 
 /// A point-in-time copy of a recorder's state.
-struct View {
+pub struct View {
     entries: Vec<Bytes>,
     before_save: Option<Arc<Mutex<Hook>>>,
 }
 
 impl PreparedSnapshot for View {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         if let Some(before_save) = &self.before_save {
             let mut before_save = before_save.lock().expect("it is not poisoned");
             before_save()?;
@@ -264,26 +304,26 @@ impl PreparedSnapshot for View {
     }
 }
 
-/// A completer, and the receiver of its result.
-pub fn completer() -> (Completer, mpsc::Receiver<Result<Completion, Error>>) {
+/// Receives the result of a call.
+pub type Callback = Box<dyn FnOnce(Result<Completion, Error>) + Send>;
+
+/// A callback, and the receiver of its result.
+pub fn callback() -> (Callback, mpsc::Receiver<Result<Completion, Error>>) {
     let (sender, receiver) = mpsc::channel();
-    let completer = Completer::new(move |result| {
-        let _ = sender.send(result);
-    });
-    (completer, receiver)
+    (Box::new(move |result| drop(sender.send(result))), receiver)
 }
 
 /// Proposes an entry, and waits until it is applied.
 pub fn propose(group: &Group, text: &str) -> Result<Completion, Error> {
-    let (completer, receiver) = completer();
-    group.propose(text.as_bytes(), completer)?;
+    let (callback, receiver) = callback();
+    group.propose(text.as_bytes()).on_complete(callback)?;
     receiver.recv_timeout(TIMEOUT).expect("every accepted proposal completes")
 }
 
 /// Makes a linearizable read, and waits for it.
 pub fn read(group: &Group) -> Result<Completion, Error> {
-    let (completer, receiver) = completer();
-    group.read_index(completer)?;
+    let (callback, receiver) = callback();
+    group.read_index().on_complete(callback)?;
     receiver.recv_timeout(TIMEOUT).expect("every accepted read completes")
 }
 
@@ -306,23 +346,23 @@ pub fn large(seed: u64) -> String {
 
 /// Takes a snapshot, and waits for it. Returns its index.
 pub fn take_snapshot(group: &Group) -> Result<u64, Error> {
-    let (completer, receiver) = completer();
-    group.take_snapshot(completer)?;
+    let (callback, receiver) = callback();
+    group.take_snapshot().on_complete(callback)?;
     let completion = receiver.recv_timeout(TIMEOUT).expect("every snapshot that is asked for ends");
     completion.map(|completion| completion.index)
 }
 
 /// Changes the membership, and waits until the change is complete.
 pub fn change(group: &Group, changes: Vec<Change>) -> Result<Completion, Error> {
-    let (completer, receiver) = completer();
-    group.change_membership(changes, completer)?;
+    let (callback, receiver) = callback();
+    group.change_membership(changes).on_complete(callback)?;
     receiver.recv_timeout(TIMEOUT).expect("every change that is accepted ends")
 }
 
 /// Asks the leader to transfer leadership to a node, and waits for the result.
 pub fn transfer(group: &Group, to: u64) -> Result<Completion, Error> {
-    let (completer, receiver) = completer();
-    group.transfer_leadership(to, completer)?;
+    let (callback, receiver) = callback();
+    group.transfer_leadership(to).on_complete(callback)?;
     receiver.recv_timeout(TIMEOUT).expect("every transfer that is accepted ends")
 }
 
@@ -397,7 +437,7 @@ pub fn cluster_with(
         })
         .collect();
     for member in &members {
-        member.group.wait_ready(TIMEOUT).expect("the group forms");
+        member.group.wait_ready(TIMEOUT).wait().expect("the group forms");
     }
     members
 }
@@ -408,8 +448,8 @@ pub fn form_alone(node: &Node, options: GroupOptions) -> GroupOptions {
     let initial_members = members_of(std::slice::from_ref(node));
     let alone = GroupOptions { initial_members, ..options.clone() };
     let group = node.start_group(alone, recorder(Behaviour::default()).0).expect("it starts");
-    group.wait_ready(TIMEOUT).expect("the group forms");
-    group.stop().expect("the group stops");
+    group.wait_ready(TIMEOUT).wait().expect("the group forms");
+    group.stop().wait().expect("the group stops");
     GroupOptions { initial_members: Vec::new(), ..options }
 }
 
@@ -422,7 +462,7 @@ pub fn cluster_to_grow(
     let node = Node::open(node_options(folder, 1)).expect("the node opens");
     let options = form_alone(&node, options(group_options(&[])));
     let member = start(node, options, behaviour);
-    member.group.wait_ready(TIMEOUT).expect("the group starts again");
+    member.group.wait_ready(TIMEOUT).wait().expect("the group starts again");
     vec![member]
 }
 

@@ -6,8 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use libraft::machine::{Apply, MachineError, Reply, SnapshotReader, SnapshotWriter};
-use libraft::{GroupOptions, InitialMember, Node, NodeOptions, StateMachine};
+use libraft::machine::{
+    AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
+};
+use libraft::{GroupOptions, InitialMember, Node, NodeOptions};
 use libraft_conformance::ledger::Ledger;
 
 use crate::Outcome;
@@ -16,29 +18,29 @@ use crate::Outcome;
 struct Reader(Arc<Mutex<Ledger>>);
 
 impl StateMachine for Reader {
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let mut ledger = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for entry in &request.entries {
+        for entry in entries {
             // A payload that asks for a failure has already had its effect in the
             // program that exited.
             let _ = ledger.apply(entry.index, &entry.data);
         }
-        request.reply.send(Ok(vec![Bytes::new(); request.entries.len()]));
+        Ok(vec![Bytes::new(); entries.len()])
     }
 
-    fn save_snapshot(&mut self, _: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(Err(MachineError::new("this one only reads")));
+    fn save_snapshot(&mut self, _: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Err(MachineError::new("this one only reads"))
     }
 
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let mut bytes = Vec::new();
         let read = reader.read_to_end(&mut bytes).map_err(MachineError::from);
-        reply.send(read.and_then(|_| {
+        read.and_then(|_| {
             let ledger = Ledger::from_bytes(&bytes);
             let ledger = ledger.ok_or_else(|| MachineError::new("the snapshot is no ledger"))?;
             *self.0.lock().unwrap_or_else(PoisonError::into_inner) = ledger;
             Ok(())
-        }));
+        })
     }
 }
 
@@ -58,9 +60,9 @@ pub fn reopen(directory: &Path) -> Outcome<Ledger> {
         initial_members: vec![InitialMember { node_id: 1, address }],
         ..GroupOptions::default()
     };
-    let group = node.start_group(options, Box::new(Reader(ledger.clone())))?;
-    group.wait_ready(Duration::from_secs(60))?;
-    node.close()?;
+    let group = node.start_group(options, Reader(ledger.clone()))?;
+    group.wait_ready(Duration::from_secs(60)).wait()?;
+    node.close().wait()?;
     let ledger = ledger.lock().unwrap_or_else(PoisonError::into_inner).clone();
     Ok(ledger)
 }

@@ -6,9 +6,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use libraft::error::{Code, Result};
-use libraft::group::BatchCompleter;
 use libraft::ids::GroupId;
-use libraft::{Completer, Completion, Error, Group};
+use libraft::{Completion, Error, Group, Pending};
 
 use crate::event::{Event, LifeId, Time, MS, SECOND};
 use crate::hub::{Hub, Life};
@@ -334,18 +333,19 @@ impl Caller {
                 caller.call_back(&life_then, group_id);
             }
         };
-        let completer = self.completer(deliver);
-        let proposed = running.group.propose(&data, completer);
+        let proposed = self.submit(running.group.propose(&data), deliver);
         self.accepted(life, call, client, proposed)
     }
 
-    pub fn completer(
+    /// Submits a call whose callback runs on the completion thread or the event loop, at random.
+    pub fn submit(
         &self,
+        call: Pending<'_, Completion>,
         deliver: impl FnOnce(Result<Completion>) + Send + 'static,
-    ) -> Completer {
+    ) -> Result<()> {
         match self.draw(2) {
-            0 => Completer::new(deliver),
-            _ => Completer::quick(deliver),
+            0 => call.on_complete(deliver),
+            _ => call.on_complete_quick(deliver),
         }
     }
 
@@ -355,25 +355,25 @@ impl Caller {
             return self.next_turn_of(client);
         };
         let count = 2 + self.draw(8) as usize;
-        let (mut calls, mut data, mut offsets) = (Vec::new(), Vec::new(), vec![0]);
+        let (mut calls, mut payloads) = (Vec::new(), Vec::new());
         for position in 0..count {
             // The client continues when the last swap has completed.
             let waits = client.filter(|_| position + 1 == count);
             let (call, payload) = self.begin_swap(life, group_id, None, self.drawn_padding());
             lock(&self.table).pending.insert(call, (life.id, waits));
             calls.push(call);
-            data.extend_from_slice(&payload);
-            offsets.push(data.len());
+            payloads.push(payload);
         }
         let (caller, life_then, batch) = (self.clone(), life.clone(), calls.clone());
-        let completer = BatchCompleter::new(move |results| {
+        let deliver = move |results: Result<Vec<_>>| {
+            let results = results.expect("an accepted batch has a result for each entry");
             for (call, result) in batch.into_iter().zip(results) {
                 let answer = caller.swap_answer(group_id, result);
                 caller.completed(&life_then, call, answer);
             }
-        });
+        };
         self.hub.count("batches");
-        if let Err(error) = running.group.propose_batch(&data, &offsets, completer) {
+        if let Err(error) = running.group.propose_batch(payloads).on_complete(deliver) {
             for call in calls {
                 self.refused(life, call, &error, None);
             }
@@ -393,7 +393,7 @@ impl Caller {
         let key = self.draw(KEYS) as u8;
         let call = self.begin(life, group_id, client, Operation::Read { key });
         let (caller, life_then, shared) = (self.clone(), life.clone(), running.shared);
-        let completer = self.completer(move |result| {
+        let asked = self.submit(running.group.read_index(), move |result| {
             if let Some(done) = done {
                 done(&result);
             }
@@ -406,7 +406,6 @@ impl Caller {
             };
             caller.completed(&life_then, call, answer);
         });
-        let asked = running.group.read_index(completer);
         self.accepted(life, call, client, asked)
     }
 

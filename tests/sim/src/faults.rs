@@ -177,7 +177,7 @@ impl World {
         running.reopen_after = reopen_after;
         self.hub.core().nodes[node].is_closing = true;
         // The callback does nothing, because the world detects the close itself.
-        running.node.close_async(Box::new(|_| {}));
+        running.node.close().on_complete(drop).expect("the process has not forked");
         true
     }
 

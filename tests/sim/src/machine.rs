@@ -8,9 +8,8 @@ use bytes::Bytes;
 use libraft::ids::{GroupId, Index};
 use libraft::machine::{
     AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    SnapshotReader, SnapshotWriter,
+    Request, RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
-use libraft::StateMachine;
 
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::Caller;
@@ -163,7 +162,7 @@ impl RegisterMachine {
     }
 }
 
-impl StateMachine for RegisterMachine {
+impl RequestHandler for RegisterMachine {
     fn kind(&self) -> MachineKind {
         self.shape.kind
     }
@@ -172,6 +171,19 @@ impl StateMachine for RegisterMachine {
         self.shape.quick
     }
 
+    fn handle(&mut self, request: Request) {
+        match request {
+            Request::Open(reply) => self.open(reply),
+            Request::Apply(request) => self.apply(request),
+            Request::Sync(reply) => self.sync(reply),
+            Request::PrepareSnapshot(reply) => self.prepare_snapshot(reply),
+            Request::SaveSnapshot(writer, reply) => self.save_snapshot(writer, reply),
+            Request::RestoreSnapshot(reader, reply) => self.restore_snapshot(reader, reply),
+        }
+    }
+}
+
+impl RegisterMachine {
     fn open(&mut self, reply: Reply<Opened>) {
         self.dawdle();
         if let Some(failure) = self.failure() {
@@ -224,14 +236,14 @@ impl StateMachine for RegisterMachine {
         self.answer(reply, Ok(()));
     }
 
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
+    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn SnapshotSaver>>) {
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
         let bytes = self.save();
         let (life, behaviour) = (self.life.clone(), self.behaviour.clone());
         let filler_mib = self.shape.filler_mib;
-        self.answer(reply, Ok(Box::new(Prepared { filler_mib, bytes, life, behaviour })));
+        self.answer(reply, Ok(Prepared { filler_mib, bytes, life, behaviour }.into_saver()));
     }
 
     fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
@@ -301,7 +313,7 @@ struct Prepared {
 }
 
 impl PreparedSnapshot for Prepared {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         write_filler(writer, self.filler_mib)?;
         for piece in wanted(&self.bytes, writer).chunks(10_000) {
             self.behaviour.dawdle(&self.life);

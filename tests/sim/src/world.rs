@@ -342,7 +342,7 @@ impl World {
             store,
             caller: self.caller.clone(),
         };
-        match running.node.start_group(options, Box::new(machine)) {
+        match running.node.start_group(options, libraft::Machine::deferred(machine)) {
             Ok(group) => {
                 let hosted = HostedGroup { seen: None, stopping: false };
                 running.groups.insert(group_id, hosted);
@@ -451,12 +451,16 @@ impl World {
         let Some(stopped) = self.caller.stopped(life.id, group_id) else { return };
         let place = life.place;
         self.hub.count("groups stopped");
-        stopped.group.stop_async(Box::new(move |_| {
-            let removed = false;
-            life.tell(move |see| see(&Observation::Stopped { place, group_id, removed }));
-            let event = Event::StartGroup { node: life.node, life: life.id, group };
-            life.hub.core().after(restart_after, event);
-        }));
+        stopped
+            .group
+            .stop()
+            .on_complete(move |_| {
+                let removed = false;
+                life.tell(move |see| see(&Observation::Stopped { place, group_id, removed }));
+                let event = Event::StartGroup { node: life.node, life: life.id, group };
+                life.hub.core().after(restart_after, event);
+            })
+            .expect("the process has not forked");
     }
 
     /// Applies the faults that occur between two runs of a node.

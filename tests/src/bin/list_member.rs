@@ -31,9 +31,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use libraft::logging::{set_log_listener, LogLevel, LogRecord};
-use libraft::{
-    Completer, Credentials, Error, Group, GroupOptions, InitialMember, Node, NodeOptions, Outcome,
-};
+use libraft::{Credentials, Error, Group, GroupOptions, InitialMember, Node, NodeOptions, Outcome};
 use libraft_tests::allocated::{take_peak_bytes, Counting};
 use libraft_tests::machine::{Applied, List};
 use libraft_tests::monotonic_ms;
@@ -100,11 +98,11 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
             proposal_timeout_ms: 5_000,
             ..GroupOptions::default()
         },
-        Box::new(list),
+        list,
     )?;
     println!("ready");
     serve(&node, &group, &applied)?;
-    Ok(node.close()?)
+    Ok(node.close().wait()?)
 }
 
 /// Runs commands until the standard input ends.
@@ -167,13 +165,12 @@ impl Client {
 
 fn put(group: &Group, text: &str, padding_bytes: usize) {
     let name = text.to_string();
-    let accepted = group.propose(
-        format!("{text} {}", " ".repeat(padding_bytes)).as_bytes(),
-        Completer::new(move |result| match result {
+    let accepted = group
+        .propose(format!("{text} {}", " ".repeat(padding_bytes)).as_bytes())
+        .on_complete(move |result| match result {
             Ok(done) => println!("done {name} {} {} {}", done.index, done.term, monotonic_ms()),
             Err(error) => print_failure(&name, &error),
-        }),
-    );
+        });
     if let Err(error) = accepted {
         print_failure(text, &error);
     }
@@ -186,9 +183,9 @@ fn print_failure(name: &str, error: &Error) {
 
 fn dump(group: &Group, applied: &Applied) {
     let (sender, receiver) = mpsc::channel();
-    let asked = group.read_index(Completer::new(move |result| {
+    let asked = group.read_index().on_complete(move |result| {
         let _ = sender.send(result);
-    }));
+    });
     let answer = asked.and_then(|()| {
         receiver.recv_timeout(Duration::from_secs(60)).unwrap_or_else(|_| {
             Err(Error::rejected(libraft::Code::Timeout, "the read did not complete"))

@@ -14,12 +14,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use libraft::machine::{
-    Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    SnapshotReader, SnapshotWriter,
+    AppliedEntry, Machine, MachineResult, OnDiskStateMachine, PreparedSnapshot, SnapshotReader,
+    SnapshotWriter,
 };
-use libraft::{
-    Change, Completer, Group, GroupOptions, InitialMember, Node, NodeOptions, StateMachine,
-};
+use libraft::Bytes;
+use libraft::{Change, Group, GroupOptions, InitialMember, Node, NodeOptions};
 use libraft_tests::allocated::{take_peak_bytes, Counting};
 
 #[global_allocator]
@@ -49,7 +48,7 @@ fn block(number: u64) -> [u8; BLOCK] {
 }
 
 impl PreparedSnapshot for View {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         writer.write_all(&self.applied_index.to_le_bytes())?;
         for number in 0..self.bytes / BLOCK as u64 {
             writer.write_all(&block(number))?;
@@ -85,40 +84,39 @@ impl Streamed {
     }
 }
 
-impl StateMachine for Streamed {
-    fn kind(&self) -> MachineKind {
-        MachineKind::OnDisk
-    }
+impl OnDiskStateMachine for Streamed {
+    type Snapshot = View;
 
-    fn open(&mut self, reply: Reply<Opened>) {
+    fn open(&mut self) -> MachineResult<u64> {
         let kept = std::fs::read(&self.file).ok().and_then(|kept| kept.try_into().ok());
         self.applied_index = kept.map_or(0, u64::from_le_bytes);
-        reply.send(Ok(Opened { applied_index: self.applied_index }));
+        Ok(self.applied_index)
     }
 
-    fn apply(&mut self, request: Apply) {
-        let results = request.entries.iter().map(|_| Default::default()).collect();
-        let kept = self.keep(request.entries.last().map_or(0, |entry| entry.index));
-        request.reply.send(kept.map(|()| results).map_err(MachineError::from));
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        let results = entries.iter().map(|_| Default::default()).collect();
+        let kept = self.keep(entries.last().map_or(0, |entry| entry.index));
+        Ok(kept.map(|()| results)?)
     }
 
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
-        reply.send(Ok(Box::new(View { applied_index: self.applied_index, bytes: self.bytes })));
+    /// Its tests cut no power.
+    fn sync(&mut self) -> MachineResult<()> {
+        Ok(())
     }
 
-    fn save_snapshot(&mut self, _writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(Err(MachineError::new("an on-disk machine prepares its snapshots")));
+    fn prepare_snapshot(&mut self) -> MachineResult<View> {
+        Ok(View { applied_index: self.applied_index, bytes: self.bytes })
     }
 
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
-        let restored = self.restore(&mut reader);
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        let restored = self.restore(reader);
         let line = match &restored {
             Ok(bytes) => format!("restored {bytes}"),
             Err(error) => format!("failed {error}"),
         };
         // If the receiver is gone, the test has ended.
         let _ = self.restored.send(line);
-        reply.send(restored.map(|_| ()).map_err(MachineError::from));
+        Ok(restored.map(|_| ())?)
     }
 }
 
@@ -153,7 +151,7 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     let (file, bytes) = (PathBuf::from(directory).with_extension("applied"), bytes.parse()?);
     let machine = || {
         let (file, restored) = (file.clone(), restored.clone());
-        Box::new(Streamed { file, applied_index: 0, bytes, restored })
+        Machine::on_disk(Streamed { file, applied_index: 0, bytes, restored })
     };
     let options = GroupOptions { group_id: 1, ..GroupOptions::default() };
     if how == "first" {
@@ -161,8 +159,8 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
         let initial_members = vec![InitialMember { node_id, address: address.clone() }];
         let formed =
             node.start_group(GroupOptions { initial_members, ..options.clone() }, machine())?;
-        formed.wait_ready(TIMEOUT)?;
-        formed.stop()?;
+        formed.wait_ready(TIMEOUT).wait()?;
+        formed.stop().wait()?;
     }
     let group = node.start_group(options, machine())?;
     println!("{address}");
@@ -175,20 +173,17 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
             _ => return Err(format!("'{line}' is not understood").into()),
         }
     }
-    node.close()?;
+    node.close().wait()?;
     Ok(())
 }
 
 fn add(group: &Group, member: &str) -> Result<String, Box<dyn std::error::Error>> {
     let (node_id, address) = member.split_once('=').ok_or("a member is <id>=<address>")?;
-    group.wait_ready(TIMEOUT)?;
+    group.wait_ready(TIMEOUT).wait()?;
     let (sender, receiver) = mpsc::channel();
     let change = Change::add_learner(node_id.parse()?, address.to_string());
-    group.change_membership(
-        vec![change],
-        Completer::new(move |result| {
-            let _ = sender.send(result);
-        }),
-    )?;
+    group.change_membership(vec![change]).on_complete(move |result| {
+        let _ = sender.send(result);
+    })?;
     Ok(format!("added {}", receiver.recv_timeout(TIMEOUT)??.index))
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use libraft::{Completer, GroupOptions, Node};
+use libraft::{GroupOptions, Node};
 
 use libraft_tests::counter::{alone, count, node_options, Counter, TIMEOUT};
 use libraft_tests::fresh_directory;
@@ -51,23 +51,25 @@ fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
         let node = Node::open(node_options(&directory)).unwrap();
         let keeps_all =
             GroupOptions { group_id: 2, snapshot_entries: 0, snapshot_log_bytes: 0, ..alone() };
-        let other = node.start_group(keeps_all, Box::new(Counter::default())).unwrap();
-        other.wait_ready(TIMEOUT).unwrap();
+        let other = node.start_group(keeps_all, Counter::default()).unwrap();
+        other.wait_ready(TIMEOUT).wait().unwrap();
         let until = Instant::now() + TIMEOUT;
         while !node.status().unwrap().full {
             assert!(Instant::now() < until, "the disk is never full: {:?}", node.status());
             let (sender, receiver) = mpsc::channel();
-            let done = Completer::new(move |result| sender.send(result.is_ok()).unwrap());
-            other.propose(&[b'x'; 100_000], done).unwrap();
+            other
+                .propose(&[b'x'; 100_000])
+                .on_complete(move |result| sender.send(result.is_ok()).unwrap())
+                .unwrap();
             receiver.recv_timeout(TIMEOUT).unwrap();
         }
-        let group = node.start_group(alone(), Box::new(Counter::default())).unwrap();
+        let group = node.start_group(alone(), Counter::default()).unwrap();
         while group.status().unwrap().warning.is_none() {
             assert!(Instant::now() < until, "the group does not notice: {:?}", group.status());
             std::thread::sleep(Duration::from_millis(10));
         }
         assert_eq!(group.status().unwrap().warning.unwrap().code, libraft::Code::NoSpace);
-        node.close().unwrap();
+        node.close().wait().unwrap();
     });
 }
 

@@ -44,7 +44,7 @@ fn memory_and_descriptors_come_back_after_a_flood() {
             let seen = format!("{bytes} bytes and {sockets} sockets before, {now} and {open} now");
             (now <= bytes + KEPT_BYTES_MAX && open <= sockets, seen)
         });
-        node.close().unwrap();
+        node.close().wait().unwrap();
         let _ = std::fs::remove_dir_all(&directory);
     });
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jni::objects::{JByteArray, JObject, JObjectArray};
 use jni::{Env, EnvUnowned};
-use libraft::{BatchCompleter, Completer, Group, Result};
+use libraft::{Completion, Group, Pending, Result};
 
 use crate::boundary::{self, answer, Failure};
 use crate::changes;
@@ -29,9 +29,9 @@ pub struct JavaGroup {
 
 impl JavaGroup {
     /// Completes the call with this token by a delivery.
-    fn completer(&self, token: i32) -> Completer {
+    fn submit(&self, token: i32, call: Pending<'_, Completion>) -> Result<()> {
         let deliveries = self.deliveries.clone();
-        Completer::quick(move |result| deliveries.complete(token, result))
+        call.on_complete_quick(move |result| deliveries.complete(token, result))
     }
 }
 
@@ -56,7 +56,7 @@ pub extern "system" fn Java_io_libraft_NativeNode_startGroup<'local>(
         let node: &JavaNode = unsafe { boundary::borrow(node) };
         let options = group_options(&mut Reader::new(&options), &machine.storages.shared())?;
         let pending_count_max = options.pending_count_max;
-        let group = node.node.start_group_with(options, Box::new(machine))?;
+        let group = node.node.start_group(options, libraft::Machine::deferred(machine))?;
         let deliveries = node.deliveries.clone();
         let events_waiting = Arc::default();
         let mut data = boundary::data();
@@ -88,7 +88,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_waitReady<'local>(
     timeout_ms: i64,
 ) -> JByteArray<'local> {
     on_group(env, pointer, |_, java| {
-        java.group.wait_ready(Duration::from_millis(timeout_ms as u64))?;
+        java.group.wait_ready(Duration::from_millis(timeout_ms as u64)).wait()?;
         Ok(None)
     })
 }
@@ -103,7 +103,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_waitReadyAsync<'local>(
 ) -> JByteArray<'local> {
     on_group(env, pointer, |_, java| {
         let timeout = Duration::from_millis(timeout_ms as u64);
-        java.group.wait_ready_async(timeout, java.completer(token))?;
+        java.submit(token, java.group.read_index_within(timeout))?;
         Ok(None)
     })
 }
@@ -118,7 +118,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_waitForRoom<'local>(
 ) -> JByteArray<'local> {
     on_group(env, pointer, |_, java| {
         let timeout = Duration::from_millis(timeout_ms as u64);
-        java.group.wait_for_room(timeout, java.completer(token))?;
+        java.submit(token, java.group.wait_for_room(timeout))?;
         Ok(None)
     })
 }
@@ -162,7 +162,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_propose<'local>(
 ) -> JByteArray<'local> {
     on_group(env, pointer, |env, java| {
         with_payload(env, &array, start, length, |data| {
-            java.group.propose(data, java.completer(token))
+            java.submit(token, java.group.propose(data))
         })?;
         Ok(None)
     })
@@ -190,10 +190,11 @@ pub extern "system" fn Java_io_libraft_NativeGroup_proposeBatch<'local>(
                 offsets.push(end);
             }
             let deliveries = java.deliveries.clone();
-            let completer = BatchCompleter::quick(move |results| {
-                deliveries.complete_batch(token, &results);
-            });
-            java.group.propose_batch(reader.rest(), &offsets, completer)
+            let batch = java.group.propose_packed(reader.rest(), &offsets);
+            batch.on_complete_quick(move |results| match results {
+                Ok(results) => deliveries.complete_batch(token, &results),
+                Err(error) => deliveries.complete(token, Err(error)),
+            })
         })?;
         Ok(None)
     })
@@ -207,7 +208,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_readIndex<'local>(
     token: i32,
 ) -> JByteArray<'local> {
     on_group(env, pointer, |_, java| {
-        java.group.read_index(java.completer(token))?;
+        java.submit(token, java.group.read_index())?;
         Ok(None)
     })
 }
@@ -223,7 +224,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_changeMembership<'local>(
     on_group(env, pointer, |env, java| {
         let changes = boundary::read_array(env, &changes)?;
         let changes = changes::read(&mut Reader::new(&changes))?;
-        java.group.change_membership(changes, java.completer(token))?;
+        java.submit(token, java.group.change_membership(changes))?;
         Ok(None)
     })
 }
@@ -237,7 +238,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_transferLeadership<'local>(
     to: i64,
 ) -> JByteArray<'local> {
     on_group(env, pointer, |_, java| {
-        java.group.transfer_leadership(to as u64, java.completer(token))?;
+        java.submit(token, java.group.transfer_leadership(to as u64))?;
         Ok(None)
     })
 }
@@ -250,7 +251,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_takeSnapshot<'local>(
     token: i32,
 ) -> JByteArray<'local> {
     on_group(env, pointer, |_, java| {
-        java.group.take_snapshot(java.completer(token))?;
+        java.submit(token, java.group.take_snapshot())?;
         Ok(None)
     })
 }
@@ -267,7 +268,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_backup<'local>(
         let archive = storage::from_bridge(env, &archive)?;
         let deliveries = java.deliveries.clone();
         let done = move |result| deliveries.complete_backup(token, result);
-        java.group.backup(archive, Box::new(done))?;
+        java.group.backup(archive).on_complete(done)?;
         Ok(None)
     })
 }
@@ -279,7 +280,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_stop<'local>(
     pointer: i64,
 ) -> JByteArray<'local> {
     on_group(env, pointer, |_, java| {
-        java.group.stop()?;
+        java.group.stop().wait()?;
         Ok(None)
     })
 }
@@ -298,7 +299,11 @@ pub extern "system" fn Java_io_libraft_NativeGroup_stopAsync<'local>(
         if !deliveries.expect_done() {
             return Ok(Some(boundary::data()));
         }
-        java.group.stop_async(Box::new(move |result| deliveries.done(token, result)));
+        if let Err(error) =
+            java.group.stop().on_complete(move |result| deliveries.done(token, result))
+        {
+            java.deliveries.done(token, Err(error));
+        }
         Ok(None)
     })
 }

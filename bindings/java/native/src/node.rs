@@ -56,7 +56,7 @@ pub extern "system" fn Java_io_libraft_NativeNode_close<'local>(
     answer(env, |_| {
         // SAFETY: the caller is the object that owns the pointer.
         let java: &JavaNode = unsafe { boundary::borrow(pointer) };
-        let closed = java.node.close();
+        let closed = java.node.close().wait();
         // On a thread of the library, `close` has only begun to close the node.
         end_deliveries_when_closed(java);
         closed?;
@@ -80,7 +80,11 @@ pub extern "system" fn Java_io_libraft_NativeNode_closeAsync<'local>(
         if !deliveries.expect_done() {
             return Ok(Some(boundary::data()));
         }
-        java.node.close_async(Box::new(move |result| deliveries.done(token, result)));
+        if let Err(error) =
+            java.node.close().on_complete(move |result| deliveries.done(token, result))
+        {
+            java.deliveries.done(token, Err(error));
+        }
         end_deliveries_when_closed(java);
         Ok(None)
     })
@@ -107,10 +111,11 @@ impl Drop for JavaNode {
 
 fn end_deliveries_when_closed(java: &JavaNode) {
     let (deliveries, storages) = (java.deliveries.clone(), java.storages.clone());
-    java.node.close_async(Box::new(move |_| {
+    // Only a forked child is refused, and it has no thread that delivers.
+    let _ = java.node.close().on_complete(move |_| {
         storages.release();
         deliveries.end();
-    }));
+    });
 }
 
 /// Changes the limits on the bytes of snapshots per second.
@@ -200,7 +205,9 @@ pub extern "system" fn Java_io_libraft_NativeNode_forgetGroup<'local>(
             return Err(Error::rejected(Code::Closed, "the node is closed").into());
         }
         let done = move |result| deliveries.done(token, result);
-        java.node.forget_group_async(group_id as u64, Box::new(done));
+        if let Err(error) = java.node.forget_group(group_id as u64).on_complete(done) {
+            java.deliveries.done(token, Err(error));
+        }
         Ok(None)
     })
 }

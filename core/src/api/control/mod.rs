@@ -30,7 +30,8 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::api::group::{Completer, Completion, Group};
+use crate::api::group::Group;
+use crate::api::pending::Pending;
 use crate::backup::Backup;
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::printable;
@@ -42,6 +43,7 @@ use crate::types::cancellation::Cancellation;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Leader, Result};
 use crate::types::ids::GroupId;
+use crate::types::message::Completion;
 use crate::types::status::{Member, Role};
 use crate::wire::Intent;
 
@@ -227,7 +229,7 @@ impl Request<'_> {
             }
             ["snapshot", group_id] => {
                 let group = self.group(group_id)?;
-                let taken = call(client, |completer| group.take_snapshot(completer))?;
+                let taken = call(client, group.take_snapshot())?;
                 client.line(&place(&taken))
             }
             ["backup", group_id, directory] => {
@@ -326,20 +328,18 @@ impl Request<'_> {
             ["group", _] => described(group),
             ["transfer", _, node_id] => {
                 let node_id = number_in(node_id)?;
-                call(client, |completer| group.transfer_leadership(node_id, completer))?;
+                call(client, group.transfer_leadership(node_id))?;
                 Ok("{}".to_string())
             }
             ["skip", _, index] => {
                 let index = number_in(index)?;
-                let done = call(client, |completer| group.skip_entry(index, completer))?;
+                let done = call(client, group.skip_entry(index))?;
                 Ok(place(&done))
             }
             ["change", _, steps @ ..] => {
                 let steps = steps.chunks(5).map(change).collect::<Result<Vec<Change>>>()?;
                 let cancellation = Cancellation::default();
-                let done = call(client, |completer| {
-                    group.change_membership_until(steps, cancellation.clone(), completer)
-                });
+                let done = call(client, group.change_membership_until(steps, cancellation.clone()));
                 Ok(place(&done.inspect_err(|_| group.cancel_change(&cancellation))?))
             }
             _ => Err(refuse("the request has too many words or too few")),
@@ -385,10 +385,7 @@ impl Request<'_> {
     fn back_up(&self, group: &Group, directory: &str, client: &mut Client) -> Result<Backup> {
         let disk = Arc::new(FileSystem::new(directory.into()));
         let archive = Arc::new(DirectoryStorage::open(disk, 0)?);
-        let (sender, receiver) = mpsc::sync_channel(1);
-        // The client may be gone by then.
-        group.backup(archive, Box::new(move |result| drop(sender.try_send(result))))?;
-        client.wait_for(&receiver)
+        call(client, group.backup(archive))
     }
 }
 
@@ -414,10 +411,10 @@ fn place(completion: &Completion) -> String {
 }
 
 /// Makes a call, and waits for its result.
-fn call(client: &mut Client, make: impl FnOnce(Completer) -> Result<()>) -> Result<Completion> {
+fn call<T: Send + 'static>(client: &mut Client, call: Pending<'_, T>) -> Result<T> {
     let (sender, receiver) = mpsc::sync_channel(1);
     // The client may be gone by then.
-    make(Completer::quick(move |result| drop(sender.try_send(result))))?;
+    call.on_complete_quick(move |result| drop(sender.try_send(result)))?;
     client.wait_for(&receiver)
 }
 

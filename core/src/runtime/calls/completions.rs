@@ -13,77 +13,49 @@ use crate::types::event::GroupEvent;
 use crate::types::message::Completion;
 
 /// Receives the result of a call, once.
-pub struct Completer {
-    pub(crate) deliver: Box<dyn FnOnce(Result<Completion>) + Send>,
+pub(crate) struct Callback<T = Completion> {
+    pub(crate) deliver: Box<dyn FnOnce(Result<T>) + Send>,
     /// Whether to call it on the event loop, which saves a thread switch. It must then never block.
     pub(crate) quick: bool,
 }
 
-impl Completer {
-    /// A completer that is called on the node's completion thread. While it blocks, other completions wait.
-    pub fn new(deliver: impl FnOnce(Result<Completion>) + Send + 'static) -> Completer {
-        Completer { deliver: Box::new(deliver), quick: false }
+/// Receives the results of a batch, in the order of its entries.
+type BatchCallback = Callback<Vec<Result<Completion>>>;
+
+impl<T: 'static> Callback<T> {
+    pub(crate) fn new(deliver: impl FnOnce(Result<T>) + Send + 'static) -> Callback<T> {
+        Callback { deliver: Box::new(deliver), quick: false }
     }
 
-    /// A completer that is called on the event loop, which saves a thread switch. It must take only
-    /// microseconds, and never block.
-    pub fn quick(deliver: impl FnOnce(Result<Completion>) + Send + 'static) -> Completer {
-        Completer { deliver: Box::new(deliver), quick: true }
+    pub(crate) fn quick(deliver: impl FnOnce(Result<T>) + Send + 'static) -> Callback<T> {
+        Callback { deliver: Box::new(deliver), quick: true }
     }
 
     /// Calls `first` before the result is delivered.
-    pub(crate) fn after(self, first: impl FnOnce() + Send + 'static) -> Completer {
-        let Completer { deliver, quick } = self;
+    pub(crate) fn after(self, first: impl FnOnce() + Send + 'static) -> Callback<T> {
+        let Callback { deliver, quick } = self;
         let deliver = Box::new(move |result| {
             first();
             deliver(result);
         });
-        Completer { deliver, quick }
-    }
-}
-
-/// Receives the results of a batch, once, in the order of its entries.
-pub struct BatchCompleter {
-    pub(crate) deliver: Box<dyn FnOnce(Vec<Result<Completion>>) + Send>,
-    pub(crate) quick: bool,
-}
-
-impl BatchCompleter {
-    /// A completer that is called on the node's completion thread: see [`Completer::new`].
-    pub fn new(deliver: impl FnOnce(Vec<Result<Completion>>) + Send + 'static) -> BatchCompleter {
-        BatchCompleter { deliver: Box::new(deliver), quick: false }
-    }
-
-    /// A completer that is called on the event loop: see [`Completer::quick`].
-    pub fn quick(deliver: impl FnOnce(Vec<Result<Completion>>) + Send + 'static) -> BatchCompleter {
-        BatchCompleter { deliver: Box::new(deliver), quick: true }
-    }
-
-    /// Calls `first` before the results are delivered.
-    pub(crate) fn after(self, first: impl FnOnce() + Send + 'static) -> BatchCompleter {
-        let BatchCompleter { deliver, quick } = self;
-        let deliver = Box::new(move |results| {
-            first();
-            deliver(results);
-        });
-        BatchCompleter { deliver, quick }
+        Callback { deliver, quick }
     }
 }
 
 /// A call in flight. The replica returns it with the result.
 pub(crate) enum Call {
     One {
-        completer: Completer,
+        callback: Callback,
         /// What it counts against the group's limit of pending bytes.
         bytes: usize,
     },
     /// A call that waits for room. It does not count against the limits that it waits for.
     Waiting {
-        completer: Completer,
+        callback: Callback,
     },
     /// A membership change, which its caller may give up.
     Change {
-        completer: Completer,
+        callback: Callback,
         cancellation: Cancellation,
     },
     InBatch {
@@ -102,14 +74,14 @@ pub(crate) struct Batch {
 struct Results {
     results: Vec<Option<Result<Completion>>>,
     missing: usize,
-    completer: Option<BatchCompleter>,
+    callback: Option<BatchCallback>,
 }
 
 /// A completion that is ready to be called. Until then its call counts against the group's limits.
 pub(crate) enum Delivery {
-    One { completer: Completer, result: Result<Completion>, bytes: usize },
-    Waiting { completer: Completer, result: Result<Completion> },
-    Batch { completer: BatchCompleter, results: Vec<Result<Completion>>, bytes: usize },
+    One { callback: Callback, result: Result<Completion>, bytes: usize },
+    Waiting { callback: Callback, result: Result<Completion> },
+    Batch { callback: BatchCallback, results: Vec<Result<Completion>>, bytes: usize },
 }
 
 impl Call {
@@ -120,18 +92,18 @@ impl Call {
     /// Returns the completion to call now: none while other results of the batch are missing.
     pub(crate) fn finish(self, result: Result<Completion>) -> Option<Delivery> {
         match self {
-            Call::One { completer, bytes } => Some(Delivery::One { completer, result, bytes }),
-            Call::Change { completer, .. } => Some(Delivery::One { completer, result, bytes: 0 }),
-            Call::Waiting { completer } => Some(Delivery::Waiting { completer, result }),
+            Call::One { callback, bytes } => Some(Delivery::One { callback, result, bytes }),
+            Call::Change { callback, .. } => Some(Delivery::One { callback, result, bytes: 0 }),
+            Call::Waiting { callback } => Some(Delivery::Waiting { callback, result }),
             Call::InBatch { batch, position } => batch.put(position, result),
         }
     }
 }
 
 impl Batch {
-    pub(crate) fn new(count: usize, bytes: usize, completer: BatchCompleter) -> Arc<Batch> {
+    pub(crate) fn new(count: usize, bytes: usize, callback: BatchCallback) -> Arc<Batch> {
         let results = (0..count).map(|_| None).collect();
-        let results = Results { results, missing: count, completer: Some(completer) };
+        let results = Results { results, missing: count, callback: Some(callback) };
         Arc::new(Batch { bytes, results: Mutex::new(results) })
     }
 
@@ -142,9 +114,9 @@ impl Batch {
         if results.missing > 0 {
             return None;
         }
-        let completer = results.completer.take()?;
+        let callback = results.callback.take()?;
         let results = results.results.drain(..).flatten().collect();
-        Some(Delivery::Batch { completer, results, bytes: self.bytes })
+        Some(Delivery::Batch { callback, results, bytes: self.bytes })
     }
 }
 
@@ -152,10 +124,8 @@ impl Delivery {
     /// Whether it may be called on the event loop.
     pub(crate) fn is_quick(&self) -> bool {
         match self {
-            Delivery::One { completer, .. } | Delivery::Waiting { completer, .. } => {
-                completer.quick
-            }
-            Delivery::Batch { completer, .. } => completer.quick,
+            Delivery::One { callback, .. } | Delivery::Waiting { callback, .. } => callback.quick,
+            Delivery::Batch { callback, .. } => callback.quick,
         }
     }
 
@@ -179,10 +149,10 @@ impl Delivery {
     /// Calls the program. A panic in its closure ends here.
     fn deliver(self) {
         let call = AssertUnwindSafe(|| match self {
-            Delivery::One { completer, result, .. } | Delivery::Waiting { completer, result } => {
-                (completer.deliver)(result);
+            Delivery::One { callback, result, .. } | Delivery::Waiting { callback, result } => {
+                (callback.deliver)(result);
             }
-            Delivery::Batch { completer, results, .. } => (completer.deliver)(results),
+            Delivery::Batch { callback, results, .. } => (callback.deliver)(Ok(results)),
         });
         if catch_unwind(call).is_err() {
             tracing::error!("a completion callback panicked");

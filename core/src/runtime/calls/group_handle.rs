@@ -4,6 +4,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
+use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::options::GroupOptions;
@@ -36,6 +37,7 @@ pub(crate) struct GroupHandle {
     room_waiters: AtomicUsize,
     view: Mutex<View>,
     listener: Mutex<ListenerPlace>,
+    pub(crate) subscriptions: Subscriptions,
     /// How many events are on their way to the listener.
     group_events: AtomicUsize,
     end: Mutex<End>,
@@ -118,6 +120,7 @@ impl GroupHandle {
             room_waiters: AtomicUsize::new(0),
             view: Mutex::new(View { status, ..View::default() }),
             listener: Mutex::default(),
+            subscriptions: Subscriptions::default(),
             group_events: AtomicUsize::new(0),
             end: Mutex::default(),
             metrics: Arc::default(),
@@ -317,6 +320,7 @@ impl GroupHandle {
 
     /// Drops the listener, and every later one at once. The drop tells the program that no more events will come.
     pub(crate) fn end_listening(&self) {
+        self.subscriptions.end();
         let mut place = self.listener.lock();
         place.over = true;
         place.version += 1;
@@ -338,6 +342,7 @@ impl GroupHandle {
     /// Calls the listener. The lock is not held meanwhile, because the listener may replace itself.
     pub(crate) fn tell_listener(&self, group_event: GroupEvent) {
         self.group_events.fetch_sub(1, Ordering::Relaxed);
+        self.subscriptions.publish(&group_event);
         let mut place = self.listener.lock();
         let version = place.version;
         let Some(mut listener) = place.listener.take() else { return };

@@ -233,15 +233,13 @@ impl Inbox {
         }
     }
 
-    /// Adds proposals. `data` has their payloads one after another; `offsets` has one more element than `calls`.
-    pub(crate) fn propose(
+    /// Adds proposals: one payload for each call.
+    pub(crate) fn propose<'a>(
         &self,
         group: &GroupHandle,
-        data: &[u8],
-        offsets: &[usize],
+        pieces: impl Iterator<Item = &'a [u8]> + Clone,
         calls: impl Iterator<Item = Call>,
     ) -> Result<()> {
-        let pieces = offsets.windows(2).map(|bounds| &data[bounds[0]..bounds[1]]);
         let long = pieces.clone().filter(|piece| Payload::is_long(piece.len()));
         // Long payloads are copied before the lock is taken, because the event loop needs the lock.
         let mut long = long.map(Payload::long).collect::<Vec<_>>().into_iter();

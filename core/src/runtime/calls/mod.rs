@@ -10,6 +10,7 @@ pub(crate) mod history;
 pub(crate) mod inbox;
 pub(crate) mod running_groups;
 pub(crate) mod saving_state;
+pub(crate) mod subscriptions;
 
 use crate::types::error::{Code, Error, Result};
 

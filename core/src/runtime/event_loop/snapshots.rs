@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::super::calls::backup_call::BackupCall;
-use super::super::calls::completions::{Call, Completer};
+use super::super::calls::completions::{Call, Callback};
 use super::super::calls::saving_state::SavingState;
 use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
@@ -104,11 +104,11 @@ impl EventLoop {
         if let Err(error) = hosted.group.reserve(1, 0) {
             return call.finish(Err(error));
         }
-        let completer = Completer::quick(move |taken| match taken {
+        let callback = Callback::quick(move |taken| match taken {
             Ok(_) => backups.copy_newest(call, kind),
             Err(error) => call.finish(Err(error)),
         });
-        let completion = Call::One { completer, bytes: 0 };
+        let completion = Call::One { callback, bytes: 0 };
         self.step(key, Event::TakeSnapshot { completion });
     }
 

@@ -10,18 +10,20 @@ use super::super::system::sockets::{Sockets, FIRST_TRANSPORT_TOKEN};
 use super::super::system::{Network, OperatingSystem, System};
 use super::stepped::{Environment, SteppedNode};
 use super::Turn;
-use crate::api::group::{Completer, Completion, Group};
+use crate::api::group::Group;
 use crate::api::node::Node;
 use crate::directory::{claim, Claim, Identity};
 use crate::disk::MemoryDisk;
 use crate::log::Barrier;
-use crate::machine::{Apply, Reply, SnapshotReader, SnapshotWriter, StateMachine};
+use crate::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::PeerIdentity;
 use crate::snapshot::BlockSizes;
 use crate::transport::{Transport, TransportOptions};
 use crate::types::error::{Code, Result};
 use crate::types::ids::Uuid;
+use crate::types::message::Completion;
+use crate::Bytes;
 
 const ADDRESS: &str = "127.0.0.1:1";
 /// So that a small state has several blocks.
@@ -34,16 +36,16 @@ const TURNS_MAX: usize = 10_000;
 struct Stateless;
 
 impl StateMachine for Stateless {
-    fn apply(&mut self, request: Apply) {
-        request.reply.send(Ok(vec![bytes::Bytes::new(); request.entries.len()]));
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        Ok(vec![Bytes::new(); entries.len()])
     }
 
-    fn save_snapshot(&mut self, _: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn save_snapshot(&mut self, _: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(())
     }
 
-    fn restore_snapshot(&mut self, _: SnapshotReader, reply: Reply<()>) {
-        reply.send(Ok(()));
+    fn restore_snapshot(&mut self, _: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(())
     }
 }
 
@@ -101,7 +103,7 @@ impl Stepped {
     }
 
     fn start_group(&self) -> Group {
-        self.program.start_group(Stepped::group_options(), Box::new(Stateless)).unwrap()
+        self.program.start_group(Stepped::group_options(), Stateless).unwrap()
     }
 
     /// Runs a turn, and what other threads do after it, but not the barrier.
@@ -140,19 +142,19 @@ impl Stepped {
     /// A group that serves, and a barrier that makes its next entry durable.
     fn serving_group(&mut self) -> (Group, Barrier) {
         let group = self.start_group();
-        let (ready, is_ready) = completer();
-        group.read_index(ready).unwrap();
+        let (ready, is_ready) = callback();
+        group.read_index().on_complete(ready).unwrap();
         self.result(&is_ready).unwrap();
-        group.propose(b"x", completer().0).unwrap();
+        group.propose(b"x").on_complete(callback().0).unwrap();
         let barrier = self.turn().expect("the entry must become durable");
         (group, barrier)
     }
 }
 
-fn completer() -> (Completer, Receiver<Result<Completion>>) {
+fn callback() -> (impl FnOnce(Result<Completion>) + Send, Receiver<Result<Completion>>) {
     let (sender, receiver) = mpsc::channel();
     // Some tests ignore the result.
-    (Completer::new(move |result| drop(sender.send(result))), receiver)
+    (move |result| drop(sender.send(result)), receiver)
 }
 
 /// A call that waits for room in a group whose last records are not durable yet, and the barrier that it waits for.
@@ -161,11 +163,11 @@ fn wait_for_room_in_a_restarted_group(
 ) -> (Stepped, Barrier, Receiver<Result<Completion>>) {
     let mut stepped = Stepped::open();
     let (group, barrier) = stepped.serving_group();
-    group.stop_async(Box::new(|_| {}));
+    group.stop().on_complete(drop).unwrap();
     assert!(stepped.turn().is_none(), "one barrier at a time");
     let group = stepped.start_group();
-    let (completer, receiver) = completer();
-    group.wait_for_room(timeout, completer).unwrap();
+    let (callback, receiver) = callback();
+    group.wait_for_room(timeout).on_complete(callback).unwrap();
     assert!(stepped.turn().is_none(), "one barrier at a time");
     assert_eq!(receiver.try_recv().err(), Some(TryRecvError::Empty), "the call waits");
     (stepped, barrier, receiver)
@@ -201,7 +203,7 @@ fn a_proposal_that_arrives_as_the_disk_fails_is_told_so_and_not_that_the_disk_is
     let (group, barrier) = stepped.serving_group();
     stepped.log_disk.fail_writes(true);
     stepped.run(barrier);
-    let (completer, receiver) = completer();
-    group.propose(b"y", completer).unwrap();
+    let (callback, receiver) = callback();
+    group.propose(b"y").on_complete(callback).unwrap();
     assert_eq!(stepped.result(&receiver).unwrap_err().code, Code::StorageFailed);
 }

@@ -296,22 +296,15 @@ impl NodeHandle {
         self.completions.push_all(&mut group.set_gone().into_iter().map(call).collect());
     }
 
-    /// Deletes what this node holds of a group that never formed, and calls `done` when that is durable.
-    pub(crate) fn forget(&self, group_id: GroupId, done: Done) {
-        let refused = self.check_process().err().or_else(|| {
+    /// Deletes the data of a group that never formed, and calls `done` when that is durable.
+    pub(crate) fn forget(&self, group_id: GroupId, done: Done) -> Result<()> {
+        self.check_process()?;
+        if self.group(group_id).is_some() {
             let message =
                 format!("group {group_id} runs on this node: stop it before it is forgotten");
-            self.group(group_id).map(|_| Error::rejected(Code::GroupExists, message))
-        });
-        if let Some(error) = refused {
-            return done(Err(error));
+            return Err(Error::rejected(Code::GroupExists, message));
         }
-        let Err(command) = self.inbox.command(Command::ForgetGroup { group_id, done }) else {
-            return;
-        };
-        if let Command::ForgetGroup { done, .. } = *command {
-            done(Err(closed()));
-        }
+        self.command(Command::ForgetGroup { group_id, done })
     }
 
     pub(crate) fn status(&self) -> NodeStatus {
@@ -517,6 +510,7 @@ fn peer_info(identity: &Identity, advertised_address: &str) -> PeerInfo {
 /// Calls on this thread everybody who waits for the end of a group.
 fn end_group(group: &GroupHandle, error: Error) {
     group.put_out_of_service(error);
+    group.subscriptions.end();
     for done in group.set_gone() {
         Delivered::Run(Box::new(move || done(Ok(())))).call();
     }

@@ -19,17 +19,6 @@ pub fn is_library_thread() -> bool {
     OURS.with(Cell::get)
 }
 
-/// Refuses a blocking call on one of the library's own threads.
-pub(crate) fn refuse_on_library_thread(what: &str) -> Result<()> {
-    if !is_library_thread() {
-        return Ok(());
-    }
-    Err(Error::rejected(
-        Code::WouldDeadlock,
-        format!("{what} would wait for the very thread it is called on: call it from a thread of your own"),
-    ))
-}
-
 /// Starts a thread that receives no signals, so that the program's signal handlers run on the program's threads.
 pub(in crate::runtime) fn spawn(
     name: &str,

@@ -94,7 +94,7 @@ struct Machine {
 }
 
 impl PreparedSnapshot for Machine {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         for piece in self.content.chunks(333) {
             // A careless state machine ignores errors and continues.
             let _ = writer.write_all(piece);
@@ -106,9 +106,8 @@ impl PreparedSnapshot for Machine {
     }
 }
 
-fn live_from(prepared: impl PreparedSnapshot + 'static) -> Source {
-    let prepared: Box<dyn PreparedSnapshot> = Box::new(prepared);
-    Source::Live(Box::new(Some(prepared)), SMALL)
+fn live_from(prepared: impl PreparedSnapshot) -> Source {
+    Source::Live(prepared.into_saver(), SMALL)
 }
 
 fn live(content: &[u8], fails: bool) -> Source {
@@ -655,7 +654,7 @@ fn a_transfer_ends_when_its_connection_is_shut_down() {
     /// Writes until a write fails because the connection was shut down.
     struct Endless(TcpStream);
     impl PreparedSnapshot for Endless {
-        fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
             let mut written = 0u64;
             loop {
                 writer.write_all(&[7; 500])?;
@@ -824,7 +823,7 @@ struct Endless {
 }
 
 impl PreparedSnapshot for Endless {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         let mut part = vec![7; 1 << 20];
         for number in 0..self.bytes / part.len() as u64 {
             part[..8].copy_from_slice(&number.to_le_bytes());
@@ -842,8 +841,7 @@ fn a_state_of_any_length_arrives() {
     let (bytes_min, bytes_average, bytes_max) = (256 << 10, 512 << 10, 1 << 20);
     let sizes = BlockSizes { bytes_min, bytes_average, bytes_max, ..BlockSizes::default() };
     let store = SnapshotStore::open(storage.clone(), &[], sizes).unwrap();
-    let source: Box<dyn PreparedSnapshot> = Box::new(Endless { bytes: mib << 20 });
-    let source = Source::Live(Box::new(Some(source)), sizes);
+    let source = Source::Live(Endless { bytes: mib << 20 }.into_saver(), sizes);
     let (ours, theirs) = connection();
     let sender = thread::spawn(move || send_snapshot(ours, &begin(), source, STALL_MAX, |_| {}));
     let accept = |_: &Begin| Ok(());

@@ -5,9 +5,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::Arc;
 use std::time::Duration;
 
-use libraft::{
-    Code, Completer, Completion, Error, Group, GroupOptions, InitialMember, Node, NodeOptions,
-};
+use libraft::{Code, Completion, Error, Group, GroupOptions, InitialMember, Node, NodeOptions};
 use libraft_conformance::words::hex;
 
 use crate::line::print_line;
@@ -40,7 +38,7 @@ pub fn run(case: &str, directory: &str) -> Result<ExitCode, Error> {
         _ => print_line("ending"),
     }
     match case {
-        "close" => program.node.close()?,
+        "close" => program.node.close().wait()?,
         "exception" => {
             std::mem::forget(program);
             return Err(Error::rejected(Code::Internal, "nobody handles this one"));
@@ -94,10 +92,10 @@ fn restore_error(mut program: Program, directory: &str) -> Result<(), Error> {
     for _ in 0..10 {
         program.propose_one()?;
     }
-    program.node.close()?;
+    program.node.close().wait()?;
     print_line("ending");
     let program = Program::open(directory, Form::default(), Some("restore"))?;
-    let failed = program.group.wait_ready(TIMEOUT);
+    let failed = program.group.wait_ready(TIMEOUT).wait();
     program.report(failed);
     Ok(())
 }
@@ -112,7 +110,7 @@ fn close_in_callback(mut program: Program) -> Result<(), Error> {
     program.propose_next()?;
     // The close raced with the proposal, which may or may not be acknowledged.
     let _ = program.completion();
-    program.node.close()
+    program.node.close().wait()
 }
 
 /// In the child every call is refused; the parent keeps running.
@@ -124,7 +122,7 @@ fn fork(mut program: Program, directory: &str) -> Result<(), Error> {
             result.map_or_else(|error| error.code.to_string(), |()| "OK".to_string())
         };
         let proposed = code(program.propose_next());
-        let closed = code(program.node.close());
+        let closed = code(program.node.close().wait());
         let opened = code(open_node(&format!("{directory}-child")).map(|_| ()));
         print_line(&format!("child {proposed} {closed} {opened}"));
         return Ok(());
@@ -136,7 +134,7 @@ fn fork(mut program: Program, directory: &str) -> Result<(), Error> {
         return Err(Error::rejected(Code::Internal, format!("the child ended with {status}")));
     }
     program.propose_one()?;
-    program.node.close()
+    program.node.close().wait()
 }
 
 fn open_node(directory: &str) -> Result<Node, Error> {
@@ -161,20 +159,20 @@ impl Program {
         if let Some(callback) = fail {
             shared.set_fail(callback);
         }
-        let group = node.start_group(options, Box::new(machine))?;
+        let group = node.start_group(options, libraft::Machine::deferred(machine))?;
         let (done, completions) = mpsc::channel();
         Ok(Program { node, group, machine: shared, proposed: 0, done, completions })
     }
 
     fn start(directory: &str, form: Form, fail: Option<&str>) -> Result<Program, Error> {
         let program = Program::open(directory, form, fail)?;
-        program.group.wait_ready(TIMEOUT)?;
+        program.group.wait_ready(TIMEOUT).wait()?;
         Ok(program)
     }
 
     fn propose(&self, data: &[u8]) -> Result<(), Error> {
         let done = self.done.clone();
-        self.group.propose(data, Completer::new(move |result| drop(done.send(result))))
+        self.group.propose(data).on_complete(move |result| drop(done.send(result)))
     }
 
     fn propose_next(&mut self) -> Result<(), Error> {
@@ -215,7 +213,7 @@ impl Program {
 
     fn take_snapshot(&self) -> Result<(), Error> {
         let done = self.done.clone();
-        self.group.take_snapshot(Completer::new(move |result| drop(done.send(result))))?;
+        self.group.take_snapshot().on_complete(move |result| drop(done.send(result)))?;
         self.completion().map(|_| ())
     }
 
@@ -228,7 +226,7 @@ impl Program {
                 print_line(&format!("failed {} {message}", error.code));
             }
         }
-        let closed = self.node.close();
+        let closed = self.node.close().wait();
         let code = closed.map_or_else(|e| e.code.to_string(), |()| "OK".into());
         print_line(&format!("closed {code}"));
     }

@@ -8,10 +8,7 @@ use std::time::Duration;
 
 use libraft::logging::{set_log_listener, LogLevel};
 use libraft::machine::MachineKind;
-use libraft::{
-    BatchCompleter, Change, Completer, Completion, Error, Group, GroupOptions, InitialMember, Node,
-    NodeOptions,
-};
+use libraft::{Change, Completion, Error, Group, GroupOptions, InitialMember, Node, NodeOptions};
 use libraft_conformance::words::{hex, unhex, Words};
 
 use crate::line::{self, answer, node_at, number, outcome_name, Answer, Request};
@@ -40,20 +37,16 @@ impl Host {
             "open" => spawn(request, move |request| host.open(request)),
             "wait_ready" => spawn(request, move |request| {
                 let timeout = Duration::from_millis(request.number("timeout_ms")?);
-                host.started(request)?.group.wait_ready(timeout)?;
+                host.started(request)?.group.wait_ready(timeout).wait()?;
                 Ok(Words::default())
             }),
             "wait_for_room" => spawn(request, move |request| {
                 let timeout = Duration::from_millis(request.number("timeout_ms")?);
-                let (done, result) = std::sync::mpsc::channel();
-                // The receiver waits right below.
-                let completer = Completer::quick(move |completion| drop(done.send(completion)));
-                host.started(request)?.group.wait_for_room(timeout, completer)?;
-                result.recv().map_err(|_| "the completion was dropped".to_string())??;
+                host.started(request)?.group.wait_for_room(timeout).wait()?;
                 Ok(Words::default())
             }),
             "stop" => spawn(request, move |request| {
-                host.started(request)?.group.stop()?;
+                host.started(request)?.group.stop().wait()?;
                 Ok(Words::default())
             }),
             "close" => self.close(request),
@@ -155,14 +148,15 @@ impl Host {
         if let Some(callback) = request.get("fail") {
             shared.set_fail(callback);
         }
-        let group = self.node(request)?.start_group(options, Box::new(machine))?;
+        let group =
+            self.node(request)?.start_group(options, libraft::Machine::deferred(machine))?;
         let key = (request.number("node")?, request.number("group")?);
         lock(&self.groups).insert(key, Started { group, machine: shared });
         Ok(())
     }
 
     fn propose(&self, request: Request) {
-        let (id, completer) = completing(&request, |completion| {
+        let (id, callback) = completing(&request, |completion| {
             let mut words = Words::default();
             words.push("index", completion.index);
             words.push("term", completion.term);
@@ -171,27 +165,12 @@ impl Host {
         });
         refused(&id, || {
             let data = request.bytes("data")?;
-            Ok(self.started(&request)?.group.propose(&data, completer)?)
+            Ok(self.started(&request)?.group.propose(&data).on_complete(callback)?)
         });
     }
 
     fn propose_batch(&self, request: Request) {
         let id = request.id.clone();
-        let completer = BatchCompleter::new(move |results| {
-            let mut words = Words::default();
-            for result in results {
-                words.push(
-                    "r",
-                    match result {
-                        Ok(done) => format!("{}:{}:{}", done.index, done.term, hex(&done.result)),
-                        Err(error) => {
-                            format!("{}:{}", error.code, outcome_name(error.outcome))
-                        }
-                    },
-                );
-            }
-            answer(&id, Ok(words));
-        });
         refused(&request.id, || {
             let mut data = Vec::new();
             let mut offsets = vec![0];
@@ -199,14 +178,36 @@ impl Host {
                 data.extend(unhex(entry)?);
                 offsets.push(data.len());
             }
-            Ok(self.started(&request)?.group.propose_batch(&data, &offsets, completer)?)
+            Ok(self.started(&request)?.group.propose_packed(&data, &offsets).on_complete(
+                move |results: Result<Vec<Result<Completion, Error>>, Error>| {
+                    let results = match results {
+                        Ok(results) => results,
+                        Err(error) => return answer(&id, Err(error.into())),
+                    };
+                    let mut words = Words::default();
+                    for result in results {
+                        words.push(
+                            "r",
+                            match result {
+                                Ok(done) => {
+                                    format!("{}:{}:{}", done.index, done.term, hex(&done.result))
+                                }
+                                Err(error) => {
+                                    format!("{}:{}", error.code, outcome_name(error.outcome))
+                                }
+                            },
+                        );
+                    }
+                    answer(&id, Ok(words));
+                },
+            )?)
         });
     }
 
     /// The calls that complete with an index, or with nothing.
     fn call(&self, request: Request) {
         let has_index = matches!(request.command.as_str(), "read_index" | "take_snapshot");
-        let (id, completer) = completing(&request, move |completion| {
+        let (id, callback) = completing(&request, move |completion| {
             let mut words = Words::default();
             if has_index {
                 words.push("index", completion.index);
@@ -216,15 +217,15 @@ impl Host {
         refused(&id, || {
             let group = self.started(&request)?.group;
             let accepted = match request.command.as_str() {
-                "read_index" => group.read_index(completer),
-                "take_snapshot" => group.take_snapshot(completer),
+                "read_index" => group.read_index().on_complete(callback),
+                "take_snapshot" => group.take_snapshot().on_complete(callback),
                 "transfer_leadership" => {
-                    group.transfer_leadership(request.number("to")?, completer)
+                    group.transfer_leadership(request.number("to")?).on_complete(callback)
                 }
                 _ => {
                     let steps = request.list("steps")?;
                     let steps: Result<Vec<Change>, String> = steps.into_iter().map(step).collect();
-                    group.change_membership(steps?, completer)
+                    group.change_membership(steps?).on_complete(callback)
                 }
             };
             Ok(accepted?)
@@ -236,7 +237,7 @@ impl Host {
             let key = request.bytes("key")?;
             let started = self.started(&request)?;
             let machine = started.machine;
-            let (_, completer) = completing(&request, move |completion| {
+            let (_, callback) = completing(&request, move |completion| {
                 let value = machine.value(&key);
                 let mut words = Words::default();
                 words.push("index", completion.index);
@@ -244,7 +245,7 @@ impl Host {
                 words.push("value", hex(&value.unwrap_or_default()));
                 words
             });
-            Ok(started.group.read_index(completer)?)
+            Ok(started.group.read_index().on_complete(callback)?)
         });
     }
 
@@ -256,9 +257,11 @@ impl Host {
         match request.get("how") {
             Some("async") => {
                 let id = request.id.clone();
-                node.close_async(Box::new(move |result| {
-                    answer(&id, result.map(|()| Words::default()).map_err(Into::into));
-                }));
+                refused(&request.id, || {
+                    Ok(node.close().on_complete(move |result| {
+                        answer(&id, result.map(|()| Words::default()).map_err(Into::into));
+                    })?)
+                });
             }
             Some("forget") => {
                 let node_id = request.number("node").unwrap_or_default();
@@ -268,7 +271,7 @@ impl Host {
                 answer(&request.id, Ok(Words::default()));
             }
             _ => spawn(request, move |_| {
-                node.close()?;
+                node.close().wait()?;
                 Ok(Words::default())
             }),
         }
@@ -339,19 +342,18 @@ fn spawn(request: Request, command: impl FnOnce(&Request) -> Answer + Send + 'st
     std::thread::spawn(move || answer(&request.id, command(&request)));
 }
 
-/// A completer that answers the request.
+/// A callback that answers the request.
 fn completing(
     request: &Request,
     words: impl FnOnce(Completion) -> Words + Send + 'static,
-) -> (String, Completer) {
+) -> (String, impl FnOnce(Result<Completion, Error>) + Send + 'static) {
     let id = request.id.clone();
-    let completer = Completer::new(move |result| {
-        answer(&id, result.map(words).map_err(Into::into));
-    });
-    (request.id.clone(), completer)
+    let callback =
+        move |result: Result<Completion, Error>| answer(&id, result.map(words).map_err(Into::into));
+    (request.id.clone(), callback)
 }
 
-/// Answers if the call was rejected, because its completer is never called then.
+/// Answers if the call was rejected, because its callback is never called then.
 fn refused(id: &str, call: impl FnOnce() -> Result<(), line::Failure>) {
     if let Err(failure) = call() {
         answer(id, Err(failure));

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use libraft::machine::{
-    Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    SnapshotReader, SnapshotWriter,
+    Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply, Request,
+    RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
-use libraft::{Node, StateMachine};
+use libraft::Node;
 use libraft_conformance::ledger::Ledger;
 
 /// The number of state machines dropped since the driver started.
@@ -153,7 +153,7 @@ impl Shared {
         };
         std::thread::sleep(block);
         if let Some(close) = close {
-            (close.report)(close.node.close());
+            (close.report)(close.node.close().wait());
         }
         let applied = self.behave("apply").and_then(|()| {
             let mut ledger = lock(&self.ledger);
@@ -200,7 +200,7 @@ impl Shared {
     }
 }
 
-impl StateMachine for LedgerMachine {
+impl RequestHandler for LedgerMachine {
     fn kind(&self) -> MachineKind {
         self.form.kind
     }
@@ -209,6 +209,19 @@ impl StateMachine for LedgerMachine {
         self.form.quick
     }
 
+    fn handle(&mut self, request: Request) {
+        match request {
+            Request::Open(reply) => self.open(reply),
+            Request::Apply(request) => self.apply(request),
+            Request::Sync(reply) => self.sync(reply),
+            Request::PrepareSnapshot(reply) => self.prepare_snapshot(reply),
+            Request::SaveSnapshot(writer, reply) => self.save_snapshot(writer, reply),
+            Request::RestoreSnapshot(reader, reply) => self.restore_snapshot(reader, reply),
+        }
+    }
+}
+
+impl LedgerMachine {
     fn open(&mut self, reply: Reply<Opened>) {
         let opened = self.shared.behave("open").and_then(|()| match self.form.kind {
             MachineKind::OnDisk => self.shared.open(&self.form.folder),
@@ -226,10 +239,10 @@ impl StateMachine for LedgerMachine {
         reply.send(behaved.and_then(|()| self.shared.sync(&self.form.folder)));
     }
 
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
+    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn SnapshotSaver>>) {
         let prepared = self.shared.behave("prepare").map(|()| {
             let bytes = lock(&self.shared.ledger).to_bytes();
-            Box::new(Prepared { bytes, shared: self.shared.clone() }) as Box<dyn PreparedSnapshot>
+            Prepared { bytes, shared: self.shared.clone() }.into_saver()
         });
         reply.send(prepared);
     }
@@ -264,7 +277,7 @@ struct Prepared {
 }
 
 impl PreparedSnapshot for Prepared {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         self.shared.behave("save")?;
         write(&self.bytes, writer)
     }

@@ -123,7 +123,7 @@ impl World {
         let joins = |step: &Change| step.kind.adds() || step.kind == libraft::ChangeKind::Promote;
         let timeout = (!steps.iter().any(joins)).then_some(plan.options.proposal_timeout_ms * MS);
         let make =
-            |group: &Group, finish| group.change_membership(steps, self.caller.completer(finish));
+            |group: &Group, finish| self.caller.submit(group.change_membership(steps), finish);
         self.caller.other(&at.life, group_id, Call { what: "change", timeout, done }, make);
     }
 
@@ -139,14 +139,14 @@ impl World {
         let to = self.any_node() as u64 + 1;
         let call = self.counted("transfers", Some(2 * self.election_timeout()));
         let make =
-            |group: &Group, finish| group.transfer_leadership(to, self.caller.completer(finish));
+            |group: &Group, finish| self.caller.submit(group.transfer_leadership(to), finish);
         self.caller.other(&asked.life, asked.status.group_id, call, make);
     }
 
     pub fn take_snapshot(&self, group: usize, node: usize) {
         let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
         let call = self.counted("snapshots on demand", None);
-        let make = |group: &Group, finish| group.take_snapshot(self.caller.completer(finish));
+        let make = |group: &Group, finish| self.caller.submit(group.take_snapshot(), finish);
         self.caller.other(&asked.life, asked.status.group_id, call, make);
     }
 
@@ -155,12 +155,12 @@ impl World {
         let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
         let (timeout, for_room) = (self.swarm.lasts(&mut self.random), self.random.once_in(2));
         let make = |group: &Group, finish| {
-            let (length, completer) =
-                (Duration::from_micros(timeout), self.caller.completer(finish));
-            match for_room {
-                true => group.wait_for_room(length, completer),
-                false => group.wait_ready_async(length, completer),
-            }
+            let length = Duration::from_micros(timeout);
+            let call = match for_room {
+                true => group.wait_for_room(length),
+                false => group.read_index_within(length),
+            };
+            self.caller.submit(call, finish)
         };
         let call = self.counted("waits", Some(timeout));
         self.caller.other(&asked.life, asked.status.group_id, call, make);
@@ -188,7 +188,7 @@ impl World {
         };
         running
             .life
-            .later(lasts / 2, move || handle.forget_group_async(group_id, Box::new(refused)));
+            .later(lasts / 2, move || drop(handle.forget_group(group_id).on_complete(refused)));
     }
 
     pub(super) fn back_up(&self, group: usize, node: usize) {
@@ -207,7 +207,7 @@ impl World {
                     result.map(|made| Completion { index: made.index, ..Completion::default() }),
                 );
             };
-            group.backup(archive, Box::new(done))
+            group.backup(archive).on_complete(done)
         };
         self.caller.other(&asked.life, asked.status.group_id, self.counted("backups", None), make);
     }

@@ -3,7 +3,7 @@
 
 use libraft::error::Code;
 use libraft::ids::Index;
-use libraft::{Completer, Group};
+use libraft::Group;
 
 use crate::client::Call;
 use crate::event::MS;
@@ -77,7 +77,7 @@ impl World {
         let group_id = self.groups[group].options.group_id;
         let Some(handle) = self.group_on(node, group_id) else { return };
         if !self.groups[group].notebook.open().has_poison {
-            let proposed = handle.propose(&Payload::POISON.encode(0), Completer::quick(drop));
+            let proposed = handle.propose(&Payload::POISON.encode(0)).on_complete_quick(drop);
             self.groups[group].notebook.open().has_poison = proposed.is_ok();
             self.destroys_states = true;
         } else if self.random.once_in(2) {
@@ -139,8 +139,7 @@ impl World {
                 Err(_) => {}
             });
             let call = Call { what: "skip", timeout: Some(10 * self.election_timeout()), done };
-            let make =
-                |group: &Group, finish| group.skip_entry(index, self.caller.completer(finish));
+            let make = |group: &Group, finish| self.caller.submit(group.skip_entry(index), finish);
             self.caller.other(&asked.life, group_id, call, make);
         }
     }

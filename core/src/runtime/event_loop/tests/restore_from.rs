@@ -1,6 +1,6 @@
 //! A new group that begins with a backup, while the power is cut after every single change of its disk.
 
-use std::io::{Read, Write};
+use std::io::Read;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,10 @@ use bytes::Bytes;
 
 use super::*;
 use crate::backup::Backup;
-use crate::machine::{MachineKind, MachineResult, Opened, PreparedSnapshot};
+use crate::machine::{
+    AppliedEntry, Machine, MachineResult, OnDiskStateMachine, PreparedSnapshot, SnapshotReader,
+    SnapshotWriter, StateMachine,
+};
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 use crate::runtime::system::Dial;
@@ -52,23 +55,22 @@ impl System for OneThread {
 struct Text(Arc<Mutex<Vec<u8>>>);
 
 impl StateMachine for Text {
-    fn apply(&mut self, request: Apply) {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         let mut text = self.0.lock();
-        request.entries.iter().for_each(|entry| text.extend_from_slice(&entry.data));
-        request.reply.send(Ok(vec![Bytes::new(); request.entries.len()]));
+        entries.iter().for_each(|entry| text.extend_from_slice(&entry.data));
+        Ok(vec![Bytes::new(); entries.len()])
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         writer.write_all(&self.0.lock()).unwrap();
-        drop(writer);
-        reply.send(Ok(()));
+        Ok(())
     }
 
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let mut text = Vec::new();
         let read = reader.read_to_end(&mut text);
         *self.0.lock() = text;
-        reply.send(read.map(drop).map_err(Into::into));
+        Ok(read.map(drop)?)
     }
 }
 
@@ -80,7 +82,7 @@ struct State {
 }
 
 impl PreparedSnapshot for State {
-    fn save(self: Box<Self>, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         writer.write_all(&self.index.to_le_bytes())?;
         Ok(writer.write_all(&self.text)?)
     }
@@ -99,44 +101,35 @@ impl TextOnDisk {
     }
 }
 
-impl StateMachine for TextOnDisk {
-    fn kind(&self) -> MachineKind {
-        MachineKind::OnDisk
-    }
+impl OnDiskStateMachine for TextOnDisk {
+    type Snapshot = State;
 
-    fn open(&mut self, reply: Reply<Opened>) {
+    fn open(&mut self) -> MachineResult<u64> {
         let State { index, text } = self.durable.lock().clone();
         (self.index, *self.text.0.lock()) = (index, text);
-        reply.send(Ok(Opened { applied_index: index }));
+        Ok(index)
     }
 
-    fn apply(&mut self, request: Apply) {
-        self.index = request.entries.last().map_or(self.index, |entry| entry.index);
-        self.text.apply(request);
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        self.index = entries.last().map_or(self.index, |entry| entry.index);
+        self.text.apply(entries)
     }
 
-    fn sync(&mut self, reply: Reply<()>) {
+    fn sync(&mut self) -> MachineResult<()> {
         *self.durable.lock() = self.state();
-        reply.send(Ok(()));
+        Ok(())
     }
 
-    fn prepare_snapshot(&mut self, reply: Reply<Box<dyn PreparedSnapshot>>) {
-        reply.send(Ok(Box::new(self.state())));
+    fn prepare_snapshot(&mut self) -> MachineResult<State> {
+        Ok(self.state())
     }
 
-    fn save_snapshot(&mut self, _: Box<dyn SnapshotWriter>, _: Reply<()>) {
-        unreachable!("an on-disk machine prepares its snapshots");
-    }
-
-    fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let (mut index, mut text) = ([0; 8], Vec::new());
-        if let Err(error) =
-            reader.read_exact(&mut index).and_then(|()| reader.read_to_end(&mut text))
-        {
-            return reply.send(Err(error.into()));
-        }
+        reader.read_exact(&mut index)?;
+        reader.read_to_end(&mut text)?;
         (self.index, *self.text.0.lock()) = (Index::from_le_bytes(index), text);
-        self.sync(reply);
+        self.sync()
     }
 }
 
@@ -172,28 +165,30 @@ impl Member {
         let stepped = Stepped::open_on(disks, Arc::new(OneThread::default()))?;
         let text: Arc<Mutex<Vec<u8>>> = Arc::default();
         let options = GroupOptions { restore_from, ..Stepped::group_options() };
-        let machine: Box<dyn StateMachine> = match state.clone() {
-            Some(durable) => Box::new(TextOnDisk { text: Text(text.clone()), index: 0, durable }),
-            None => Box::new(Text(text.clone())),
+        let machine = match state.clone() {
+            Some(durable) => {
+                Machine::on_disk(TextOnDisk { text: Text(text.clone()), index: 0, durable })
+            }
+            None => Machine::in_memory(Text(text.clone())),
         };
         let group = stepped.program.start_group(options, machine)?;
         let mut member = Member { stepped, group, text };
-        let (ready, is_ready) = completer();
-        member.group.wait_ready_async(Duration::from_secs(60), ready)?;
+        let (ready, is_ready) = callback();
+        member.group.read_index_within(Duration::from_secs(60)).on_complete(ready)?;
         member.stepped.result(&is_ready)?;
         Ok(member)
     }
 
     fn propose(&mut self, data: &[u8]) -> Result<Completion> {
-        let (completer, receiver) = completer();
-        self.group.propose(data, completer)?;
+        let (callback, receiver) = callback();
+        self.group.propose(data).on_complete(callback)?;
         self.stepped.result(&receiver)
     }
 
     fn back_up(&mut self, archive: &Arc<dyn Storage>) -> Backup {
         let (sender, receiver) = mpsc::channel();
         let done = move |result| drop(sender.send(result));
-        self.group.backup(archive.clone(), Box::new(done)).unwrap();
+        self.group.backup(archive.clone()).on_complete(done).unwrap();
         for _ in 0..TURNS_MAX {
             if let Some(barrier) = self.stepped.turn() {
                 self.stepped.run(barrier);

@@ -1,0 +1,320 @@
+//! Calls that take time, and the ways to get their results.
+
+use std::fmt;
+use std::future::{Future, IntoFuture};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
+
+use super::group::Group;
+use crate::os::lock::{Condvar, Mutex};
+use crate::runtime::{is_library_thread, Callback, NodeHandle};
+use crate::types::error::{Code, Error, Result};
+
+/// A call that takes time. Choose how to get its result:
+///
+/// | method | the result goes to |
+/// |---|---|
+/// | `.await` | the task, on any runtime |
+/// | [`wait`](Pending::wait) | this thread, which blocks |
+/// | [`on_complete`](Pending::on_complete) | a callback |
+/// | [`submit`](Pending::submit) | a handle, so that many calls can be in flight |
+///
+/// Like a future, a `Pending` does nothing until then. It borrows the arguments of the call, and
+/// they are copied when the call is submitted. A submitted call completes exactly once, and cannot
+/// be cancelled: if its future is dropped, only the result is lost.
+#[must_use = "the call is not made until it is awaited, waited for, submitted or given a callback"]
+pub struct Pending<'a, T> {
+    start: Start<'a, T>,
+    blocking: Blocking<'a>,
+}
+
+/// Submits a call. If it returns an error, it has dropped the callback without calling it.
+enum Start<'a, T> {
+    /// Proposals and reads are frequent, so they are held without an allocation.
+    Inline {
+        start: StartFn<T>,
+        group: &'a Group,
+        data: &'a [u8],
+        offsets: &'a [usize],
+    },
+    Boxed(Box<dyn FnOnce(Callback<T>) -> Result<()> + Send + 'a>),
+}
+
+type StartFn<T> = fn(&Group, &[u8], &[usize], Callback<T>) -> Result<()>;
+
+/// What [`Pending::wait`] does besides waiting for the result.
+#[derive(Clone, Copy)]
+pub(super) enum Blocking<'a> {
+    Plain,
+    /// Gives up after this time, in case the replica never answers. For calls without an effect.
+    AtMost(Duration),
+    /// Submits the call even on a thread that must not wait, so that a callback can stop a group.
+    Stop,
+    /// As `Stop`, and then joins the threads of the node.
+    Close(&'a NodeHandle),
+}
+
+impl<'a, T: Send + 'static> Pending<'a, T> {
+    /// Submits the call, and blocks until it has completed.
+    ///
+    /// **Errors**: those of the call; `WouldDeadlock` in a callback or on another thread of the
+    /// library. The call is then not made, except that a stop or a close begins.
+    pub fn wait(self) -> Result<T> {
+        let blocking = self.blocking;
+        if is_library_thread() {
+            if let Blocking::Stop | Blocking::Close(_) = blocking {
+                self.on_complete_quick(drop)?;
+            }
+            return Err(Error::rejected(Code::WouldDeadlock, WOULD_DEADLOCK));
+        }
+        let mut call = self.submit()?;
+        match blocking {
+            Blocking::Plain | Blocking::Stop => call.wait(),
+            Blocking::AtMost(limit) => call.wait_timeout(limit).unwrap_or_else(|| {
+                Err(Error::rejected(Code::Timeout, "the group did not answer in time"))
+            }),
+            Blocking::Close(node) => {
+                let result = call.wait();
+                node.wait_closed().and(result)
+            }
+        }
+    }
+
+    /// Submits the call, and returns a handle to its result. The handle borrows nothing, so it can
+    /// be stored or moved to another task. Proposals are sent in the order of their submission.
+    ///
+    /// **Errors**: the call was refused at once, for example with `Busy`.
+    pub fn submit(self) -> Result<InFlight<T>> {
+        let slot = Slot::new(None);
+        let sender = Sender(Some(slot.clone()));
+        self.on_complete_quick(move |result| sender.send(result))?;
+        Ok(InFlight(slot))
+    }
+
+    /// Submits the call, and returns at once. `callback` is called exactly once, on the node's
+    /// completion thread; while it blocks, other callbacks wait. It may run before this method
+    /// returns. It runs inside this method only for a stop or a close that has already finished.
+    ///
+    /// **Errors**: the call was refused at once, for example with `Busy`. `callback` is then
+    /// dropped without being called.
+    pub fn on_complete(self, callback: impl FnOnce(Result<T>) + Send + 'static) -> Result<()> {
+        self.start(Callback::new(callback))
+    }
+
+    /// Like [`on_complete`](Pending::on_complete), but `callback` may run on the node's event loop,
+    /// which saves a thread switch. It must take only microseconds, and never block.
+    pub fn on_complete_quick(
+        self,
+        callback: impl FnOnce(Result<T>) + Send + 'static,
+    ) -> Result<()> {
+        self.start(Callback::quick(callback))
+    }
+
+    fn start(self, callback: Callback<T>) -> Result<()> {
+        match self.start {
+            Start::Inline { start, group, data, offsets } => start(group, data, offsets, callback),
+            Start::Boxed(start) => start(callback),
+        }
+    }
+
+    pub(super) fn new(start: impl FnOnce(Callback<T>) -> Result<()> + Send + 'a) -> Self {
+        Pending { start: Start::Boxed(Box::new(start)), blocking: Blocking::Plain }
+    }
+
+    pub(super) fn inline(
+        group: &'a Group,
+        data: &'a [u8],
+        offsets: &'a [usize],
+        start: StartFn<T>,
+    ) -> Self {
+        Pending { start: Start::Inline { start, group, data, offsets }, blocking: Blocking::Plain }
+    }
+
+    pub(super) fn blocking(self, blocking: Blocking<'a>) -> Self {
+        Pending { blocking, ..self }
+    }
+}
+
+impl<T: Send + 'static> IntoFuture for Pending<'_, T> {
+    type Output = Result<T>;
+    type IntoFuture = InFlight<T>;
+
+    fn into_future(self) -> InFlight<T> {
+        self.submit().unwrap_or_else(|refusal| InFlight(Slot::new(Some(Err(refusal)))))
+    }
+}
+
+impl<T> fmt::Debug for Pending<'_, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pending").finish_non_exhaustive()
+    }
+}
+
+/// A call that was submitted: see [`Pending::submit`]. Await it, or wait for it. Dropping it does
+/// not cancel the call.
+pub struct InFlight<T>(Arc<Slot<T>>);
+
+impl<T> InFlight<T> {
+    /// Blocks until the call has completed.
+    ///
+    /// **Errors**: those of the call; `WouldDeadlock`, with an unknown outcome, if this is a thread
+    /// of the library and the call has not completed.
+    pub fn wait(mut self) -> Result<T> {
+        loop {
+            if let Some(result) = self.wait_timeout(Duration::MAX) {
+                return result;
+            }
+        }
+    }
+
+    /// Like [`wait`](InFlight::wait), but returns `None` if the call has not completed within
+    /// `timeout`. The call continues, and can be waited for again. Its result is returned only
+    /// once: after that, this handle fails with `InvalidHandle`.
+    pub fn wait_timeout(&mut self, timeout: Duration) -> Option<Result<T>> {
+        let deadline = Instant::now().checked_add(timeout);
+        let mut state = self.0.state.lock();
+        loop {
+            if let Some(result) = state.take() {
+                return Some(result);
+            }
+            let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+            if left.is_some_and(|left| left.is_zero()) {
+                return None;
+            }
+            if is_library_thread() {
+                return Some(Err(Error::unknown(Code::WouldDeadlock, WOULD_DEADLOCK)));
+            }
+            state = match left {
+                Some(left) => self.0.completed.wait_timeout(state, left),
+                None => self.0.completed.wait(state),
+            };
+        }
+    }
+}
+
+impl<T> Future for InFlight<T> {
+    type Output = Result<T>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<T>> {
+        let mut state = self.0.state.lock();
+        if let Some(result) = state.take() {
+            return Poll::Ready(result);
+        }
+        *state = State::Waiting(Some(context.waker().clone()));
+        Poll::Pending
+    }
+}
+
+impl<T> fmt::Debug for InFlight<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("InFlight").finish_non_exhaustive()
+    }
+}
+
+const WOULD_DEADLOCK: &str = "this is a thread of the library, which would wait for itself: use \
+                              `on_complete`, or wait on a thread of your own";
+
+/// Carries one result to a thread or a task.
+struct Slot<T> {
+    state: Mutex<State<T>>,
+    completed: Condvar,
+}
+
+enum State<T> {
+    Waiting(Option<Waker>),
+    Completed(Result<T>),
+    Taken,
+}
+
+impl<T> Slot<T> {
+    fn new(result: Option<Result<T>>) -> Arc<Slot<T>> {
+        let state = result.map_or(State::Waiting(None), State::Completed);
+        Arc::new(Slot { state: Mutex::new(state), completed: Condvar::new() })
+    }
+
+    fn complete(&self, result: Result<T>) {
+        let before = std::mem::replace(&mut *self.state.lock(), State::Completed(result));
+        self.completed.notify_one();
+        if let State::Waiting(Some(waker)) = before {
+            waker.wake();
+        }
+    }
+}
+
+impl<T> State<T> {
+    fn take(&mut self) -> Option<Result<T>> {
+        if let State::Waiting(_) = self {
+            return None;
+        }
+        Some(match std::mem::replace(self, State::Taken) {
+            State::Completed(result) => result,
+            _ => Err(Error::unknown(Code::InvalidHandle, "the result was already returned")),
+        })
+    }
+}
+
+/// Completes the slot even if the callback is lost, so that no caller waits forever.
+struct Sender<T>(Option<Arc<Slot<T>>>);
+
+impl<T> Sender<T> {
+    fn send(mut self, result: Result<T>) {
+        if let Some(slot) = self.0.take() {
+            slot.complete(result);
+        }
+    }
+}
+
+impl<T> Drop for Sender<T> {
+    fn drop(&mut self) {
+        if let Some(slot) = self.0.take() {
+            let lost = "the completion of the call was lost, which is a defect; please report it";
+            slot.complete(Err(Error::unknown(Code::Internal, lost)));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::error::Outcome;
+
+    #[test]
+    fn a_lost_completion_ends_the_wait_with_an_unknown_outcome() {
+        let lost = Pending::<()>::new(|_| Ok(())).wait().unwrap_err();
+        assert_eq!((lost.code, lost.outcome), (Code::Internal, Outcome::Unknown));
+    }
+
+    #[test]
+    fn a_refusal_is_returned_although_it_drops_the_callback() {
+        let refused = || Pending::<()>::new(|_| Err(Error::rejected(Code::Busy, "full")));
+        assert_eq!(refused().wait().unwrap_err().code, Code::Busy);
+        assert_eq!(refused().into_future().wait().unwrap_err().code, Code::Busy);
+    }
+
+    #[test]
+    fn a_wait_that_times_out_can_be_repeated_and_the_result_is_returned_once() {
+        let mut kept = None;
+        let keep = |callback| {
+            kept = Some(callback);
+            Ok(())
+        };
+        let mut call = Pending::<u8>::new(keep).submit().unwrap();
+        assert!(call.wait_timeout(Duration::from_millis(1)).is_none());
+        (kept.unwrap().deliver)(Ok(7));
+        assert_eq!(call.wait_timeout(Duration::ZERO).unwrap().unwrap(), 7);
+        assert_eq!(call.wait().unwrap_err().code, Code::InvalidHandle);
+    }
+
+    #[test]
+    fn a_limited_wait_gives_up_on_a_replica_that_never_answers() {
+        let mut kept = None;
+        let keep = |callback| {
+            kept = Some(callback);
+            Ok(())
+        };
+        let limited = Pending::<()>::new(keep).blocking(Blocking::AtMost(Duration::ZERO));
+        assert_eq!(limited.wait().unwrap_err().code, Code::Timeout);
+    }
+}

@@ -1,0 +1,268 @@
+//! One trait for each kind of state machine, and [`Machine`], which holds any of them.
+
+use std::fmt;
+
+use bytes::Bytes;
+
+use super::{
+    AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, Reply, Request,
+    RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter,
+};
+use crate::types::ids::Index;
+
+/// A state machine in memory. At each start, the library rebuilds it from a snapshot and the log.
+/// No entries are applied while it is saved.
+///
+/// **Threads**: the library's apply threads call the methods, one call at a time.
+pub trait StateMachine: Send + 'static {
+    /// Applies committed entries in order, and returns one result for each. `entries` is never
+    /// empty. Their indexes ascend, with gaps where the log has entries of the library.
+    ///
+    /// It must be deterministic: time and random numbers must come from the entry. An error stops
+    /// the group on this node, and eventually on all others, since they apply the same entries. So
+    /// if a command can fail, encode the failure in its result.
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>>;
+
+    /// Writes the state to `writer`. An error fails only this snapshot.
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()>;
+
+    /// Replaces the state with the saved one that `reader` yields. An error stops the group on
+    /// this node.
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
+
+    /// Whether `apply` takes microseconds and never blocks. The node's event loop then calls it
+    /// directly, which saves two thread switches. Asked once, when the group starts.
+    fn quick(&self) -> bool {
+        false
+    }
+}
+
+/// A state machine in memory that continues to apply entries while a snapshot is saved. At each
+/// start, the library rebuilds it from a snapshot and the log.
+///
+/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs beside other calls.
+pub trait ConcurrentStateMachine: Send + 'static {
+    /// An immutable view of the state.
+    type Snapshot: PreparedSnapshot;
+
+    /// See [`StateMachine::apply`].
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>>;
+
+    /// Returns a view of the current state. It must be fast, since no entries are applied until it
+    /// returns. An error fails only this snapshot.
+    fn prepare_snapshot(&mut self) -> MachineResult<Self::Snapshot>;
+
+    /// See [`StateMachine::restore_snapshot`].
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
+
+    /// See [`StateMachine::quick`].
+    fn quick(&self) -> bool {
+        false
+    }
+}
+
+/// A state machine that stores its own state, with the index of the last entry that it applied.
+/// The library saves its state only when another member or a backup needs it.
+///
+/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs beside other calls.
+///
+/// The library deletes log entries once `sync` has returned, so `sync` has no default:
+///
+/// ```compile_fail,E0046
+/// # use libraft::machine::*;
+/// # use libraft::{Bytes, Index};
+/// # struct Forgetful;
+/// impl OnDiskStateMachine for Forgetful {
+///     type Snapshot = Vec<u8>;
+///     fn open(&mut self) -> MachineResult<Index> { Ok(0) }
+///     fn apply(&mut self, _: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> { Ok(vec![]) }
+///     fn prepare_snapshot(&mut self) -> MachineResult<Vec<u8>> { Ok(vec![]) }
+///     fn restore_snapshot(&mut self, _: &mut SnapshotReader) -> MachineResult<()> { Ok(()) }
+/// }
+/// ```
+pub trait OnDiskStateMachine: Send + 'static {
+    /// An immutable view of the state, including its applied index.
+    type Snapshot: PreparedSnapshot;
+
+    /// Returns the index of the last entry whose effect is in the durable state, or 0 for a new
+    /// state machine. Called once at each start of the group, before any other call.
+    fn open(&mut self) -> MachineResult<Index>;
+
+    /// See [`StateMachine::apply`]. Store the index of an entry in the same transaction as its
+    /// effect. It need not be durable yet: after a power cut, the library applies it again.
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>>;
+
+    /// Makes everything applied so far durable. The library calls this before it deletes applied
+    /// entries from the log, but not when the group stops. An error stops the group on this node.
+    fn sync(&mut self) -> MachineResult<()>;
+
+    /// See [`ConcurrentStateMachine::prepare_snapshot`].
+    fn prepare_snapshot(&mut self) -> MachineResult<Self::Snapshot>;
+
+    /// Replaces the state and its applied index with those that `reader` yields. They must be
+    /// durable on return, because the library may then delete its own copy. After a crash, the
+    /// library may restore the same snapshot again. An error stops the group on this node.
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
+
+    /// See [`StateMachine::quick`].
+    fn quick(&self) -> bool {
+        false
+    }
+}
+
+/// A view of the state that does not change while more entries are applied.
+pub trait PreparedSnapshot: Sized + Send + 'static {
+    /// Writes the view to `writer`. Called on a snapshot thread, while `apply` may run on another.
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()>;
+
+    /// This view as an answer to [`Request::PrepareSnapshot`].
+    fn into_saver(self) -> Box<dyn SnapshotSaver> {
+        Box::new(Saver(Some(self)))
+    }
+}
+
+/// A state that is already serialized.
+impl PreparedSnapshot for Vec<u8> {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(writer.write_all(&self)?)
+    }
+}
+
+/// A state machine of any kind, for [`Node::start_group`](crate::Node::start_group). A
+/// [`StateMachine`] converts to it implicitly.
+pub struct Machine(pub(crate) Box<dyn RequestHandler>);
+
+impl Machine {
+    /// A state machine in memory.
+    pub fn in_memory(machine: impl StateMachine) -> Machine {
+        Machine::deferred(InMemory(machine))
+    }
+
+    /// A state machine in memory that applies entries while it is saved.
+    pub fn concurrent(machine: impl ConcurrentStateMachine) -> Machine {
+        Machine::deferred(Concurrent(machine))
+    }
+
+    /// A state machine that stores its own state.
+    pub fn on_disk(machine: impl OnDiskStateMachine) -> Machine {
+        Machine::deferred(OnDisk(machine))
+    }
+
+    /// A state machine of any kind that may answer later, from another thread or a task.
+    pub fn deferred(handler: impl RequestHandler) -> Machine {
+        Machine(Box::new(handler))
+    }
+}
+
+impl<M: StateMachine> From<M> for Machine {
+    fn from(machine: M) -> Machine {
+        Machine::in_memory(machine)
+    }
+}
+
+impl fmt::Debug for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Machine").field(&self.0.kind()).finish()
+    }
+}
+
+struct InMemory<M>(M);
+
+impl<M: StateMachine> RequestHandler for InMemory<M> {
+    fn kind(&self) -> MachineKind {
+        MachineKind::InMemory
+    }
+
+    fn quick(&self) -> bool {
+        self.0.quick()
+    }
+
+    fn handle(&mut self, request: Request) {
+        let machine = &mut self.0;
+        match request {
+            Request::Open(reply) => reply.send(Ok(Opened::default())),
+            Request::Apply(Apply { entries, reply }) => reply.send(machine.apply(&entries)),
+            Request::SaveSnapshot(mut writer, reply) => {
+                reply.send(machine.save_snapshot(&mut *writer));
+            }
+            Request::RestoreSnapshot(mut reader, reply) => {
+                reply.send(machine.restore_snapshot(&mut reader));
+            }
+            Request::Sync(_) | Request::PrepareSnapshot(_) => refuse(request),
+        }
+    }
+}
+
+struct Concurrent<M>(M);
+
+impl<M: ConcurrentStateMachine> RequestHandler for Concurrent<M> {
+    fn kind(&self) -> MachineKind {
+        MachineKind::Concurrent
+    }
+
+    fn quick(&self) -> bool {
+        self.0.quick()
+    }
+
+    fn handle(&mut self, request: Request) {
+        let machine = &mut self.0;
+        match request {
+            Request::Open(reply) => reply.send(Ok(Opened::default())),
+            Request::Apply(Apply { entries, reply }) => reply.send(machine.apply(&entries)),
+            Request::PrepareSnapshot(reply) => {
+                reply.send(machine.prepare_snapshot().map(PreparedSnapshot::into_saver));
+            }
+            Request::RestoreSnapshot(mut reader, reply) => {
+                reply.send(machine.restore_snapshot(&mut reader));
+            }
+            Request::Sync(_) | Request::SaveSnapshot(..) => refuse(request),
+        }
+    }
+}
+
+struct OnDisk<M>(M);
+
+impl<M: OnDiskStateMachine> RequestHandler for OnDisk<M> {
+    fn kind(&self) -> MachineKind {
+        MachineKind::OnDisk
+    }
+
+    fn quick(&self) -> bool {
+        self.0.quick()
+    }
+
+    fn handle(&mut self, request: Request) {
+        let machine = &mut self.0;
+        match request {
+            Request::Open(reply) => {
+                reply.send(machine.open().map(|applied_index| Opened { applied_index }));
+            }
+            Request::Apply(Apply { entries, reply }) => reply.send(machine.apply(&entries)),
+            Request::Sync(reply) => reply.send(machine.sync()),
+            Request::PrepareSnapshot(reply) => {
+                reply.send(machine.prepare_snapshot().map(PreparedSnapshot::into_saver));
+            }
+            Request::RestoreSnapshot(mut reader, reply) => {
+                reply.send(machine.restore_snapshot(&mut reader));
+            }
+            Request::SaveSnapshot(..) => refuse(request),
+        }
+    }
+}
+
+/// Fails a request that the library never sends to this kind of state machine.
+fn refuse(request: Request) {
+    let (kind, _, reply) = request.into_parts();
+    reply.fail(MachineError::new(format!("this kind of state machine has no `{}`", kind.name())));
+}
+
+/// Holds `None` once the view is saved.
+struct Saver<P>(Option<P>);
+
+impl<P: PreparedSnapshot> SnapshotSaver for Saver<P> {
+    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+        if let Some(prepared) = self.0.take() {
+            reply.send(prepared.save(&mut *writer));
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! The queues from which a program reads the events of a group.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
+use std::task::{Poll, Waker};
+
+use crate::os::lock::{Condvar, Mutex};
+use crate::types::event::GroupEvent;
+
+/// How many events a subscription holds. Above that, its oldest event is dropped.
+const QUEUED_EVENTS_MAX: usize = 1024;
+
+/// The subscriptions of one group. A subscription that its reader has dropped is forgotten.
+#[derive(Default)]
+pub(crate) struct Subscriptions(Mutex<Readers>);
+
+#[derive(Default)]
+struct Readers {
+    subscriptions: Vec<Weak<Subscription>>,
+    has_ended: bool,
+}
+
+impl Subscriptions {
+    pub(crate) fn subscribe(&self) -> Arc<Subscription> {
+        let subscription = Arc::<Subscription>::default();
+        let mut readers = self.0.lock();
+        subscription.queue.lock().has_ended = readers.has_ended;
+        readers.subscriptions.retain(|known| known.strong_count() > 0);
+        readers.subscriptions.push(Arc::downgrade(&subscription));
+        subscription
+    }
+
+    pub(crate) fn publish(&self, event: &GroupEvent) {
+        for subscription in self.alive() {
+            subscription.update(|queue| {
+                if queue.events.len() == QUEUED_EVENTS_MAX {
+                    queue.events.pop_front();
+                }
+                queue.events.push_back(event.clone());
+            });
+        }
+    }
+
+    /// Ends all subscriptions, including later ones. Readers still get the queued events.
+    pub(crate) fn end(&self) {
+        self.0.lock().has_ended = true;
+        for subscription in self.alive() {
+            subscription.update(|queue| queue.has_ended = true);
+        }
+    }
+
+    /// Returns a copy, because a waker is the program's code and must not run under the lock.
+    fn alive(&self) -> Vec<Arc<Subscription>> {
+        self.0.lock().subscriptions.iter().filter_map(Weak::upgrade).collect()
+    }
+}
+
+/// The events that wait for one reader, which is a thread or a task.
+#[derive(Default)]
+pub(crate) struct Subscription {
+    queue: Mutex<Queue>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct Queue {
+    events: VecDeque<GroupEvent>,
+    has_ended: bool,
+    waker: Option<Waker>,
+}
+
+impl Subscription {
+    pub(crate) fn try_next(&self) -> Option<GroupEvent> {
+        self.queue.lock().events.pop_front()
+    }
+
+    pub(crate) fn wait_next(&self) -> Option<GroupEvent> {
+        let mut queue = self.queue.lock();
+        while queue.events.is_empty() && !queue.has_ended {
+            queue = self.changed.wait(queue);
+        }
+        queue.events.pop_front()
+    }
+
+    pub(crate) fn poll_next(&self, waker: &Waker) -> Poll<Option<GroupEvent>> {
+        let mut queue = self.queue.lock();
+        if queue.events.is_empty() && !queue.has_ended {
+            queue.waker = Some(waker.clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(queue.events.pop_front())
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Queue)) {
+        let mut queue = self.queue.lock();
+        change(&mut queue);
+        let waker = queue.waker.take();
+        drop(queue);
+        self.changed.notify_one();
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_reader_gets_the_newest_events_and_then_the_end() {
+        let subscriptions = Subscriptions::default();
+        let slow = subscriptions.subscribe();
+        let event = |index| GroupEvent::Membership { index };
+        (0..2000).for_each(|index| subscriptions.publish(&event(index)));
+        subscriptions.end();
+        let newest = (2000 - QUEUED_EVENTS_MAX as u64..2000).map(event);
+        assert!(std::iter::from_fn(|| slow.wait_next()).eq(newest));
+        assert_eq!(subscriptions.subscribe().wait_next(), None);
+    }
+}
