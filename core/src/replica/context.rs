@@ -1,4 +1,4 @@
-//! What every part of a replica works with: its options, clock, identity and outbox.
+//! The context that all parts of a replica share: options, clock, identity and outbox.
 
 use super::data::clock::{Clock, Tick};
 use super::data::meta::Meta;
@@ -60,9 +60,9 @@ impl<C> Context<C> {
         self.outbox.record_synced(Record::Meta(self.meta.to_bytes()))
     }
 
-    /// Records which entry an on-disk state machine must have applied to lack nothing that is
-    /// compacted. This must precede the record that compacts: after a crash between the two, the
-    /// replica asks for a snapshot instead of taking an old state for a complete one.
+    /// Records the last entry that an on-disk state machine must have applied to cover the
+    /// compacted log. This must precede the compaction record: after a crash between the two, the
+    /// replica requests a snapshot instead of mistaking an old state for a complete one.
     pub fn record_last_user_index(&mut self, last_user_index: Option<Index>) {
         if self.meta.last_user_index != last_user_index {
             self.meta.last_user_index = last_user_index;
@@ -75,7 +75,7 @@ impl<C> Context<C> {
         self.send_as(self.meta.formation, self.meta.raft_id, (peer, to), body);
     }
 
-    /// The same in the name of any replica.
+    /// Like `send`, but on behalf of any replica.
     pub fn send_as(
         &mut self,
         formation: Uuid,
@@ -94,7 +94,7 @@ impl<C> Context<C> {
         self.send(peer, to, refusal);
     }
 
-    /// Refuses a message in the name of the member that it was addressed to, which is not this one.
+    /// Refuses a message on behalf of its addressee, which is not this member.
     pub fn refuse_as_addressee(
         &mut self,
         peer: PeerIdentity,

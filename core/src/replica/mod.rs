@@ -1,33 +1,37 @@
 //! A Raft replica: one member of a group, as a deterministic state machine around raft-rs.
 //!
-//! A [`Replica`] does no I/O. It has no thread, clock, socket, file or random numbers, so the same events
-//! always lead to the same effects. All of that is the job of its driver: in the library the event loop
-//! (`runtime/event_loop`), in tests a simulated cluster.
+//! A [`Replica`] does no I/O. It has no threads, clocks, sockets, files or random numbers, so the
+//! same events always produce the same effects. Its driver provides all of those: the event loop
+//! (`runtime/event_loop`) in the library, or a simulated cluster in tests.
 //!
-//! The driver passes each event to [`Replica::step`]. Then it calls [`Replica::drain`], which hands out
-//! everything that follows from the events. It may step many events before it drains: proposals that are
-//! stepped together go into the log together.
+//! The driver passes each event to [`Replica::step`], and then calls [`Replica::drain`] to collect
+//! the effects. It may step many events before it drains: proposals that are stepped together are
+//! appended together.
 //!
 //! # What the driver must do
 //!
 //! Carry out the [`Effects`] of every drain, in this order:
 //!
-//! 1. Append `records` to the log, in order. They need not be durable before the next steps. Once all of
-//!    them are durable, step [`Event::Persisted`] with the `number` that came with them. If `must_sync` is
-//!    false, the records may wait for the next sync.
-//! 2. Send `messages`, without waiting for the disk. The replica holds back every message that must not
-//!    leave before a record is durable, and hands it out after [`Event::Persisted`]. A leader's entries do
-//!    not wait: they go to the followers while it writes them to its own disk (Raft thesis, section 10.2.1).
-//! 3. Pass `work` to the state machine, strictly in order, and step one event with the answer to each piece:
-//!    [`Event::Applied`], [`Event::SnapshotTaken`], [`Event::Restored`] or [`Event::SnapshotSent`].
+//! 1. Append `records` to the log, in order. They need not be durable before the next steps. Once
+//!    all of them are durable, step [`Event::Persisted`] with the `number` that came with them. If
+//!    `must_sync` is false, the records may wait for the next sync.
+//! 2. Send `messages`, without waiting for the disk. The replica holds back every message that must
+//!    not be sent before a record is durable, and releases it after [`Event::Persisted`]. A
+//!    leader's entries do not wait: they go to the followers while it writes them to its own disk
+//!    (Raft thesis, section 10.2.1).
+//! 3. Pass `work` to the state machine, strictly in order, and step one event with the answer to
+//!    each piece: [`Event::Applied`], [`Event::SnapshotTaken`], [`Event::Restored`] or
+//!    [`Event::SnapshotSent`].
 //! 4. Deliver `completions` to the callers. Each call appears exactly once.
 //! 5. Start `reads` and `send_snapshots`, and answer each with [`Event::EntriesRead`] or
-//!    [`Event::SnapshotSent`]. Connect to `peers` if they changed. Report `group_events` to the listener.
+//!    [`Event::SnapshotSent`]. Connect to `peers` if they changed. Report `group_events` to the
+//!    listener.
 //!
-//! The driver must also step [`Event::Tick`] at a fixed interval, [`Event::MachineOpened`] once, when the
-//! state machine is open, and [`Event::Message`] for every message of a peer. It should step
-//! [`Event::NotSent`] for a message that it had to drop: the proposals in it can then be sent again. If the
-//! log or the state machine fails, it steps [`Event::StorageFailed`] or [`Event::MachineFailed`].
+//! The driver must also step [`Event::Tick`] at a fixed interval, [`Event::MachineOpened`] once,
+//! when the state machine is open, and [`Event::Message`] for every message of a peer. It should
+//! step [`Event::NotSent`] for a message that it had to drop: the proposals in it can then be sent
+//! again. If the log or the state machine fails, it steps [`Event::StorageFailed`] or
+//! [`Event::MachineFailed`].
 //!
 //! The loop of a driver looks like this:
 //!
@@ -57,12 +61,13 @@
 //! }
 //! ```
 //!
-//! The real event loop syncs the records of all groups at once, and keeps stepping events meanwhile.
+//! The real event loop syncs the records of all groups at once, and keeps stepping events
+//! meanwhile.
 //!
 //! # The parts
 //!
-//! Each part keeps its state private, and imports only those above it in this table. What concerns
-//! a part further down is returned, and `core/` passes it on.
+//! Each part keeps its state private, and imports only those above it in this table. Anything meant
+//! for a part further down is returned, and `core/` passes it on.
 //!
 //! | part | holds |
 //! |---|---|

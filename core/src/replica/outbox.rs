@@ -1,5 +1,5 @@
-//! The effects that a replica gathers until its next drain, and what it knows of the log that
-//! receives its records: which are durable, and whether there is room for more.
+//! Collects a replica's effects until its next drain, and tracks which of its records are durable
+//! and whether the log has room for more.
 
 use super::data::clock::Tick;
 use super::data::effect::{Effects, MachineWork, SendSnapshot};

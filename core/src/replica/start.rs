@@ -1,4 +1,4 @@
-//! Brings the parts of a replica into their first state: from its log, or for a new group.
+//! Initializes the parts of a replica, from its log or for a new group.
 //!
 //! raft-rs starts with `applied` equal to its commit index, and with the configuration at that
 //! index. The state machine may have applied less. The replica reads the entries in between from
@@ -205,15 +205,16 @@ impl<C> Starter<'_, C> {
         Consensus::start(cx, log, Start { hard_state, applied: index, membership })
     }
 
-    /// Starts a replica that a running group has added. It knows no member until its first snapshot.
+    /// Starts a replica that a running group has added. It knows no member until its first
+    /// snapshot.
     pub fn join(self) -> Result<Consensus> {
         let (hard_state, membership) = (HardState::default(), self.members.membership());
         Consensus::start(self.cx, self.log, Start { hard_state, applied: 0, membership })
     }
 }
 
-/// A crash may keep entries and lose the record of their term, which follows them. The replica has
-/// then cast no vote in that term, since a vote leaves only once it is durable.
+/// A crash may keep entries but lose the record of their term, which follows them. The replica has
+/// then cast no vote in that term, since a vote is sent only once it is durable.
 fn term_and_vote(group: &RecoveredGroup) -> HardState {
     let (recorded, log_term) = (group.hard_state, group.last_term());
     if recorded.term < log_term || recorded.term > log_term && is_on(Bug::ForgetTheTerm) {

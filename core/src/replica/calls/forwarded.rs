@@ -1,4 +1,4 @@
-//! The proposals of followers that a leader has received, and not appended yet.
+//! Proposals that followers have forwarded to this leader, and that are not appended yet.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,8 +12,8 @@ use crate::types::ids::{RaftId, Term};
 pub struct Forwarded {
     queue: VecDeque<(ProposalId, Bytes)>,
     bytes: u64,
-    /// The boot counter and the sequence of each follower's last proposal in `term`. A follower
-    /// that has lost its connection sends proposals again, and none must be appended twice.
+    /// The boot counter and sequence number of each follower's last proposal in `term`. A follower
+    /// resends its proposals after losing its connection, and duplicates must not be appended.
     last: BTreeMap<RaftId, (u64, u64)>,
     term: Term,
 }
@@ -27,8 +27,8 @@ impl Forwarded {
         self.bytes
     }
 
-    /// Notes the arrival of a proposal. Returns false if it, or a later one of the same follower,
-    /// has arrived before.
+    /// Records the arrival of a proposal. Returns false if it, or a later one from the same
+    /// follower, has arrived before.
     pub fn is_new(&mut self, term: Term, id: &ProposalId) -> bool {
         if std::mem::replace(&mut self.term, term) != term {
             self.last.clear();
@@ -44,7 +44,8 @@ impl Forwarded {
         self.queue.push_back((id, data));
     }
 
-    /// Takes the next proposals that fit into `room_bytes`, and after the first into `bytes_max`.
+    /// Takes the next proposals that fit into `room_bytes` and, except for the first, into
+    /// `bytes_max`.
     pub fn take(&mut self, room_bytes: u64, bytes_max: u64) -> (Vec<ProposalId>, Vec<Bytes>) {
         let (mut bytes, mut count) = (0, 0);
         for (_, data) in &self.queue {

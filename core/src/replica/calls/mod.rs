@@ -37,18 +37,18 @@ pub struct Calls<C> {
     room: RoomWaiters<C>,
 }
 
-/// A follower's trouble with sending proposals to its leader.
+/// A follower's retry state for forwarding proposals to its leader.
 #[derive(Default)]
 struct Forwarding {
-    /// Some could not be sent, and must go back into the queue.
+    /// Some proposals could not be sent, and must be requeued.
     has_unsent: bool,
-    /// The connection was lost, perhaps with proposals. Those that are unsettled are sent again.
+    /// The connection was lost, possibly with proposals in flight. Unsettled ones are resent.
     must_send_again: bool,
     /// Nothing is sent before this tick.
     paused_until: Tick,
 }
 
-/// Why this replica, as the leader, takes no proposals now.
+/// Why this leader currently rejects proposals, if it does.
 pub fn overload<C>(cx: &Context<C>, machine: &Machine) -> Option<Error> {
     let is_behind = machine.unapplied_bytes() > cx.options.group.unapplied_bytes_max;
     let message = "the leader's state machine is too far behind; try later";
@@ -77,7 +77,7 @@ impl<C> Calls<C> {
         self.proposals.next_sequence().max(self.reads.next_sequence())
     }
 
-    /// The number and the bytes of the proposals that have not completed.
+    /// The number and total size of the pending proposals.
     pub fn pending(&self) -> (u64, u64) {
         (self.proposals.count(), self.proposals.bytes())
     }
@@ -138,7 +138,7 @@ impl<C> Calls<C> {
         if is_on(Bug::LoseWhatWasOverwritten) {
             self.proposals.complete_terms(|own| own < term, &mut Vec::new(), Error::cancelled);
         }
-        // A new leader replaced these proposals before they were committed, so they leave again.
+        // A new leader replaced these proposals before they were committed, so they are retried.
         self.proposals.take_back_terms(term);
     }
 
@@ -155,8 +155,8 @@ impl<C> Calls<C> {
         self.proposals.complete(sequence, outbox.completions(), Err(error));
     }
 
-    /// The state machine continues from a snapshot that ends with an entry of `term`. That may
-    /// contain the proposals up to this term, but not their results.
+    /// The state machine resumes from a snapshot that ends with an entry of `term`. The snapshot
+    /// may contain the proposals up to that term, but not their results.
     pub fn on_snapshot(&mut self, outbox: &mut Outbox<C>, term: Term) {
         let message =
             "a snapshot took the place of the entries before it; the proposal may be in it";
@@ -198,12 +198,13 @@ impl<C> Calls<C> {
         self.room.is_late(now)
     }
 
-    /// The same for the calls that wait for room.
+    /// Like `expire`, for the calls that wait for room.
     pub fn expire_waiters(&mut self, cx: &mut Context<C>, why: &str) {
         self.room.expire(cx.now(), why, cx.outbox.completions());
     }
 
-    /// Fails every call. Those that never left are rejected; the outcome of the others is unknown.
+    /// Fails every call. Those that were never dispatched are rejected; the outcome of the others
+    /// is unknown.
     pub fn fail_all(&mut self, outbox: &mut Outbox<C>, error: &Error) {
         self.forwarded.take_all();
         let rejected = || Error { outcome: Outcome::Rejected, ..error.clone() };

@@ -1,13 +1,14 @@
-//! The proposals of this node that are not done yet. Each completes exactly once.
+//! This node's pending proposals. Each completes exactly once.
 //!
-//! A proposal waits in the queue until it can leave: into raft-rs if this replica leads, otherwise in a
-//! message to the leader. It leaves under the current term, and can only be appended in that term. Terms
-//! never decrease along a log. So once an entry of a later term is applied, a proposal that was not applied
-//! before it never will be. It goes back to the head of the queue and leaves again: a change of leadership
-//! costs callers time, but no error. A proposal is rejected only if it never left, or cannot be in any log.
+//! A proposal is queued until it can be dispatched (`leave`): to raft-rs if this replica leads,
+//! otherwise in a message to the leader. It is dispatched under the current term, and can only be
+//! appended in that term. Terms never decrease along a log, so once an entry of a later term is
+//! applied, a proposal that was not applied before it never will be. It returns to the head of the
+//! queue and is dispatched again: a leader change costs callers time, but causes no error. A
+//! proposal is rejected only if it was never dispatched, or cannot be in any log.
 //!
-//! The proposals of one replica are applied in the order in which they were made, except those that fail. For
-//! this reason nothing leaves until everything that left under an earlier term is settled.
+//! The proposals of one replica are applied in the order in which they were made, except those that
+//! fail. Therefore nothing is dispatched until all proposals of earlier terms are settled.
 
 use std::collections::VecDeque;
 
@@ -20,21 +21,21 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{RaftId, Term};
 use crate::types::message::Completion;
 
-/// A proposal waits for long if it has outlived so many intervals between samples.
+/// A proposal counts as long-waiting after this many sampling intervals.
 pub const WAIT_SAMPLES: usize = 3;
 
-/// A proposal that has not left.
+/// A proposal that has not been dispatched.
 struct Queued<C> {
     payload: Payload,
     completion: C,
     deadline: u64,
 }
 
-/// Proposals that left together. Their sequence numbers are consecutive.
+/// Proposals that were dispatched together. Their sequence numbers are consecutive.
 struct Run<C> {
     first_sequence: u64,
     slots: Vec<Slot<C>>,
-    /// How many are not done.
+    /// How many are still pending.
     open: usize,
     term: Term,
     /// The leader they went to; this replica's own id if it was the leader.
@@ -44,15 +45,15 @@ struct Run<C> {
 
 struct Slot<C> {
     completion: Option<C>,
-    /// The data of its entry, in case the proposal has to leave again.
+    /// The data of its entry, kept for a retry.
     data: Bytes,
-    /// The bytes of its payload.
+    /// The size of its payload.
     bytes: u32,
     deadline: u64,
     /// The proposal is in no log and never will be: the leader refused it, or it was never sent.
     is_dead: bool,
-    /// It was sent twice, because nobody knows whether it arrived the first time. So only an entry of a later
-    /// term can show that it is in no log.
+    /// It was resent because the first copy may have been lost. Only an entry of a later term can
+    /// now prove that it is in no log.
     may_have_arrived: bool,
 }
 
@@ -61,13 +62,13 @@ pub struct Proposals<C> {
     queue_bytes: u64,
     queue_deadline_min: u64,
     runs: VecDeque<Run<C>>,
-    /// The run of the last proposal that completed. The next one is usually there too, since entries are
-    /// applied in the order in which they left.
+    /// The run of the last completed proposal. The next one is usually in the same run, since
+    /// entries are applied in dispatch order.
     cursor: usize,
     next_sequence: u64,
     count: u64,
     bytes: u64,
-    /// How many proposals were made in all: now, and at each of the last samples, the oldest first.
+    /// Total number of proposals made: now, and at each of the last samples, oldest first.
     made: u64,
     made_before: [u64; WAIT_SAMPLES + 1],
 }
@@ -89,18 +90,18 @@ impl<C> Proposals<C> {
         }
     }
 
-    /// Call it at a fixed interval.
+    /// Must be called at a fixed interval.
     pub fn sample(&mut self) {
         self.made_before.rotate_left(1);
         self.made_before[WAIT_SAMPLES] = self.made;
     }
 
-    /// Whether fewer proposals are done than had been made at the oldest sample.
+    /// Whether fewer proposals have completed than had been made at the oldest sample.
     pub fn has_waited_for_long(&self) -> bool {
         self.made - self.count < self.made_before[0]
     }
 
-    /// How many proposals are not done.
+    /// The number of pending proposals.
     pub fn count(&self) -> u64 {
         self.count
     }
@@ -109,17 +110,17 @@ impl<C> Proposals<C> {
         self.bytes
     }
 
-    /// The bytes of the payloads that have not left.
+    /// The total size of the queued payloads.
     pub fn queue_bytes(&self) -> u64 {
         self.queue_bytes
     }
 
-    /// The sequence number of the proposal that leaves next.
+    /// The sequence number of the next proposal to dispatch.
     pub fn next_sequence(&self) -> u64 {
         self.next_sequence
     }
 
-    /// The size of the entry that leaves next, or a little more.
+    /// An upper bound on the size of the next entry to dispatch.
     pub fn next_bytes(&self) -> u64 {
         let next = self.queue.front();
         next.map_or(0, |queued| (queued.payload.len() + PROPOSAL_ID_BYTES_MAX) as u64)
@@ -138,8 +139,8 @@ impl<C> Proposals<C> {
         self.queue.push_back(Queued { payload, completion, deadline });
     }
 
-    /// Takes the next proposals from the queue to send them: as many as fit into `bytes_max`, but at least
-    /// one. Returns the data of their entries. Short ones share a few buffers.
+    /// Dequeues the next proposals for dispatch: as many as fit into `bytes_max`, but at least one.
+    /// Returns the data of their entries. Short ones share a few buffers.
     pub fn leave(
         &mut self,
         raft_id: RaftId,
@@ -205,8 +206,8 @@ impl<C> Proposals<C> {
         data
     }
 
-    /// Marks a proposal that is in no log and never will be. Returns `false` if that is not certain, because it
-    /// was sent before.
+    /// Marks a proposal that is in no log and never will be. Returns `false` if that is not
+    /// certain, because it was sent before.
     pub fn mark_dead(&mut self, sequence: u64) -> bool {
         let Some(position) = self.find(sequence) else { return true };
         let run = &mut self.runs[position];
@@ -220,8 +221,8 @@ impl<C> Proposals<C> {
         self.runs.iter().any(|run| run.open > 0 && run.term == term && run.to == to)
     }
 
-    /// The data of all proposals that went to this leader in this term and are not settled yet, in messages of
-    /// at most `bytes_max`, or one proposal.
+    /// The data of all proposals that went to this leader in this term and are not settled yet, in
+    /// messages of at most `bytes_max`, or one proposal.
     pub fn sent(&mut self, term: Term, to: RaftId, bytes_max: u64) -> Vec<Vec<Bytes>> {
         let mut messages: Vec<Vec<Bytes>> = Vec::new();
         let mut bytes = u64::MAX;
@@ -243,15 +244,15 @@ impl<C> Proposals<C> {
         messages
     }
 
-    /// Puts all proposals that left before `term` back at the head of the queue.
-    /// None of them will be applied.
+    /// Requeues, at the head, all proposals dispatched before `term`. None of their entries will be
+    /// applied.
     pub fn take_back_terms(&mut self, term: Term) {
         let runs = self.runs.iter().take_while(|run| run.term < term).count();
         self.take_back(0, runs);
     }
 
-    /// Puts dead proposals back at the head of the queue. But if a later one may still be applied, they would
-    /// come after it, out of order: then they fail with `error`.
+    /// Requeues dead proposals at the head. If a later proposal may still be applied, a retry would
+    /// reorder them, so they fail with `error` instead.
     pub fn take_back_dead(&mut self, done: &mut Done<C>, mut error: impl FnMut() -> Error) {
         let is_dead = |slot: &Slot<C>| slot.completion.is_none() || slot.is_dead;
         let dead = self.runs.iter().rev().take_while(|run| run.slots.iter().all(is_dead)).count();
@@ -320,12 +321,12 @@ impl<C> Proposals<C> {
         self.find(sequence).is_some_and(|position| self.runs[position].to == leader)
     }
 
-    /// Whether a proposal that left before `term` is not settled yet.
+    /// Whether a proposal dispatched before `term` is still unsettled.
     pub fn has_terms_below(&self, term: Term) -> bool {
         self.runs.front().is_some_and(|run| run.term < term)
     }
 
-    /// Fails all proposals that left under a term for which `applies` is true.
+    /// Fails all proposals dispatched under a term for which `applies` is true.
     pub fn complete_terms(
         &mut self,
         applies: impl Fn(Term) -> bool,
@@ -417,7 +418,7 @@ impl<C> Proposals<C> {
         })
     }
 
-    /// Frees the memory of runs that are done.
+    /// Frees completed runs.
     fn drop_done_runs(&mut self) {
         if let Some(run) = self.runs.get_mut(self.cursor).filter(|run| run.open == 0) {
             run.slots = Vec::new();
@@ -429,7 +430,7 @@ impl<C> Proposals<C> {
         debug_assert!(self.is_count_right(), "a proposal was lost, or counted twice");
     }
 
-    /// Whether `count` is the number of proposals that are not done. Always true if there are many runs, because
+    /// Whether `count` matches the pending proposals. Always true if there are many runs, because
     /// this is asserted for every entry.
     fn is_count_right(&self) -> bool {
         let open = || self.runs.iter().map(|run| run.open).sum::<usize>();

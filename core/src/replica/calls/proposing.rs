@@ -1,4 +1,4 @@
-//! Sends proposals and reads on their way: into raft-rs if this replica leads, else to the leader.
+//! Dispatches proposals and reads: to raft-rs if this replica leads, otherwise to the leader.
 
 use bytes::Bytes;
 
@@ -14,19 +14,19 @@ use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, NodeId, RaftId, Term, NUMBER_LIMIT};
 use crate::types::message::PeerMessage;
 
-/// The most bytes of proposals that go into raft-rs, or to the leader, in one message.
+/// Limit on the bytes of proposals in one message to raft-rs or to the leader.
 const LEAVING_BYTES_MAX: u64 = 1 << 20;
-/// Proposals wait while this many bytes of entries are on their way to the leader's disk: enough to
+/// Proposals wait while this many bytes of entries are not yet durable on the leader: enough to
 /// keep the disk busy while the next entries are prepared, and few enough to keep barriers short.
 const UNPERSISTED_BYTES_MAX: u64 = 8 << 20;
 /// Proposals wait while this many bytes of entries are uncommitted, which is three quarters of the
 /// default entry cache. A leader whose disk is faster than its followers would otherwise have to
 /// read entries from the disk to send them.
 const UNCOMMITTED_BYTES_MAX: u64 = 24 << 20;
-/// How many ReadIndex requests a leader handles at the same time.
+/// Limit on concurrent ReadIndex requests on a leader.
 const READS_MAX: usize = 1_024;
 
-/// Exists for one step, and borrows what that needs.
+/// Borrows the parts that handling calls needs, for one step.
 pub struct CallHandler<'a, C> {
     pub cx: &'a mut Context<C>,
     pub consensus: &'a mut Consensus,
@@ -36,7 +36,7 @@ pub struct CallHandler<'a, C> {
 }
 
 impl<C> CallHandler<'_, C> {
-    /// Whether there are proposals that can leave now.
+    /// Whether any proposal can be dispatched now.
     pub fn can_propose(&self) -> bool {
         let has_forwarded = !self.calls.forwarded.is_empty();
         if self.consensus.leads() {
@@ -47,7 +47,7 @@ impl<C> CallHandler<'_, C> {
         has_forwarded || has_own && self.may_forward()
     }
 
-    /// Whether proposals are queued, and none that left in an earlier term is still unsettled.
+    /// Whether proposals are queued, and none from an earlier term is still unsettled.
     fn own_may_leave(&self) -> bool {
         let proposals = &self.calls.proposals;
         proposals.has_queued() && !proposals.has_terms_below(self.consensus.term())
@@ -58,7 +58,7 @@ impl<C> CallHandler<'_, C> {
             && self.members.route(self.consensus.leader()).is_some()
     }
 
-    /// Sends off the proposals that can leave. They wait while there is no leader, or while
+    /// Dispatches the proposals that are ready. They wait while there is no leader, or while
     /// leadership is being transferred.
     pub fn propose_all(&mut self) {
         if !self.can_propose() {
@@ -128,7 +128,7 @@ impl<C> CallHandler<'_, C> {
         }
         let (own, term, leader) =
             (self.cx.raft_id(), self.consensus.term(), self.consensus.leader());
-        // These must come first: the leader takes none that is older than one that it has.
+        // Resend these first: the leader ignores proposals older than the last one it received.
         if std::mem::take(&mut self.calls.forwarding.must_send_again) {
             for proposals in self.calls.proposals.sent(term, leader, LEAVING_BYTES_MAX) {
                 self.members.send(self.cx, leader, PeerMessage::Propose { term, proposals });
@@ -141,7 +141,7 @@ impl<C> CallHandler<'_, C> {
         }
     }
 
-    /// Puts proposals that could not be sent back into the queue. They leave again at the next tick.
+    /// Requeues proposals that could not be sent. They are retried at the next tick.
     pub fn take_back_unsent(&mut self) {
         if !std::mem::take(&mut self.calls.forwarding.has_unsent) {
             return;
@@ -154,7 +154,7 @@ impl<C> CallHandler<'_, C> {
         self.calls.proposals.take_back_dead(self.cx.outbox.completions(), error);
     }
 
-    /// The connection to a node was lost. If that is the leader's, it may lack proposals.
+    /// The connection to a node was lost. If it is the leader, proposals may have been lost too.
     pub fn on_disconnected(&mut self, node_id: NodeId) {
         let (leader, term) = (self.consensus.leader(), self.consensus.term());
         let is_leaders = self.members.membership().of_node(node_id).any(|m| m.raft_id == leader);
@@ -223,7 +223,7 @@ impl<C> CallHandler<'_, C> {
                 continue;
             }
             if code == Code::NotLeader {
-                // It leaves again once the next leader has settled the proposals before it.
+                // It is retried once the next leader has settled the proposals before it.
                 proposals.mark_dead(sequence);
             } else {
                 let message = "the leader refused the proposal; it was not made";
@@ -233,7 +233,7 @@ impl<C> CallHandler<'_, C> {
         }
     }
 
-    /// Completes the calls that wait for room, as far as there is any.
+    /// Completes the waiting calls for which there is now room.
     pub fn complete_waiters(&mut self) {
         let Calls { proposals, reads, room, .. } = &mut *self.calls;
         if room.is_empty() || self.consensus.leader() == 0 {
@@ -297,7 +297,7 @@ impl<C> CallHandler<'_, C> {
         self.members.send(self.cx, from, PeerMessage::ReadRefused { boot, sequence, code });
     }
 
-    /// raft-rs has confirmed a read index. It goes to the replica that has asked for it.
+    /// Passes a read index that raft-rs has confirmed to the replica that requested it.
     pub fn on_read_confirmed(&mut self, context: &[u8], index: Index) {
         let Some((asker, boot, sequence)) = super::reads::parse_context(context) else { return };
         match asker == self.cx.raft_id() {
@@ -322,8 +322,8 @@ impl<C> CallHandler<'_, C> {
     }
 }
 
-/// How many more bytes the leader takes before it refuses proposals. While nothing is uncommitted,
-/// it takes an entry of any size.
+/// How many more bytes the leader accepts before it refuses proposals. While nothing is
+/// uncommitted, it accepts an entry of any size.
 fn uncommitted_room<C>(cx: &Context<C>, consensus: &Consensus) -> u64 {
     let used = consensus.uncommitted_bytes();
     match used == 0 || is_on(Bug::AdmitAnyBytes) {

@@ -1,7 +1,7 @@
 //! Linearizable reads: batches of calls that share one read index.
 //!
-//! A read has no effect, so its read index can be requested again, after a change of leadership or when no
-//! answer comes. So a read succeeds or is rejected, and its outcome is never unknown.
+//! Reads have no side effects, so a read index can be requested again after a leader change or a
+//! lost response. A read therefore succeeds or is rejected; its outcome is never unknown.
 
 use std::collections::VecDeque;
 
@@ -31,9 +31,10 @@ struct Batch<C> {
 enum State {
     /// The read index must be requested at this tick.
     Due { tick: u64 },
-    /// The read index was requested, and must be requested again if there is no answer by this tick.
+    /// The read index was requested, and must be requested again if there is no answer by this
+    /// tick.
     Asked { again: u64 },
-    /// Completes once the machine has applied up to here.
+    /// Completes once the state machine has applied up to `index`.
     Known { index: Index },
 }
 
@@ -109,9 +110,10 @@ impl<C> Reads<C> {
 
     /// The context under which raft-rs confirms a read index for a batch of `asker`.
     ///
-    /// Each is new, also if the batch is asked for again. raft-rs takes a heartbeat response with a context as confirmation of
-    /// every read that was queued before it. With a repeated context, a response that was sent before those reads began would
-    /// confirm them. The count may begin anew at a restart, since a restarted replica never leads in the same term again.
+    /// Every context is unique, even when a batch is retried. raft-rs treats a heartbeat response
+    /// with a context as confirmation of every read queued before it. With a reused context, a
+    /// response sent before those reads began would confirm them. The counter may restart from
+    /// zero, since a restarted replica never leads in the same term again.
     pub fn new_context(&mut self, asker: RaftId, boot: u64, sequence: u64) -> Vec<u8> {
         self.contexts += u64::from(!is_on(Bug::ReuseReadContexts));
         let mut context = Vec::with_capacity(READ_CONTEXT_BYTES);
@@ -148,7 +150,7 @@ impl<C> Reads<C> {
         }
     }
 
-    /// The machine has applied up to `applied`. Completes the reads that were waiting for that.
+    /// Completes the reads whose read index is at most `applied`.
     pub fn complete(&mut self, applied: Index, done: &mut Done<C>) {
         let ready = |batch: &Batch<C>| match batch.state {
             State::Known { index } => index <= applied || is_on(Bug::AnswerReadsBeforeTheApply),
@@ -204,7 +206,7 @@ impl<C> Reads<C> {
         self.deadline_min = deadline_min;
     }
 
-    /// Rejects all reads, since the replica stops.
+    /// Rejects all reads when the replica stops.
     pub fn reject_all(&mut self, done: &mut Done<C>, mut error: impl FnMut() -> Error) {
         let batches = self.batches.drain(..).flat_map(|batch| batch.reads);
         for read in batches.chain(self.fresh.drain(..)) {
@@ -229,7 +231,8 @@ impl State {
     }
 }
 
-/// The asker, its boot counter and its sequence number in a context of [`Reads::new_context`].
+/// Extracts the requester, its boot counter and its sequence number from a context made by
+/// [`Reads::new_context`].
 pub fn parse_context(context: &[u8]) -> Option<(RaftId, u64, u64)> {
     let number = |at: usize| Some(u64::from_be_bytes(*context.get(at..)?.first_chunk()?));
     Some((number(0)?, number(8)?, number(16)?))

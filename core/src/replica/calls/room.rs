@@ -17,7 +17,7 @@ pub struct RoomWaiters<C> {
     waiting: Vec<Waiter<C>>,
     /// A follower does not know when its leader has room again, so it pauses after each refusal.
     paused_until: Tick,
-    /// The length of the last pause. It doubles until the leader takes a proposal.
+    /// The length of the last pause. It doubles until the leader accepts a proposal.
     pause_ticks: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The newest entries of the log, in memory, without a gap up to the last one.
+//! An in-memory cache of the log's tail, contiguous up to the last entry.
 
 use std::collections::VecDeque;
 
@@ -7,15 +7,15 @@ use raft::eraftpb::Entry;
 use crate::replica::data::entry::entry_bytes;
 use crate::types::ids::Index;
 
-/// Limited in bytes, except for entries that must stay: those that are not durable yet, or that
-/// raft-rs has not handed out.
+/// Bounded in bytes, except for entries that cannot be evicted: those that are not durable yet, or
+/// that raft-rs has not handed out.
 #[derive(Debug, Default)]
 pub struct EntryCache {
     entries: VecDeque<Entry>,
     bytes: u64,
     bytes_max: u64,
-    /// `large_count` entries are above `large_bytes_min`. `largest_bytes` is the size of the largest since
-    /// there was none. The limit on messages in flight depends on it.
+    /// `large_count` entries exceed `large_bytes_min`. `largest_bytes` is the largest size seen
+    /// since that count was last 0. The limit on messages in flight depends on it.
     large_bytes_min: u64,
     large_count: u64,
     largest_bytes: u64,
@@ -36,8 +36,8 @@ impl EntryCache {
         self.bytes
     }
 
-    /// The size of the largest entry in the cache, or 0 if no entry is large. It may be too high, since it
-    /// may be that of an evicted entry.
+    /// The size of the largest cached entry, or 0 if no entry is large. This is an upper bound:
+    /// that entry may have been evicted.
     pub fn largest_bytes(&self) -> u64 {
         self.largest_bytes
     }
@@ -48,8 +48,8 @@ impl EntryCache {
         self.entries.get(index.checked_sub(first)? as usize)
     }
 
-    /// Entries from `low` up to, not including, `high`: as many as fit into `bytes_max`, but at least one.
-    /// `None` if `low` is not in the cache.
+    /// The entries in `[low, high)`: as many as fit into `bytes_max`, but at least one. `None` if
+    /// `low` is not cached.
     pub fn range(&self, low: Index, high: Index, bytes_max: u64) -> Option<Vec<Entry>> {
         let first = self.first_index()?;
         let start = low.checked_sub(first)? as usize;
@@ -69,7 +69,7 @@ impl EntryCache {
         Some(self.entries.range(start..start + count).cloned().collect())
     }
 
-    /// Appends entries, after deleting all from the first one's index on.
+    /// Appends entries, after truncating the cache at the first one's index.
     pub fn append(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         self.truncate_from(first.index);

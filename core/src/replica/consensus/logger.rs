@@ -1,6 +1,6 @@
-//! Passes what raft-rs logs through `slog` on to `tracing`.
+//! Forwards the `slog` output of raft-rs to `tracing`.
 //!
-//! Its level `info` becomes `debug`: those lines help to examine an election, but come several
+//! Its `info` level becomes `debug`: those lines help to debug an election, but repeat several
 //! times a second while there is no leader.
 
 use std::fmt;

@@ -31,7 +31,7 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RaftId, Term};
 use crate::types::status::Role;
 
-/// The most bytes of committed entries that raft-rs hands out at once.
+/// Limit on the bytes of committed entries that raft-rs hands out at once.
 const COMMITTED_BYTES_MAX: u64 = 4 << 20;
 /// A member counts as caught up if it lacks at most this many committed entries, or as many as are
 /// in flight.
@@ -79,8 +79,8 @@ impl Consensus {
         })
     }
 
-    /// Replaces the node by a new one on the same log, as a restart of the process would. raft-rs
-    /// can neither change its id nor take a snapshot that does not name it.
+    /// Replaces the raft-rs node with a new one on the same log, as a process restart would.
+    /// raft-rs can neither change its id nor accept a snapshot that does not list it.
     ///
     /// **Errors**: `Corrupted`; this part must then be dropped.
     pub fn restart<C>(&mut self, cx: &Context<C>, start: Start<'_>) -> Result<()> {
@@ -176,8 +176,9 @@ impl Consensus {
         })
     }
 
-    /// Call it after every use of this part. raft-rs draws its election timeouts from a generator
-    /// of its own. This replaces them, so that the same events always lead to the same effects.
+    /// Must be called after every use of this part. raft-rs draws election timeouts from its own
+    /// random generator; this overrides them, so that the same events always produce the same
+    /// effects.
     pub fn settle(&mut self, clock: &mut Clock) -> Leadership {
         let raft = &mut self.node.raft;
         let role = match raft.state {
@@ -219,7 +220,8 @@ impl Consensus {
         }
     }
 
-    /// Offers a snapshot that is complete in the store. raft-rs decides whether it replaces the log.
+    /// Offers a snapshot that is complete in the store. raft-rs decides whether it replaces the
+    /// log.
     pub fn offer_snapshot(&mut self, from: RaftId, term: Term, snapshot: &SnapshotMeta) {
         let Some(snapshot) = snapshot.to_raft() else { return };
         let mut message = Message { from, to: self.node.raft.id, term, ..Message::default() };
@@ -262,7 +264,7 @@ impl Consensus {
         self.node.transfer_leader(voter);
     }
 
-    /// raft-rs would wait for an election timeout, and take no proposals meanwhile.
+    /// Otherwise raft-rs would wait for an election timeout, and accept no proposals meanwhile.
     pub fn abort_transfer(&mut self) {
         self.node.raft.abort_leader_transfer();
     }
@@ -337,12 +339,12 @@ impl Consensus {
     }
 
     /// Raises the commit index to an entry that is known to be committed. A power cut can lose the
-    /// newest commit index, since it is never synced by itself.
+    /// newest commit index, since it never triggers a sync on its own.
     pub fn raise_commit_index(&mut self, index: Index) {
         self.node.raft.raft_log.commit_to(index);
     }
 
-    /// Whether this leader can give read indexes (Raft thesis, section 6.4).
+    /// Whether this leader can serve read indexes (Raft thesis, section 6.4).
     pub fn can_give_read_index(&self) -> bool {
         self.has_committed_in_term() || is_on(Bug::ReadBeforeACommitInTheTerm)
     }
@@ -366,7 +368,7 @@ impl Consensus {
         self.node.read_index(request_ctx);
     }
 
-    /// Gives raft-rs the entries from `low` on, if it has asked for them.
+    /// Passes the entries from `low` on to raft-rs, if it has requested them.
     pub fn on_entries_read(&mut self, low: Index, entries: Vec<Entry>) {
         self.fit_flow(&entries);
         for context in self.log_mut().begin_fetched(low, entries) {

@@ -1,5 +1,5 @@
 //! Turns each `Ready` of raft-rs into records and messages, and holds back the messages that must
-//! not leave before those records are durable.
+//! not be sent before those records are durable.
 //!
 //! Only the asynchronous interface of raft-rs is used, so the replica never waits for the disk.
 
@@ -27,14 +27,14 @@ pub struct Ready {
     pub reset: Option<(SnapshotMeta, HardState)>,
 }
 
-/// What follows from a ready without waiting for the disk.
+/// The output of a ready that need not wait for the disk.
 pub struct Output {
     pub read_states: Vec<ReadState>,
     pub messages: Vec<Message>,
     pub committed: Vec<Entry>,
 }
 
-/// What follows from a ready once its records are durable.
+/// The output of a ready that is released once its records are durable.
 pub struct Released {
     pub messages: Vec<Message>,
     /// The index of its snapshot.
@@ -51,12 +51,12 @@ impl Consensus {
         self.readies.is_empty()
     }
 
-    /// Whether the disk has everything that raft-rs knows, so that it can be restarted.
+    /// Whether all raft-rs state is durable, so that the node can be restarted.
     pub fn is_at_rest(&self) -> bool {
         self.is_durable() && !self.has_ready()
     }
 
-    /// The bytes of the entries that are on their way to the disk.
+    /// The total size of the entries that are not durable yet.
     pub fn unpersisted_bytes(&self) -> u64 {
         self.readies.entry_bytes
     }
@@ -112,7 +112,8 @@ impl Consensus {
         if !entries.is_empty() {
             cx.outbox.record(Record::Entries(entries));
         }
-        // The record of a snapshot contains the hard state, as far as the snapshot reaches.
+        // The snapshot's record already contains the hard state, committed up to the snapshot's
+        // index.
         let is_new = |state: &HardState| snapshot_index.is_none_or(|index| state.commit > index);
         if let Some(hard_state) = hard_state.filter(is_new) {
             cx.outbox.record(Record::HardState(hard_state));
@@ -122,7 +123,7 @@ impl Consensus {
         Output { read_states, messages, committed }
     }
 
-    /// Tells raft-rs of the oldest ready, if that is durable.
+    /// Reports the oldest ready to raft-rs as persisted, if it is durable.
     pub fn release<C>(&mut self, outbox: &Outbox<C>) -> Option<Released> {
         let PendingReady { number, messages, last_index, snapshot_index, .. } =
             self.readies.pop(outbox)?;
@@ -140,7 +141,7 @@ impl Consensus {
     }
 }
 
-/// A ready that is on its way to the disk.
+/// A ready that is not durable yet.
 struct PendingReady {
     number: u64,
     /// Messages to send once it is durable.
@@ -169,9 +170,9 @@ impl ReadyQueue {
         self.queue.is_empty()
     }
 
-    /// With `truncates`, the ready replaces entries that may still be on their way to the disk. The
-    /// earlier readies then become durable only together with it: otherwise the replica would
-    /// acknowledge entries that are about to be deleted.
+    /// With `truncates`, the ready replaces entries that may not be durable yet. The earlier
+    /// readies then become durable only together with it: otherwise the replica would acknowledge
+    /// entries that are about to be deleted.
     fn push(&mut self, ready: PendingReady, truncates: bool) {
         if truncates {
             for earlier in &mut self.queue {
@@ -198,11 +199,12 @@ impl ReadyQueue {
         Some(pending)
     }
 
-    /// Holds back a leader's messages until its term is durable. Returns those that may leave now.
+    /// Holds back a leader's messages until its term is durable. Returns those that may be sent
+    /// now.
     ///
-    /// This concerns a single voter, which elects itself; any other leader has made its term
-    /// durable before it asked for votes. If learners heard of the term too early, a power cut could
-    /// make the voter use it again for different entries.
+    /// This matters only for a single voter, which elects itself; any other leader made its term
+    /// durable before it requested votes. If learners saw the term too early, a power cut could
+    /// make the voter reuse it for different entries.
     fn hold_for_term(&mut self, messages: Vec<Message>) -> Vec<Message> {
         let is_free = self.term == self.durable_term || messages.is_empty();
         if is_free || is_on(Bug::TellOfATermBeforeItIsDurable) {

@@ -1,9 +1,9 @@
 //! The log as raft-rs sees it: the newest entries from the entry cache, older ones from the disk.
 //!
-//! raft-rs can read entries as soon as they are appended, long before they are durable. The terms of all
-//! entries are in memory, so the disk is read only for the entries themselves. Entries for a lagging follower
-//! are read asynchronously: raft-rs gets an error that makes it ask again later. In the few places where
-//! raft-rs cannot wait, the read blocks.
+//! raft-rs can read entries as soon as they are appended, long before they are durable. The terms
+//! of all entries are in memory, so the disk is read only for the entries themselves. Entries for a
+//! lagging follower are read asynchronously: raft-rs gets an error that makes it ask again later.
+//! In the few places where raft-rs cannot wait, the read blocks.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -21,11 +21,12 @@ use crate::replica::data::snapshot::SnapshotMeta;
 use crate::types::error::Error;
 use crate::types::ids::{Index, RaftId, Term};
 
-/// How many requests of raft-rs may wait for the same read. Others are dropped, and raft-rs repeats them.
+/// Limit on the raft-rs requests that wait for the same read. Excess ones are dropped, and raft-rs
+/// retries them.
 const CONTEXTS_MAX: usize = 8;
-/// The most bytes that one read takes from the disk.
+/// Limit on the bytes of one disk read.
 const READ_BYTES_MAX: u64 = 4 << 20;
-/// The most bytes that are read at once in a search for configuration entries.
+/// Limit on the bytes of one read when scanning for configuration entries.
 pub const SCAN_BYTES_MAX: u64 = 1 << 20;
 
 pub struct ReplicaStorage {
@@ -48,7 +49,7 @@ pub struct ReplicaStorage {
 struct Requests {
     /// Reads that raft-rs waits for.
     reads: Vec<DiskRead>,
-    /// Entries that were read from the disk, while raft-rs takes them over.
+    /// Entries read from the disk, held while raft-rs fetches them.
     fetched: Vec<Entry>,
     /// A follower needs a snapshot of at least this index.
     snapshot_wanted: Option<Index>,
@@ -96,7 +97,7 @@ impl ReplicaStorage {
         }
     }
 
-    /// Takes over what the log held at the start.
+    /// Loads the state of the log that was recovered at startup.
     pub fn recover(&mut self, group: &RecoveredGroup) {
         self.compacted_index = group.compacted_index;
         self.compacted_term = group.compacted_term;
@@ -105,7 +106,7 @@ impl ReplicaStorage {
         self.terms = group.terms.clone();
     }
 
-    /// What raft-rs starts with.
+    /// Sets the initial state for raft-rs.
     pub(super) fn set_initial(&mut self, hard_state: HardState, conf_state: ConfState) {
         self.initial = RaftState::new(hard_state, conf_state);
     }
@@ -129,8 +130,8 @@ impl ReplicaStorage {
         self.terms.get(runs.checked_sub(1)?).map(|(term, _)| *term)
     }
 
-    /// Appends entries, after deleting all existing ones from the first one's index on. Returns whether
-    /// there were any to delete.
+    /// Appends entries, after truncating the log at the first one's index. Returns whether any
+    /// entries were truncated.
     pub(super) fn append(&mut self, entries: &[Entry]) -> bool {
         let Some(first) = entries.first().map(|entry| entry.index) else { return false };
         debug_assert!(first > self.compacted_index, "compacted entries are committed");
@@ -168,8 +169,8 @@ impl ReplicaStorage {
         self.snapshot = None;
     }
 
-    /// Forgets the entries up to `index`, and returns the term of that entry. `None` if
-    /// there is nothing to forget.
+    /// Discards the entries up to `index`, and returns the term of that entry. `None` if there is
+    /// nothing to discard.
     pub fn compact(&mut self, index: Index) -> Option<Term> {
         if index <= self.compacted_index || index > self.last_index {
             return None;
@@ -197,12 +198,12 @@ impl ReplicaStorage {
         self.snapshot = snapshot.to_raft().or(self.snapshot.take());
     }
 
-    /// Forgets the snapshot, since it is damaged. If a member needs one, raft-rs asks for it again.
+    /// Drops a damaged snapshot. If a member needs one, raft-rs requests it again.
     pub fn drop_snapshot(&mut self) {
         self.snapshot = None;
     }
 
-    /// The snapshot that other members can get.
+    /// The snapshot that can be sent to other members.
     pub fn snapshot(&self) -> Option<SnapshotMeta> {
         self.snapshot.as_ref().and_then(SnapshotMeta::from_raft)
     }
@@ -215,8 +216,8 @@ impl ReplicaStorage {
         self.requests.get_mut().snapshot_wanted.take()
     }
 
-    /// Takes a follower that needs a snapshot of at least an index, although the newest snapshot is of such an index: it was
-    /// taken before the follower was added.
+    /// Takes the follower, and its minimum index, for which the newest snapshot is recent enough
+    /// but was taken before the follower was added.
     pub fn take_unnamed(&mut self) -> Option<(RaftId, Index)> {
         self.requests.get_mut().unnamed.take()
     }
@@ -236,8 +237,8 @@ impl ReplicaStorage {
             .collect()
     }
 
-    /// Takes the result of a read, and returns the requests of raft-rs that waited for it. The entries are
-    /// available until `end_fetched`.
+    /// Takes the result of a read, and returns the requests of raft-rs that waited for it. The
+    /// entries are available until `end_fetched`.
     pub(super) fn begin_fetched(
         &mut self,
         low: Index,
@@ -255,13 +256,13 @@ impl ReplicaStorage {
         self.requests.get_mut().fetched = Vec::new();
     }
 
-    /// The entries that were fetched, from `low` up to, not including, `high`.
+    /// The fetched entries in `[low, high)`.
     fn fetched(&self, low: Index, high: Index, bytes_max: u64) -> Option<Vec<Entry>> {
         let requests = self.requests.borrow();
         let first = requests.fetched.first()?.index;
         let start = low.checked_sub(first)? as usize;
         let end = requests.fetched.len().min(high.saturating_sub(first) as usize);
-        // Entries that were replaced during the read have another term now.
+        // Entries that were overwritten during the read now have a different term.
         let valid = |entry: &&Entry| self.term_of(entry.index) == Some(entry.term);
         let slice = requests.fetched.get(start..end)?;
         let mut entries: Vec<Entry> = slice.iter().take_while(valid).cloned().collect();
@@ -297,7 +298,7 @@ impl ReplicaStorage {
         Ok(())
     }
 
-    /// Reads entries at once. Blocks if they are on the disk.
+    /// Reads entries synchronously. Blocks if they are on the disk.
     fn read_now(&self, low: Index, high: Index, bytes_max: u64) -> Result<Vec<Entry>, Error> {
         let mut entries: Vec<Entry> = Vec::new();
         let mut next = low;

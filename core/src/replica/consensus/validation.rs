@@ -1,4 +1,4 @@
-//! Checks that raft-rs can take a message.
+//! Validates messages before they are passed to raft-rs.
 //!
 //! raft-rs trusts its peers: without any one of these checks, some message could make it panic or
 //! corrupt its state. Such a message need not be malicious. A peer that has lost its disk can send
@@ -70,7 +70,7 @@ impl Consensus {
         if message.get_msg_type() != MessageType::MsgAppend || message.term < self.term() {
             return None;
         }
-        // The storage lacks what raft-rs has taken since the last drain.
+        // Use the raft-rs log: the storage lacks entries accepted since the last drain.
         let log = &self.node.raft.raft_log;
         let entries = message.entries.iter().map(|entry| (entry.index, entry.term));
         std::iter::once((message.index, message.log_term))

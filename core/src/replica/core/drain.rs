@@ -1,4 +1,4 @@
-//! What follows from the events since the last drain, in the order in which the parts run.
+//! Processes the consequences of the events since the last drain, running the parts in order.
 
 use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
@@ -51,7 +51,7 @@ impl<C> Replica<C> {
         Ok(())
     }
 
-    /// Gives raft-rs what is due, and handles its readies. Returns whether there is more to do.
+    /// Passes pending work to raft-rs and handles its readies. Returns whether there is more to do.
     fn advance_consensus(&mut self) -> Result<bool> {
         self.begin_comparison();
         self.with_calls(|calls| {
@@ -70,7 +70,7 @@ impl<C> Replica<C> {
             || self.call_handler().is_some_and(|calls| calls.can_propose()))
     }
 
-    /// Begins the group, if all initial members are ready for that.
+    /// Starts the group once all initial members are ready.
     pub(super) fn finish_forming(&mut self) -> Result<()> {
         let Phase::Forming(forming) = &self.phase else { return Ok(()) };
         let Some(membership) = forming.finish(&mut self.cx)? else { return Ok(()) };
@@ -127,7 +127,7 @@ impl<C> Replica<C> {
         }
     }
 
-    /// Sends messages of raft-rs. Heartbeats and their responses carry reports of health.
+    /// Sends the messages of raft-rs. Heartbeats and their responses carry health reports.
     fn send(&mut self, messages: Vec<Message>) {
         for mut message in messages {
             match message.get_msg_type() {
@@ -248,8 +248,7 @@ impl<C> Replica<C> {
         self.phase.consensus_mut().map_or(Ok(()), |consensus| consensus.restart(&self.cx, start))
     }
 
-    /// Whether nothing is on its way to the disk or the state machine that a new node of raft-rs
-    /// would not know of.
+    /// Whether no disk write or restore is pending that a new raft-rs node would not know of.
     pub(super) fn can_restart(&self) -> bool {
         self.phase.consensus().is_some_and(Consensus::is_at_rest) && !self.machine.is_restoring()
     }

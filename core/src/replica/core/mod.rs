@@ -1,7 +1,7 @@
-//! [`Replica`], which owns the parts and passes on what one of them returns for another.
+//! [`Replica`], which owns the parts and routes results between them.
 //!
-//! This file has its public interface and its life cycle, `step.rs` what it does for each event,
-//! and `drain.rs` the order in which the parts then run.
+//! This file has its public interface and life cycle, `step.rs` its event handling, and `drain.rs`
+//! the order in which the parts then run.
 
 mod drain;
 mod step;
@@ -35,8 +35,8 @@ use crate::types::status::{self, GroupStatus};
 
 /// One member of a Raft group, without I/O. The [module](super) says what its driver must do.
 ///
-/// **Threads**: none of its own. The owner calls [`step`](Replica::step) for everything that
-/// happens, and then [`drain`](Replica::drain) for everything that follows.
+/// **Threads**: none of its own. The owner calls [`step`](Replica::step) for each event, and then
+/// [`drain`](Replica::drain) to collect the effects.
 pub struct Replica<C> {
     cx: Context<C>,
     /// Reads entries that are no longer in memory.
@@ -113,8 +113,8 @@ impl<C> Replica<C> {
         self.members.membership().to_public()
     }
 
-    /// Fills in how far each of the members is, and whether its state differs. Only a leader knows
-    /// how far they are; otherwise those numbers are 0.
+    /// Fills in each member's progress, and whether its state differs. Only a leader knows the
+    /// progress; otherwise those numbers are 0.
     pub fn tell_progress(&self, members: &mut [status::Member]) {
         self.diagnosis().fill_in_progress(members);
     }
@@ -158,7 +158,7 @@ impl<C> Replica<C> {
         self.calls.queued_bytes()
     }
 
-    /// Whether a leadership transfer that this replica has begun by itself is under way.
+    /// Whether an automatic leadership transfer by this replica is in progress.
     pub(crate) fn is_handing_over(&self) -> bool {
         self.diagnosis().is_handing_over()
     }
@@ -192,7 +192,7 @@ impl<C> Replica<C> {
         [self.machine.offered_snapshot(), self.snapshots.first(), backup].contains(&Some(snapshot))
     }
 
-    /// Fails if the majority has another state than this replica.
+    /// Fails if this replica's state differs from the majority's.
     pub(crate) fn check_state_is_right(&self) -> Result<()> {
         let (comparisons, own) = (self.machine.comparisons(), self.cx.raft_id());
         comparisons.warning(own).filter(|_| comparisons.is_outvoted(own)).map_or(Ok(()), Err)
@@ -272,7 +272,7 @@ impl<C> Replica<C> {
         });
     }
 
-    /// Announces a change of leadership, and lets the calls that depend on it know.
+    /// Announces a leadership change, and notifies the calls that depend on it.
     fn settle(&mut self) {
         let Some(leadership) = self.health_handler().announce_leadership() else { return };
         self.calls.on_leader_changed(self.cx.now());
@@ -288,7 +288,7 @@ impl<C> Replica<C> {
         }
     }
 
-    /// Puts the replica out of service for good.
+    /// Puts the replica out of service permanently.
     fn fail(&mut self, error: Error) {
         if !self.phase.is_stopped() {
             tracing::error!(group = self.cx.group_id(), "a replica is out of service: {error}");
@@ -306,7 +306,8 @@ impl<C> Replica<C> {
         }
     }
 
-    /// Voting and acknowledging need only the log, so a failed state machine costs no vote.
+    /// Voting and acknowledging need only the log, so the replica keeps doing both after its state
+    /// machine fails.
     fn on_machine_failed(&mut self, error: Error) -> Result<()> {
         let can_vote = self.phase.consensus().is_some() && !self.machine.is_recording_snapshot();
         if !can_vote || is_on(Bug::StopVotingWithTheMachine) {

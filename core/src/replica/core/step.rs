@@ -1,4 +1,4 @@
-//! What a replica does for each event: which part gets it, and which others hear of the result.
+//! Event handling: routes each event to its part, and the results to the other parts.
 
 use bytes::Bytes;
 use raft::eraftpb::{Entry, Message, MessageType};
@@ -260,7 +260,7 @@ impl<C> Replica<C> {
 
     fn on_state_ready(&mut self, snapshot_wanted: Option<Index>) {
         self.snapshots.want(snapshot_wanted);
-        // In a quiet group, no entry follows that would complete a waiting read.
+        // In an idle group, no later entry would complete a waiting read.
         self.calls.complete_reads(&mut self.cx.outbox, self.machine.applied());
     }
 
@@ -332,8 +332,8 @@ impl<C> Replica<C> {
     }
 }
 
-/// Messages of peers. One counts only if its formation, both raft ids and both incarnations are
-/// right: see "Identity" in `docs/protocol.md`.
+/// Messages from peers. A message is accepted only if its formation, both raft ids and both
+/// incarnations match: see "Identity" in `docs/protocol.md`.
 impl<C> Replica<C> {
     fn on_message(&mut self, peer: PeerIdentity, envelope: Envelope) -> Result<()> {
         let Envelope { group_id, formation, from, to, to_incarnation, ref body } = envelope;
@@ -484,8 +484,8 @@ impl<C> Replica<C> {
 
     fn on_body(&mut self, from: RaftId, body: PeerMessage) {
         use PeerMessage::*;
-        // These change or reveal the state. Their sender repeats them, or asks another member, so a
-        // replica that lags need not take them from a sender that it does not know.
+        // These messages change or reveal the state. Their sender retries or asks another member,
+        // so a lagging replica need not accept them from an unknown sender.
         let is_for_members = matches!(
             body,
             Propose { .. }
@@ -550,7 +550,7 @@ impl<C> Replica<C> {
         if let Some(report) = peers.on_message(clock, consensus.term(), &message) {
             self.with_snapshots(|snapshots| snapshots.drop_released_log(report.released_index));
         }
-        // raft-rs cannot undo an append. The leader sends it again until the log has room.
+        // raft-rs cannot undo an append. The leader resends it until the log has room.
         let lacks_room =
             !message.entries.is_empty() && self.cx.outbox.space().admission != Admission::Admitted;
         let is_unfit = message.get_msg_type() == MessageType::MsgTimeoutNow
@@ -571,8 +571,8 @@ impl<C> Replica<C> {
         snapshot: SnapshotMeta,
     ) -> Result<()> {
         if self.machine.is_restoring() {
-            // If the earlier snapshot waits for the next start, the leader would send this one
-            // again and again.
+            // If the earlier snapshot cannot be restored until the next start, the leader would
+            // resend this one forever.
             return self
                 .diagnosis()
                 .failure()

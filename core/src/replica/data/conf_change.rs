@@ -1,7 +1,7 @@
-//! Configuration entries: how a change of the membership is written into the log and read from it.
+//! Configuration entries: how membership changes are encoded in the log.
 //!
-//! Every change goes through joint consensus. The entry that enters the joint configuration, and
-//! the one that leaves it, each carry the complete membership that holds once they are in force.
+//! Every change goes through joint consensus. The entry that enters the joint configuration and the
+//! one that leaves it each carry the complete resulting membership.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -15,7 +15,7 @@ use crate::types::ids::{
     Index, NodeId, RaftId, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
 };
 
-/// The transition that is ended by an entry of its own.
+/// The raft-rs transition type in which a separate entry leaves the joint configuration.
 const EXPLICIT: i32 = 2;
 
 /// `ConfChangeV2` of raft-rs, with the same encoding.
@@ -25,7 +25,7 @@ pub struct ConfChange {
     transition: i32,
     #[prost(message, repeated, tag = "2")]
     changes: Vec<SingleChange>,
-    /// The membership that holds once the entry is in force.
+    /// The membership that results from the entry.
     #[prost(bytes = "bytes", tag = "3")]
     membership: Bytes,
 }
@@ -65,8 +65,8 @@ impl ConfChange {
             change(ChangeType::Remove, member.raft_id);
         }
         if changes.is_empty() {
-            // Only addresses change. Name a voter again, because raft-rs would take a change without steps
-            // for the end of a joint configuration.
+            // Only addresses change. Re-add an existing voter, because raft-rs would interpret an
+            // empty change as leaving the joint configuration.
             let voter = next.voters().next().map_or(0, |member| member.raft_id);
             changes.push(SingleChange { change_type: ChangeType::AddVoter as i32, raft_id: voter });
         }
@@ -79,8 +79,8 @@ impl ConfChange {
         ConfChange { transition: 0, changes: Vec::new(), membership }
     }
 
-    /// The entry at `index` with which a member introduces itself. If all members understand a newer version of the state machine
-    /// then, that comes into force, up to `version_max`.
+    /// The entry at `index` with which a member introduces itself. If all members then support a
+    /// newer state machine version, it takes effect, up to `version_max`.
     pub fn introduce(
         current: &Membership,
         index: Index,
@@ -101,13 +101,14 @@ impl ConfChange {
         })
     }
 
-    /// The entry after which nobody applies the one at `index`.
+    /// The entry that makes all members skip the entry at `index`.
     pub fn skip(current: &Membership, index: Index) -> ConfChange {
         ConfChange::with_same_members(current, |next| next.skipped.push(index))
     }
 
-    /// The entry after which a member counts as emptied, although its node has kept its incarnation: the member gets one that no
-    /// directory has. With `takes_back`, the node becomes a learner, if the membership has room for that.
+    /// The entry that marks a member as emptied although its node has kept its incarnation: the
+    /// member is assigned an incarnation that no directory has. With `takes_back`, the node is
+    /// re-added as a learner, if the membership has room.
     pub fn mark_lost(current: &Membership, raft_id: RaftId, takes_back: bool) -> ConfChange {
         let mut next = joint(current);
         if let Some(lost) = next.members.iter_mut().find(|member| member.raft_id == raft_id) {
@@ -115,15 +116,16 @@ impl ConfChange {
                 Change::add_learner(lost.node_id, lost.address.clone()).of(lost.incarnation());
             lost.incarnation = Bytes::copy_from_slice(&u128::from(raft_id).to_be_bytes());
             if takes_back && next.members.len() < MEMBERS_MAX {
-                // A node that has two members already is taken back when one of them was removed.
+                // A node that already has two members is taken back once one of them is removed.
                 let _ = apply(&mut next, &step);
             }
         }
         ConfChange::enter(current, &next)
     }
 
-    /// Such an entry too goes through a joint configuration, with the same members in both halves. It raises the feature
-    /// level, so that an older build stops at it instead of ignoring it.
+    /// An entry that keeps the members still goes through a joint configuration, with identical
+    /// halves. It raises the feature level, so that an older build stops at it instead of ignoring
+    /// it.
     fn with_same_members(current: &Membership, edit: impl FnOnce(&mut Membership)) -> ConfChange {
         let mut next = joint(current);
         next.feature_level = next.feature_level.max(FEATURE_LEVEL_SKIPS_AND_VERSIONS);
@@ -131,7 +133,7 @@ impl ConfChange {
         ConfChange::enter(current, &next)
     }
 
-    /// Reads a configuration entry's data, without the parser that raft-rs would use.
+    /// Decodes a configuration entry without using the protobuf parser of raft-rs.
     pub fn from_bytes(data: &[u8]) -> Result<(ConfChange, Membership)> {
         let change = ConfChange::decode(data).map_err(|error| {
             Error::rejected(Code::Corrupted, format!("a configuration entry is damaged: {error}"))
@@ -148,7 +150,7 @@ impl ConfChange {
         &self.membership
     }
 
-    /// The change in the type that raft-rs takes.
+    /// Converts the change to the raft-rs type.
     pub fn to_raft(&self) -> eraftpb::ConfChangeV2 {
         let mut change = eraftpb::ConfChangeV2::default();
         if self.transition == EXPLICIT {
@@ -173,11 +175,11 @@ pub enum Plan {
     /// Its new voters join as learners first. Otherwise the group might need the vote of a
     /// node that never comes up.
     AddLearners(ConfChange),
-    /// All steps together, and the joint membership that they lead to.
+    /// All steps at once, and the resulting joint membership.
     All(ConfChange, Membership),
 }
 
-/// Plans a change. All of it is checked before its first part is made.
+/// Plans a change. The whole change is validated before its first part is made.
 pub fn plan(current: &Membership, steps: &[Change]) -> Result<Plan> {
     if steps.is_empty() {
         return Err(refuse("a membership change needs at least one step"));
@@ -203,8 +205,9 @@ pub fn plan(current: &Membership, steps: &[Change]) -> Result<Plan> {
     Ok(Plan::AddLearners(ConfChange::enter(current, &after(current, &learners)?)))
 }
 
-/// Refuses to give the vote of one node to another one that has a vote already, under an earlier member. The leader removes that
-/// member afterwards, so the group would shrink although the change seems to keep its size.
+/// Refuses to replace a voter with a node that already votes through an earlier member. The leader
+/// removes that member afterwards, so the group would shrink although the change seems to keep its
+/// size.
 fn check_replacement(current: &Membership, next: &Membership) -> Result<()> {
     let votes_of = |node_id| next.voters().filter(|voter| voter.node_id == node_id).count();
     let is_new = |new: &&Member| current.voters().all(|voter| voter.raft_id != new.raft_id);
@@ -220,10 +223,11 @@ fn check_replacement(current: &Membership, next: &Membership) -> Result<()> {
     )))
 }
 
-/// Adds the incarnation of the member to each step that names only a node. A node whose directory was emptied
-/// can have two members, and a step must not hit the other one if it is made again later.
+/// Adds the member's incarnation to each step that names only a node. A node whose directory was
+/// emptied can have two members, and a retried step must not affect the other one.
 ///
-/// **Errors**: `UnknownMember`; `MembershipInvalid` if the node has two members and either could be meant.
+/// **Errors**: `UnknownMember`; `MembershipInvalid` if the node has two members and either could be
+/// meant.
 pub fn name_members(current: &Membership, steps: &mut [Change]) -> Result<()> {
     for step in steps.iter_mut().filter(|step| !step.kind.adds() && step.incarnation.is_nil()) {
         let of_node: Vec<&Member> = current.of_node(step.node_id).collect();
@@ -249,7 +253,7 @@ fn joint(current: &Membership) -> Membership {
     next
 }
 
-/// The joint configuration that the steps lead to.
+/// The joint configuration that results from the steps.
 fn after(current: &Membership, steps: &[Change]) -> Result<Membership> {
     let mut next = joint(current);
     for step in steps {
@@ -305,7 +309,7 @@ fn is_member(membership: &Membership, step: &Change) -> bool {
     })
 }
 
-/// The member that a step is about.
+/// The member that a step refers to.
 fn find<'a>(next: &'a mut Membership, step: &Change) -> Result<&'a mut Member> {
     let is_it = |member: &&mut Member| {
         member.node_id == step.node_id

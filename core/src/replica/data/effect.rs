@@ -8,16 +8,17 @@ use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity};
 
-/// Everything that a replica wants done after a batch of events. Carry it out in the order of the fields. The
-/// caller drains the buffers and reuses them for the next batch.
+/// The effects of a batch of events. Carry them out in the order of the fields. The caller drains
+/// the buffers and reuses them for the next batch.
 pub struct Effects<C> {
-    /// Records to append to the log, in order. If there are any, `number` is set: once all of them are
-    /// durable, the caller must step [`crate::replica::Event::Persisted`] with this number, or with a later one.
+    /// Records to append to the log, in order. If there are any, `number` is set: once all of them
+    /// are durable, the caller must step [`crate::replica::Event::Persisted`] with this number, or
+    /// with a later one.
     pub records: Vec<Record>,
     pub number: u64,
     /// Whether the records must be synced now. If not, they may wait for the next sync.
     pub must_sync: bool,
-    /// Messages to send at once. The replica holds back those that must wait for the disk.
+    /// Messages to send immediately. The replica holds back those that must wait for the disk.
     pub messages: Vec<(NodeId, Envelope)>,
     /// Work for the state machine, strictly in order. The caller answers each piece with one event.
     pub work: Vec<MachineWork>,
@@ -61,8 +62,8 @@ impl<C> Effects<C> {
             && self.group_events.is_empty()
     }
 
-    /// Appends everything in `other` to `self`. Swaps buffers where it can, so that a caller that reuses its
-    /// effects also reuses their memory.
+    /// Appends everything in `other` to `self`. Swaps buffers where it can, so that a caller that
+    /// reuses its effects also reuses their memory.
     pub(in crate::replica) fn take_from(&mut self, other: &mut Effects<C>) {
         if self.records.is_empty() {
             // `number` and `must_sync` describe records that are already drained, perhaps
@@ -111,8 +112,8 @@ pub enum MachineWork {
     HashState { index: Index },
     /// Replace the state by this snapshot from the snapshot store.
     Restore { snapshot: Uuid, index: Index, term: Term },
-    /// Send the state as it is after all earlier work to a peer, straight from the machine:
-    /// the stored snapshots of an on-disk machine contain no state. Answered by `SnapshotSent`
+    /// Stream the state, as it is after all earlier work, from the state machine to a peer: the
+    /// stored snapshots of an on-disk state machine contain no state. Answered by `SnapshotSent`
     /// when the transfer has ended.
     Stream { send: SendSnapshot, index: Index, term: Term, membership: Bytes },
 }

@@ -45,7 +45,7 @@ impl ProposalId {
     }
 }
 
-/// The size of an entry, as all limits count it: its data, and a little for the rest of the entry.
+/// The size of an entry as all limits count it: its data plus a fixed overhead.
 pub fn entry_bytes(entry: &Entry) -> u64 {
     (entry.data.len() + entry.context.len()) as u64 + 32
 }
@@ -63,13 +63,13 @@ pub fn entry_of(data: Bytes) -> Entry {
     Entry { data, ..Entry::default() }
 }
 
-/// Short payloads share allocations of this size. Larger ones would fragment the heap, and it could not
-/// return the memory to the system.
+/// Short payloads share allocations of this size. Larger blocks would fragment the heap and keep
+/// the allocator from returning memory to the OS.
 pub const BLOCK_BYTES: usize = 64 << 10;
 
-/// The bytes of a proposal. The data of its entry begins with an id, which is known only when the proposal
-/// leaves. A short payload is copied then, together with others into one allocation. A long one is stored
-/// behind room for its id, and never copied again.
+/// The bytes of a proposal. Its entry's data begins with an id, which is not known until the
+/// proposal is dispatched. A short payload is copied at that point, into an allocation shared with
+/// others. A long one is stored with headroom for its id, and never copied again.
 #[derive(Debug)]
 pub struct Payload(Form);
 
@@ -94,8 +94,8 @@ impl Payload {
         Payload(Form::Long(buffer))
     }
 
-    /// The data of its entry. A short payload is written into `shared`, which must be empty and have room for
-    /// it, and is then split off.
+    /// The data of its entry. A short payload is written into `shared`, which must be empty and
+    /// have room for it, and is then split off.
     pub fn leave(self, id: ProposalId, shared: &mut BytesMut) -> Bytes {
         match self.0 {
             Form::Short(payload) => {
@@ -119,7 +119,7 @@ impl Payload {
     }
 }
 
-/// Copies the bytes if they make a long payload.
+/// Copies the bytes if the payload is long.
 impl From<Bytes> for Payload {
     fn from(bytes: Bytes) -> Payload {
         match Payload::is_long(bytes.len()) {

@@ -1,4 +1,4 @@
-//! What a driver tells a replica: the input of [`crate::replica::Replica::step`].
+//! The events that a driver reports to a replica: the input of [`crate::replica::Replica::step`].
 
 use std::sync::Arc;
 
@@ -12,7 +12,8 @@ use crate::types::error::{Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{Envelope, PeerIdentity};
 
-/// Something that happened. `C` is the caller's completion, which the replica hands back with the result.
+/// An input to a replica. `C` is the caller's completion, which the replica returns with the
+/// result.
 pub enum Event<C> {
     /// The clock moved by one tick. `jitter` is a fresh random number, from which the next election
     /// timeout is drawn.
@@ -34,33 +35,36 @@ pub enum Event<C> {
         completion: C,
         timeout_ticks: u64,
     },
-    /// Completes once the group takes proposals again, and has room for what the caller wants.
+    /// Completes once the group accepts proposals again and has room for `wanted`.
     WaitForRoom {
         completion: C,
         timeout_ticks: u64,
         wanted: Wanted,
     },
-    /// Changes the membership. A step that adds a node must have the node's incarnation, which the caller
-    /// gets by connecting to the node.
+    /// Changes the membership. A step that adds a node must have the node's incarnation, which the
+    /// caller gets by connecting to the node.
     ChangeMembership {
         change: Vec<Change>,
         completion: C,
         timeout_ticks: u64,
     },
-    /// Ends the changes for whose completion `is_cancelled` is true, unless they are being made already.
+    /// Cancels the changes whose completion satisfies `is_cancelled`, unless their last entry is
+    /// already in the log.
     CancelChanges {
         is_cancelled: fn(&C) -> bool,
     },
-    /// Has the group commit that no state machine applies the entry at `index`. Also works if this replica's machine has failed.
+    /// Proposes to skip the entry at `index` on all members. Works even if this replica's state
+    /// machine has failed.
     SkipEntry {
         index: Index,
         completion: C,
     },
-    /// The backup for which [`crate::replica::Replica::awaits_backup`] is in the snapshot store, or could not be fetched.
+    /// The backup that [`crate::replica::Replica::awaits_backup`] waits for is in the snapshot
+    /// store, or could not be fetched.
     BackupFetched {
         result: Result<InitialState>,
     },
-    /// This node answers at `address`, but its data directory was emptied or replaced. It has proved which node it is.
+    /// An authenticated node responds at `address`, but its data directory was emptied or replaced.
     NodeReturned {
         peer: PeerIdentity,
         address: String,
@@ -70,7 +74,8 @@ pub enum Event<C> {
         completion: C,
         timeout_ticks: u64,
     },
-    /// This node is about to stop. If the replica leads, it transfers leadership to a member that is ready.
+    /// This node is about to stop. If the replica leads, it transfers leadership to a member that
+    /// is ready.
     HandOver,
     /// Every record of the effects numbered up to `number` is durable.
     Persisted {
@@ -81,23 +86,24 @@ pub enum Event<C> {
         low: Index,
         entries: Result<Vec<raft::eraftpb::Entry>>,
     },
-    /// The state machine is open. Step this once, before all other answers of the machine. The machine has
-    /// the state up to `applied_index`: the index that an on-disk machine's `open` returned, or the index of
-    /// the local snapshot that another machine was restored from; 0 if it has no state.
+    /// The state machine is open. Step this once, before any other event from the state machine.
+    /// Its state covers the log up to `applied_index`: the index that an on-disk state machine's
+    /// `open` returned, or the index of the local snapshot that any other was restored from; 0 if
+    /// it has no state.
     MachineOpened {
         applied_index: Index,
     },
-    /// The snapshot from which the machine was being restored, at the start or by `MachineWork::Restore`, is damaged or lost.
-    /// Without `is_begun`, the machine has read nothing of it, and is as it was.
+    /// The snapshot being restored, at startup or by `MachineWork::Restore`, is damaged or lost.
+    /// Unless `is_begun` is set, the state machine has read none of it and is unchanged.
     StateLost {
         error: Error,
         is_begun: bool,
     },
-    /// The snapshot from which the machine is being restored cannot be read at the moment. This is tried again.
+    /// The snapshot being restored is temporarily unreadable. The restore is retried.
     RestoreDelayed {
         error: Error,
     },
-    /// The snapshot at `index` was not received, because there is no space for it. The sender tries again.
+    /// The snapshot at `index` was not received for lack of space. The sender retries.
     SnapshotDoesNotFit {
         index: Index,
         error: Error,
@@ -107,8 +113,8 @@ pub enum Event<C> {
     Applied {
         results: Vec<Bytes>,
     },
-    /// The state machine failed. The replica stops; its pending calls complete with this error's
-    /// code.
+    /// The state machine failed. The replica goes out of service, but keeps voting if it can; its
+    /// pending calls complete with this error's code.
     MachineFailed {
         error: Error,
     },
@@ -127,7 +133,7 @@ pub enum Event<C> {
     Restored {
         snapshot: Uuid,
     },
-    /// The machine has made its state durable up to `index` (on-disk machines).
+    /// An on-disk state machine has made its state durable up to `index`.
     MachineSynced {
         index: Index,
     },
@@ -142,7 +148,8 @@ pub enum Event<C> {
     SnapshotDamaged {
         snapshot: Uuid,
     },
-    /// `MachineWork::Stream` has failed in the machine, and not in the connection or the receiver. `SnapshotSent` follows.
+    /// `MachineWork::Stream` failed in the state machine, rather than in the connection or the
+    /// receiver. `SnapshotSent` follows.
     StreamFailed {
         error: Error,
     },
@@ -155,19 +162,20 @@ pub enum Event<C> {
     Unreachable {
         node_id: NodeId,
     },
-    /// The connection to a node was lost, perhaps with messages that were on their way.
+    /// The connection to a node was lost, possibly with messages in flight.
     ConnectionLost {
         node_id: NodeId,
     },
-    /// The nodes that cannot be reached have changed, or the reasons.
+    /// The set of unreachable nodes, or the reasons, changed.
     DialFailures {
         failures: DialFailures,
     },
-    /// A message was dropped before any part of it was sent, because there was no connection or no room.
+    /// A message was dropped before any part of it was sent, because there was no connection or no
+    /// room.
     NotSent {
         envelope: Envelope,
     },
-    /// Whether the log has room for entries has changed.
+    /// The log's admission state has changed.
     Space {
         /// Whether the log admits any entry.
         admission: Admission,
@@ -176,7 +184,7 @@ pub enum Event<C> {
         /// The disk has no room for more log than the options ask for.
         is_scarce: bool,
     },
-    /// Storage failed for good: the replica neither votes nor acknowledges any more.
+    /// Storage failed permanently: the replica no longer votes or acknowledges.
     StorageFailed {
         error: Error,
     },
@@ -194,8 +202,8 @@ pub struct Wanted {
     pub bytes: u64,
 }
 
-/// The BLAKE3 hash of what a state machine has written.
+/// The BLAKE3 hash of a state machine's saved state.
 pub type StateHash = [u8; 32];
 
-/// For each node that cannot be reached, why the last attempt to connect has failed.
+/// For each unreachable node, why the last connection attempt failed.
 pub type DialFailures = Arc<[(NodeId, String)]>;

@@ -1,8 +1,8 @@
-//! The members of a group: for each raft id the node, its incarnation, address and role. Also the counter
-//! that new raft ids come from.
+//! The members of a group: the node, incarnation, address and role of each raft id, and the counter
+//! for new raft ids.
 //!
-//! Every configuration entry carries the complete membership that holds once it is in force, so a
-//! replica never has to compute one from a chain of changes.
+//! Every configuration entry carries the complete resulting membership, so a replica never has to
+//! compute one from a chain of changes.
 
 use std::collections::BTreeSet;
 
@@ -17,21 +17,21 @@ use crate::types::message::PeerIdentity;
 use crate::types::status::Member as PublicMember;
 use crate::types::status::MemberRole;
 
-/// The most members that a group can have. Each costs a connection and a copy of the log.
+/// Limit on the members of a group. Each costs a connection and a copy of the log.
 pub const MEMBERS_MAX: usize = 64;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Membership {
-    /// The raft id of the next new member. Ids are never used again: a lower one that
-    /// belongs to no member is dead.
+    /// The raft id of the next new member. Ids are never reused: a lower one that belongs to no
+    /// member is dead.
     #[prost(uint64, tag = "1")]
     pub next_raft_id: u64,
     /// Ascending by raft id.
     #[prost(message, repeated, tag = "2")]
     pub members: Vec<Member>,
-    /// Only in a snapshot of an on-disk machine: the last entry before the snapshot that the machine
-    /// has seen. Later ones up to the snapshot's index are the library's own, so a machine that has
-    /// this entry lacks nothing.
+    /// Only in a snapshot of an on-disk state machine: the last entry passed to it before the
+    /// snapshot. Later entries up to the snapshot's index are internal, so a state machine that has
+    /// applied this one is up to date.
     #[prost(uint64, optional, tag = "3")]
     pub last_user_index: Option<Index>,
     /// The feature level that every member supports, and that the group's log may use: see
@@ -41,12 +41,13 @@ pub struct Membership {
     /// Entries that no state machine applies: see `machine/skipping.rs`.
     #[prost(uint64, repeated, tag = "5")]
     pub skipped: Vec<Index>,
-    /// The versions of the state machine that came into force, oldest first. Before the first one it is 0.
+    /// The state machine versions that have taken effect, oldest first. Before the first, the
+    /// version is 0.
     #[prost(message, repeated, tag = "6")]
     pub machine_versions: Vec<MachineVersion>,
 }
 
-/// The entries behind `since` have this version.
+/// The entries after `since` have this version.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub struct MachineVersion {
     #[prost(uint64, tag = "1")]
@@ -110,12 +111,14 @@ impl Membership {
         self.encode_to_vec().into()
     }
 
-    /// Reads and checks a membership. A wrong one, from a peer or the disk, could make raft-rs panic.
+    /// Decodes and validates a membership. An invalid one, from a peer or the disk, could make
+    /// raft-rs panic.
     pub fn from_bytes(bytes: &[u8]) -> Result<Membership> {
         let mut membership = Membership::decode(bytes)
             .map_err(|error| invalid(format!("it cannot be decoded: {error}")))?;
         membership.check()?;
-        // Addresses go into errors and log lines. One that this changes could not be dialed anyway.
+        // Addresses appear in errors and log lines. An address that sanitizing changes could not be
+        // dialed anyway.
         for member in &mut membership.members {
             member.address = printable(&member.address, ADDRESS_BYTES_MAX);
         }
@@ -133,12 +136,13 @@ impl Membership {
         self.machine_versions.last().map_or(0, |change| change.version)
     }
 
-    /// The newest version that all members understand, as they last told.
+    /// The newest version that all members support, according to their last introductions.
     pub fn common_machine_version(&self) -> u64 {
         self.members.iter().map(|member| member.machine_version).min().unwrap_or(0)
     }
 
-    /// Refuses a group whose state machine has a higher version than `own`: this program would apply its entries in another way.
+    /// Refuses a group whose state machine version is higher than `own`: this program would apply
+    /// its entries differently.
     pub fn check_machine_version(&self, own: u64) -> Result<()> {
         let version = self.machine_version();
         if version <= own {
@@ -251,7 +255,7 @@ impl Membership {
         self.members.iter().filter(move |member| member.node_id == node_id)
     }
 
-    /// The membership that follows when this joint one is left.
+    /// The membership that results from leaving this joint one.
     pub fn after_joint(&self) -> Membership {
         let mut next = self.clone();
         next.members.retain(|member| member.role() != ConfiguredRole::Leaving);
@@ -298,7 +302,8 @@ impl Membership {
         self.members.iter().map(member).collect()
     }
 
-    /// The nodes that a member must connect to. A node with two members appears twice, the newer one first.
+    /// The nodes that a member must connect to. A node with two members appears twice, the newer
+    /// one first.
     pub fn peers(&self, own_node_id: NodeId) -> Vec<(PeerIdentity, String)> {
         let others = self.members.iter().rev().filter(|member| member.node_id != own_node_id);
         let mut peers: Vec<_> = others.map(|m| (m.identity(), m.address.clone())).collect();

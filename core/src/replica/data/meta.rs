@@ -1,5 +1,5 @@
-//! What a replica remembers about itself: its raft id, the incarnation of its data directory, and how the
-//! group was formed. This is one record in the log, written whenever it changes.
+//! A replica's persistent metadata: its raft id, the incarnation of its data directory, and how the
+//! group was formed. It is a single log record, rewritten whenever it changes.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ struct StoredIncarnation {
     machine_version: u64,
 }
 
-/// See the module.
+/// A replica's persistent metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Meta {
     /// 0 while the replica waits to be added.
@@ -78,40 +78,44 @@ pub struct Meta {
     /// Nil until the group is formed.
     pub formation: Uuid,
     pub initial_nodes: Vec<NodeId>,
-    /// The incarnations of the initial members, as far as they are known.
+    /// The incarnations of the initial members that are known so far.
     pub stored: BTreeMap<RaftId, Uuid>,
     /// The `machine_version` with which each of them began to form the group, unless that is 0.
     pub versions: BTreeMap<RaftId, u64>,
     /// The digest of the initial members' list; nil if the node joined later.
     pub members: Uuid,
-    /// For an on-disk machine, the last entry before the newest snapshot that the machine has seen. If it
-    /// has this entry when it opens, it lacks nothing that was compacted. `None` if the newest snapshot
-    /// is of a machine in memory.
+    /// For an on-disk state machine, the last entry passed to it before the newest snapshot. If it
+    /// has applied this entry when it opens, it needs none of the compacted log. `None` if the
+    /// newest snapshot is of an in-memory state machine.
     pub last_user_index: Option<Index>,
-    /// The ids that the group had before it was recovered from the loss of its majority. Oldest first.
+    /// The formation ids that the group had before recoveries from the loss of its majority, oldest
+    /// first.
     pub former_formations: Vec<Uuid>,
-    /// If not 0, the state machine or a stored snapshot may have the effect of the entry at `skipped_index`, which the group skips
-    /// since this index.
+    /// If not 0, the index since which the group skips the entry at `skipped_index`. The state
+    /// machine or a stored snapshot may contain that entry's effect.
     pub state_since: Index,
     pub skipped_index: Index,
-    /// The last entry of the batch at which `apply` failed. Up to here, entries go to the machine one by one, so that the next
-    /// error names the right one.
+    /// The last entry of the batch in which `apply` failed. Up to here, entries are applied one at
+    /// a time, so that the next error identifies the failing entry.
     pub failed_through: Index,
-    /// Where the group was last recovered, or decided to skip an entry. No member is sent an older snapshot: it would replay the log
-    /// without knowing of that.
+    /// The index at which the group was last recovered, or decided to skip an entry. No member is
+    /// sent an older snapshot: it would replay the log without knowing of the repair.
     pub repaired_index: Index,
-    /// For each formation that this node has forgotten, the highest raft id that it had there: see `members/tombstone.rs`.
+    /// For each formation that this node has forgotten, the highest raft id that it had there: see
+    /// `members/tombstone.rs`.
     pub forgotten: BTreeMap<Uuid, RaftId>,
-    /// Why the replica must not run, as text for people; empty if it may. See `health/rivals.rs`.
+    /// A human-readable reason why the replica must not run; empty if it may. See
+    /// `health/rivals.rs`.
     pub stop_reason: String,
     /// This formation had a leader when it last met another one, which may still exist.
     pub is_contested: bool,
-    /// No on-disk state machine has been opened with this log yet. So any state that one has is of another history.
+    /// No on-disk state machine has been opened with this log yet, so any existing state belongs to
+    /// a different history.
     pub expects_empty_machine: bool,
 }
 
 impl Meta {
-    /// Of a replica that is no member yet.
+    /// The metadata of a replica that is not a member yet.
     pub fn new(incarnation: Uuid) -> Meta {
         Meta { incarnation, ..Meta::default() }
     }
@@ -130,7 +134,7 @@ impl Meta {
         self.versions.get(&raft_id).copied().unwrap_or(0)
     }
 
-    /// Notes the `machine_version` of an initial member. Returns whether that is news.
+    /// Records the `machine_version` of an initial member. Returns whether it changed.
     pub fn set_version(&mut self, raft_id: RaftId, version: u64) -> bool {
         let before = match version {
             0 => self.versions.remove(&raft_id),
@@ -139,7 +143,7 @@ impl Meta {
         before.unwrap_or(0) != version
     }
 
-    /// The version of the state machine that the group begins with: the newest that all initial members understand.
+    /// The initial state machine version: the newest that all initial members support.
     pub fn initial_version(&self) -> u64 {
         self.stored.keys().map(|raft_id| self.version_of(*raft_id)).min().unwrap_or(0)
     }
@@ -218,7 +222,7 @@ impl Meta {
     }
 }
 
-/// Identifies a list of initial members, and the state that they begin with. All of them must have been started with the same.
+/// A digest of the initial members and their initial state, on which all of them must agree.
 pub fn members_digest(
     group_id: GroupId,
     sorted: &[InitialMember],
@@ -240,7 +244,7 @@ pub fn members_digest(
         hash.update(index.to_be_bytes());
         hash.update(term.to_be_bytes());
         if *machine_version != 0 {
-            // A build that would drop the version must not form the group with this one.
+            // A build that would ignore the version must not form a group with this one.
             hash.update(machine_version.to_be_bytes());
         }
         digest.0[8..].copy_from_slice(&hash.finalize()[..8]);
@@ -248,13 +252,14 @@ pub fn members_digest(
     digest
 }
 
-/// Whether two digests are of the same list of members. The states that the members begin with may differ.
+/// Whether two digests cover the same list of members. The initial states may differ.
 pub fn have_same_members(left: Uuid, right: Uuid) -> bool {
     left.0[..8] == right.0[..8]
 }
 
-/// Identifies a group that has formed, by its initial members, the incarnations of their data directories, and the version of the
-/// state machine that it begins with. So replicas of one formation begin with the same membership.
+/// Identifies a formed group by its initial members, the incarnations of their data directories,
+/// and its initial state machine version. Replicas of one formation therefore start with the same
+/// membership.
 pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>, version: u64) -> Uuid {
     let mut hash = Sha256::new();
     hash.update(b"libraft formation");
@@ -269,7 +274,7 @@ pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>, version
     uuid_of(hash)
 }
 
-/// The id of a group that was recovered on one node, whose log ends here.
+/// The formation id of a group that was recovered on one node, whose log ends at `end`.
 pub fn recovered_formation_id(before: Uuid, incarnation: Uuid, end: (Index, Term)) -> Uuid {
     let mut hash = Sha256::new();
     hash.update(b"libraft recovered formation");
@@ -291,7 +296,8 @@ pub fn snapshot_id(formation: Uuid, raft_id: RaftId, boot: u64, counter: u64) ->
     uuid_of(hash)
 }
 
-/// The id of a node's copy of a backup. The backup may have the id of a snapshot that a running group is about to send to this node.
+/// The id of a node's copy of a backup. The backup may have the id of a snapshot that a running
+/// group is about to send to this node.
 pub fn restored_snapshot_id(backup: Uuid) -> Uuid {
     let mut hash = Sha256::new();
     hash.update(b"libraft restored snapshot");

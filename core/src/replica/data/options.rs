@@ -1,4 +1,4 @@
-//! What a replica is opened with.
+//! The options with which a replica is opened.
 
 use super::snapshot::{InitialState, SnapshotMeta};
 use crate::machine::MachineKind;

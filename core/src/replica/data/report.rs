@@ -1,11 +1,12 @@
-//! What members and their leader tell each other about their health. It travels in fields of heartbeats and their responses
-//! that Raft does not use there, so a member with an older libraft ignores it, and sends zeros.
+//! Health reports between members and their leader. They travel in otherwise unused fields of
+//! heartbeats and their responses, so a member with an older libraft ignores them and sends zeros.
 
 use raft::eraftpb::Message;
 
 use crate::types::ids::{Index, RaftId, NUMBER_LIMIT};
 
-/// Why a member should not lead. If there are several reasons, it reports the first. The numbers are those on the wire.
+/// Why a member should not lead. If there are several reasons, it reports the first. The numbers
+/// are those on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ailment {
     MachineFailed = 1,
@@ -17,14 +18,14 @@ pub enum Ailment {
     Stopping = 5,
     LogFull = 6,
     DiskHangs = 7,
-    /// Its log takes no entries until a checkpoint is done.
+    /// Its log accepts no entries until a checkpoint completes.
     LogBehind = 8,
     MachineStuck = 9,
     StateDiffers = 10,
     /// Its state machine lacks entries that were committed a while ago.
     Lags = 11,
     SnapshotsFail = 12,
-    /// The storage does not return the snapshot that it is to restore.
+    /// The snapshot that it must restore is temporarily unreadable.
     RestoreDelayed = 13,
     /// A reason that only a newer libraft knows.
     Other = 14,
@@ -58,12 +59,12 @@ impl Ailment {
         matches!(self, MachineFailed | LostState | RestoreDelayed | Restoring | Opening)
     }
 
-    /// Whether the member could serve as the leader all the same, if there is no better one.
+    /// Whether the member could still serve as the leader if there is no better candidate.
     pub fn is_mild(self) -> bool {
         matches!(self, Ailment::StateDiffers | Ailment::Lags | Ailment::SnapshotsFail)
     }
 
-    /// The words that follow "node 3".
+    /// A description that completes a sentence such as "node 3 ...".
     pub fn words(self) -> &'static str {
         match self {
             Ailment::MachineFailed => "has a failed state machine",
@@ -85,10 +86,11 @@ impl Ailment {
 }
 
 const AILMENT_BITS: u32 = 8;
-/// The highest of them.
+/// The highest of the ailment bits.
 const IS_OUT: u64 = 1 << (AILMENT_BITS - 1);
 
-/// Raft ids, one bit for each remainder of 53. In a group with an old and a very new member, it may contain one too many.
+/// A set of raft ids, with one bit for each id modulo 53. It may have false positives in a group
+/// with both an old and a very new member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemberSet(u64);
 
@@ -111,19 +113,21 @@ impl MemberSet {
 pub struct MemberReport {
     /// Its state machine has applied everything up to here.
     pub applied_index: Index,
-    /// Its log takes no entries now: the disk is full, or far behind.
+    /// Its log currently accepts no entries: the disk is full, or far behind.
     pub refuses_entries: bool,
     pub priority: i64,
     /// The feature level that it supports: see [`crate::types::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
-    /// The entry at which its state machine has failed; 0 if there is none, or if it is not known which.
+    /// The entry at which its state machine has failed; 0 if there is none, or if it is not known
+    /// which.
     pub failed_index: Index,
     pub ailment: Option<Ailment>,
-    /// It stops, or its disk hangs. Another ailment may hide that.
+    /// It is stopping, or its disk hangs. Reported separately because another ailment may mask
+    /// these.
     pub is_out: bool,
     /// The voters that it cannot connect to.
     pub unreachable: MemberSet,
-    /// Every configuration entry up to here is in force on it, also after a power cut.
+    /// It has durably applied every configuration entry up to this index.
     pub configured_index: Index,
     /// The `machine_version` of its program; `None` if its libraft is too old to report it.
     pub machine_version: Option<u64>,
@@ -160,26 +164,29 @@ impl MemberReport {
     }
 }
 
-/// What a leader tells a member in each heartbeat.
+/// What a leader reports to a member in each heartbeat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderReport {
     pub feature_level: u32,
-    /// The leader's commit index. The one that Raft sends ends with the member's log.
+    /// The leader's commit index. The one in the Raft message is capped at the end of the member's
+    /// log.
     pub commit_index: Index,
     pub failures_tolerated: u64,
-    /// The group goes on if the member stops.
+    /// The group stays available if the member stops.
     pub can_stop: bool,
-    /// Nothing of the member has arrived for an election timeout.
+    /// The leader has not heard from the member for an election timeout.
     pub is_unheard: bool,
-    /// The leader commits nothing, or takes no proposals, and has found no successor.
+    /// The leader commits nothing or accepts no proposals, and has found no successor.
     pub is_stalled: bool,
-    /// The member's state machine has failed, and a majority has gone on without it.
+    /// The member's state machine has failed, and a majority has advanced without it.
     pub is_left_behind: bool,
-    /// A majority of the voters has the membership as of `commit_index` on disk: see `members/roster.rs`.
+    /// A majority of the voters has the membership as of `commit_index` on disk: see
+    /// `members/roster.rs`.
     pub is_confirmed: bool,
     /// The voter that is to campaign when the leader has given up its vote; 0 if there is none.
     pub successor: RaftId,
-    /// A member whose state machine has failed may compact its log up to here: see `machine/released_log.rs`.
+    /// A member whose state machine has failed may compact its log up to here: see
+    /// `machine/released_log.rs`.
     pub released_index: Index,
     /// The working voters that cannot connect to the member, or it to them: see `health/links.rs`.
     pub unlinked: MemberSet,

@@ -31,8 +31,8 @@ pub struct SnapshotMeta {
 }
 
 impl SnapshotMeta {
-    /// Converts to the type of raft-rs, whose data is the id followed by the membership. `None` if
-    /// the snapshot names no members, like that of a backup: other members cannot begin with it.
+    /// Converts to the raft-rs type, whose data is the id followed by the membership. `None` if the
+    /// snapshot lists no members, as in a backup: other members cannot start from it.
     pub(in crate::replica) fn to_raft(&self) -> Option<Snapshot> {
         let membership = Membership::from_bytes(&self.membership).ok()?;
         if membership.members.is_empty() {
@@ -69,7 +69,7 @@ pub struct InitialState {
     pub snapshot: Uuid,
     pub index: Index,
     pub term: Term,
-    /// For an on-disk state machine, the last entry that it had been given.
+    /// For an on-disk state machine, the last entry that was passed to it.
     pub last_user_index: Option<Index>,
     /// The version of the state machine that was in force. The state may be in its format.
     pub machine_version: u64,

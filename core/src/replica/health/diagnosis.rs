@@ -14,7 +14,7 @@ use crate::replica::snapshots::Snapshots;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, RaftId};
 
-/// A replica in trouble campaigns only after this many election timeouts without a leader. No other
+/// An unhealthy replica campaigns only after this many election timeouts without a leader. No other
 /// member has won by then, and this one may have the only complete log.
 const LAST_RESORT_ELECTIONS: u64 = 3;
 
@@ -64,7 +64,7 @@ impl<'a, C> Diagnosis<'a, C> {
         self.failure().map_or(Ok(()), |error| Err(Error { outcome: Outcome::Rejected, ..error }))
     }
 
-    /// Fails with the error for calls that only a leader in service takes.
+    /// Fails with the error for calls that require a leader in service.
     pub fn check_leading(&self) -> Result<()> {
         self.check_in_service()?;
         let leader = self.roster().and_then(|roster| roster.leader());
@@ -80,7 +80,7 @@ impl<'a, C> Diagnosis<'a, C> {
         Err(Error::rejected(code, message).with_leader(leader))
     }
 
-    /// The error for what this replica was to do as the leader, which it no longer is.
+    /// The error for leader-only work that is pending when this replica loses leadership.
     pub fn deposed(&self) -> Error {
         self.check_leading().err().unwrap_or(Error::rejected(Code::NotLeader, "leadership moved"))
     }
@@ -216,7 +216,7 @@ impl<'a, C> Diagnosis<'a, C> {
             && (is_learner || reports.peers().has_heartbeat_after_loss())
     }
 
-    /// What this leader knows to be wrong with a member, as the words that follow "node 3".
+    /// This leader's diagnosis of a member, worded to follow "node 3".
     pub(super) fn problem_of(&self, member: RaftId) -> Option<String> {
         self.quorum()?.problem_of(&self.reports()?, member)
     }

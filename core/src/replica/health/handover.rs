@@ -2,11 +2,11 @@
 //! cannot serve.
 //!
 //! Heartbeats need neither the disk nor the state machine. Without a transfer, a leader whose disk
-//! hangs would lead for ever, and its group would stop with it. If no other voter is healthy, the
-//! leader stays: an election would not help.
+//! hangs would lead forever and stall its group. If no other voter is healthy, the leader stays: an
+//! election would not help.
 //!
-//! A group takes no proposals during a transfer, so leadership is offered only to a member that
-//! reports that it can lead. If that does not take over all the same, the others get their turn,
+//! A group accepts no proposals during a transfer, so leadership is offered only to a member that
+//! reports that it can lead. If that member still does not take over, the others get their turn,
 //! and the pause before the next offer to it doubles.
 //!
 //! A leader that removes or demotes itself cannot transfer anything: raft-rs ignores the request
@@ -25,8 +25,8 @@ use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::Completion;
 
-/// The longest pause between two offers to a member, in election timeouts: of a leader that cannot
-/// serve, and of one that can.
+/// The longest pause between two offers to a member, in election timeouts: for a leader that cannot
+/// serve, and for one that can.
 const URGENT_PAUSE_ELECTIONS_MAX: u64 = 4;
 const PAUSE_ELECTIONS_MAX: u64 = 256;
 
@@ -49,7 +49,7 @@ struct Requested<C> {
     to: NodeId,
     call: C,
     deadline: Tick,
-    /// The member, until it can take over. The group takes proposals meanwhile.
+    /// The target, until it is ready to take over. The group accepts proposals meanwhile.
     waits_for: Option<RaftId>,
 }
 
@@ -59,7 +59,7 @@ struct Offers {
     last_at: Tick,
 }
 
-/// Why a leader transfers leadership by itself.
+/// The reason for an automatic leadership transfer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Reason {
     /// It stops, or gives up its vote.
@@ -114,9 +114,9 @@ impl<C> Handover<C> {
         self.successor(roster, Reason::Leaving)
     }
 
-    /// The best voter that can take over, and does not share the `reason`. One that has ignored
-    /// fewer offers comes first, then one that is known to be well, then the highest priority, and
-    /// then the longest log.
+    /// The best voter that can take over and is not affected by the same `reason`. Voters are
+    /// ranked by fewest ignored offers, then known good health, then highest priority, and then
+    /// longest log.
     fn successor(&self, roster: &Roster<'_>, reason: Reason) -> Option<RaftId> {
         let rank = |&Member { raft_id: id, .. }: &Member| {
             let peer = roster.peers().get(id).filter(|_| roster.can_take_over(id))?;
@@ -156,7 +156,7 @@ impl Offers {
     }
 }
 
-/// Transfers that the replica decides on.
+/// Automatic transfers.
 impl<C> HealthHandler<'_, C> {
     /// The group is about to stop on this node.
     pub fn on_stopping(&mut self) {
@@ -274,7 +274,7 @@ impl<C> HealthHandler<'_, C> {
     }
 }
 
-/// Transfers that a caller asks for.
+/// Requested transfers.
 impl<C> HealthHandler<'_, C> {
     pub fn request_transfer(&mut self, to: NodeId, call: C, timeout_ticks: u64) {
         match self.diagnosis().check_leading().and_then(|()| self.transfer_target(to)) {

@@ -1,8 +1,8 @@
 //! Voters that reach the leader, but not each other.
 //!
-//! The group does not need those connections until it loses its leader, so nothing else would show
-//! that they are missing. Members report whom they cannot dial. Only the leader can tell a broken
-//! link from a member that is down.
+//! The group does not need those connections until it loses its leader, so nothing else would
+//! reveal that they are missing. Members report which voters they cannot dial. Only the leader can
+//! distinguish a broken link from a member that is down.
 
 use super::quorum::Quorum;
 use crate::replica::data::membership::Member;
@@ -13,7 +13,7 @@ use crate::types::ids::RaftId;
 const ADVICE: &str = "if a node has moved, `raftctl set-address` tells the others";
 
 impl Quorum<'_> {
-    /// Whether two members can connect to each other, as far as they have told this leader.
+    /// Whether two members can connect to each other, according to their reports to this leader.
     pub fn are_linked(&self, one: RaftId, other: RaftId) -> bool {
         !self.cannot_dial(one, other) && !self.cannot_dial(other, one)
     }
@@ -42,7 +42,7 @@ impl Quorum<'_> {
         MemberSet::of(others.filter(|other| !self.are_linked(voter, *other)))
     }
 
-    /// Of `spare` failures, how many leave a voter that can be elected, if the leader is among them.
+    /// How many of `spare` failures, one of them the leader's, still leave an electable voter.
     pub fn failures_with_election(&self, spare: u64) -> u64 {
         if !self.has_dial_reports() {
             return spare;
@@ -53,7 +53,8 @@ impl Quorum<'_> {
         };
         let votes: Vec<u64> = followers.iter().map(votes_for).collect();
         let majority = self.roster.membership().voters().count() as u64 / 2 + 1;
-        // Each failure besides the leader's may take a candidate, and a vote from each other one.
+        // Each failure besides the leader's may remove one candidate, and one vote from every other
+        // candidate.
         let is_tolerated = |failures: &u64| {
             let candidates = votes.iter().filter(|votes| **votes >= majority + failures - 1);
             candidates.count() as u64 >= *failures
@@ -61,7 +62,7 @@ impl Quorum<'_> {
         (1..=spare).take_while(is_tolerated).count() as u64
     }
 
-    /// The working voters that a voter cannot dial, as the words that follow "node 3".
+    /// The working voters that a voter cannot dial, worded to follow "node 3".
     pub fn link_problem_of(&self, voter: RaftId) -> Option<String> {
         let missed = self.working_followers().filter(|to| self.cannot_dial(voter, to.raft_id));
         let missed: Vec<String> =
@@ -71,8 +72,8 @@ impl Quorum<'_> {
     }
 }
 
-/// Whether the leader has named missing links of this replica since it started, or for an election
-/// timeout. The link to a voter that has just restarted takes a moment.
+/// Whether the leader has reported missing links of this replica since it started, or for an
+/// election timeout. Reconnecting to a voter that has just restarted takes a moment.
 pub fn are_missing(roster: &Roster<'_>) -> bool {
     roster.leader_report().is_some_and(|report| !report.unlinked.is_empty())
         && roster.peers().linked_at().is_none_or(|at| roster.clock.has_lasted(at))

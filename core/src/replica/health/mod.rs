@@ -1,4 +1,4 @@
-//! Whether the replica can serve, what it tells others about that, and what it does if it cannot.
+//! Whether the replica can serve, what it reports about that, and what it does if it cannot.
 //!
 //! [`Diagnosis`] derives every problem, report and status from the other parts whenever it is
 //! asked, so no problem hides another or outlasts its cause. [`Health`] keeps only what needs a
@@ -48,12 +48,12 @@ struct Symptoms {
     led_at: Tick,
 }
 
-/// What the listener and the log were told last.
+/// What was last reported to the listener and the log.
 #[derive(Default)]
 struct Announced {
     leadership: Leadership,
     warning: Option<Code>,
-    /// The last leader in the log, even if it is lost by now.
+    /// The last leader that was logged, even if it has since been lost.
     leader: Option<NodeId>,
     /// When a leader was last heard, if its loss was logged.
     leaderless_since: Option<Tick>,
@@ -70,7 +70,7 @@ impl<C> Health<C> {
     }
 }
 
-/// Exists for one step, and borrows what that needs.
+/// Borrows the parts that health checks need, for one step.
 pub struct HealthHandler<'a, C> {
     pub cx: &'a mut Context<C>,
     pub phase: &'a mut Phase,
@@ -154,8 +154,8 @@ impl<C> HealthHandler<'_, C> {
         }
     }
 
-    /// Tells the listener of a new role, leader or term. Returns the leadership if one of the last
-    /// two has changed. Called after every step and drain.
+    /// Notifies the listener of a new role, leader or term. Returns the leadership if the leader or
+    /// the term changed. Called after every step and drain.
     pub fn announce_leadership(&mut self) -> Option<Leadership> {
         let before = self.health.announced.leadership;
         let actual = self.phase.consensus_mut().map(|raft| raft.settle(&mut self.cx.clock));

@@ -42,8 +42,8 @@ enum Problem {
     ProposalsWait,
 }
 
-/// Lasting trouble of the replica itself, causes before their effects. The first one is the
-/// `warning` of its status.
+/// Persistent problems of the replica itself, causes before their effects. The first one present is
+/// the `warning` of its status.
 const WARNINGS: [Problem; 12] = [
     Problem::Refused,
     Problem::BackupUnavailable,
@@ -59,7 +59,7 @@ const WARNINGS: [Problem; 12] = [
     Problem::SnapshotsFail,
 ];
 
-/// What a healthy replica goes through, and what other members cause.
+/// Transient states of a healthy replica, and problems caused by other members.
 const NOT_READY: [Problem; 13] = [
     Problem::Stopping,
     Problem::NotAdded,
@@ -79,15 +79,15 @@ const NOT_READY: [Problem; 13] = [
 /// The health of a replica, and that of its group as far as the replica knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Condition {
-    /// Sentences for people; none if the replica is healthy.
+    /// Human-readable descriptions; empty if the replica is healthy.
     pub problems: Vec<String>,
     pub can_stop: bool,
     pub failures_tolerated: u64,
     pub pending_change: String,
 }
 
-/// Changes when the [`Condition`] does in more than the numbers in its sentences. It costs no
-/// allocation.
+/// Changes when the [`Condition`] does, ignoring the numbers in its descriptions. Computing it does
+/// not allocate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConditionKey {
     /// One bit for each problem.
@@ -151,7 +151,7 @@ impl<C> Diagnosis<'_, C> {
         ailments.into_iter().find_map(|(has, ailment)| has.then_some(ailment))
     }
 
-    /// What calls are waiting for, as text for people.
+    /// A human-readable description of what calls are waiting for.
     pub fn describe_delay(&self) -> String {
         use Problem::{ProposalsWait, Returning, SnapshotsFail, StateDiffers, Unlinked};
         let harmless = [StateDiffers, SnapshotsFail, Unlinked, Returning, ProposalsWait];
@@ -192,7 +192,7 @@ impl<C> Diagnosis<'_, C> {
         let is_stuck = || self.machine_stuck_since().is_some();
         match problem {
             Problem::SecondGroup => self.health.rivals.warning(self.cx.now()).is_some(),
-            // Entries also wait for a disk that is full, which needs another repair.
+            // Entries also wait when the disk is full, which needs a different remedy.
             Problem::LogFull => is_full(),
             Problem::DiskHangs => hangs() && !is_full(),
             Problem::LogBehind => refuses() && !is_full() && !hangs(),
@@ -331,7 +331,7 @@ impl<C> Diagnosis<'_, C> {
         Some(format!("the state machine of this node {what} for {seconds:.1} s"))
     }
 
-    /// What calls are waiting for, if it is no problem of its own yet.
+    /// What calls are waiting for, if the delay does not count as a problem yet.
     fn describe_wait(&self, roster: &Roster<'_>) -> String {
         match roster.leader() {
             _ if self.machine.applied() < roster.known_commit_index() => self.describe_lag(roster),
@@ -380,7 +380,7 @@ impl<C> Diagnosis<'_, C> {
         }
     }
 
-    /// Why no member may find this node: it is not where the membership says.
+    /// Why the other members may not find this node: it is not at its listed address.
     fn describe_move(&self, roster: &Roster<'_>) -> Option<String> {
         let (listed, actual) =
             (&roster.own_member()?.address, &self.cx.options.node.advertised_address);

@@ -7,7 +7,7 @@ use crate::types::ids::RaftId;
 
 pub struct Quorum<'a> {
     pub roster: Roster<'a>,
-    /// This replica's log takes entries, and its disk answers.
+    /// This replica's log accepts entries, and its disk responds.
     pub is_own_log_usable: bool,
 }
 
@@ -69,7 +69,7 @@ impl Quorum<'_> {
                 && membership.voters().any(|voter| can_lead(voter.raft_id))
     }
 
-    /// What this leader knows to be wrong with a member, as the words that follow "node 3".
+    /// This leader's diagnosis of a member, worded to follow "node 3".
     pub fn problem_of(&self, reports: &Reports<'_>, member: RaftId) -> Option<String> {
         let (node_id, peers) = (reports.membership().get(member)?.node_id, reports.peers());
         if !reports.answers(member) || peers.get(member).is_some_and(|peer| peer.is_disconnected) {

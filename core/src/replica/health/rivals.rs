@@ -1,4 +1,4 @@
-//! Two formations of one group that meet.
+//! Handles contact between two formations of one group.
 //!
 //! A second formation comes from `raftctl recover`, or from initial members that form the group
 //! again on empty directories. A replica stops, and keeps its data, when it has proof that its own
@@ -23,7 +23,7 @@ use crate::types::ids::{Index, NodeId, RaftId};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// A formation that has had a leader within this many election timeouts is alive. A warning lasts
-/// as long.
+/// equally long.
 const RECENT_ELECTIONS: u64 = 10;
 
 const ADVICE: &str = "This replica has stopped, and keeps its data. If the other side is to be \
@@ -117,7 +117,8 @@ impl<C> HealthHandler<'_, C> {
         )))
     }
 
-    /// The leader `from` has another entry at `index` than the one that this replica has committed.
+    /// The leader `from` has a different entry at `index` than the one that this replica has
+    /// committed.
     pub fn on_conflict(&mut self, from: RaftId, index: Index) {
         let Some(Member { node_id, .. }) = self.members.membership().get(from) else { return };
         let message = format!(

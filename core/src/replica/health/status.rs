@@ -34,8 +34,8 @@ impl<C> Diagnosis<'_, C> {
         status
     }
 
-    /// Fills in whether each member's state differs. A leader also fills in how far each is, and
-    /// what is wrong with it; on other replicas those fields are cleared.
+    /// Fills in whether each member's state differs. A leader also fills in each member's progress
+    /// and problem; on other replicas those fields are cleared.
     pub fn fill_in_progress(&self, members: &mut [Member]) {
         let leading = self.phase.leads().then(|| self.reports().zip(self.quorum())).flatten();
         for member in members {
@@ -61,7 +61,7 @@ impl<C> Diagnosis<'_, C> {
         }
     }
 
-    /// Whether a transfer that this replica has begun by itself is under way.
+    /// Whether an automatic leadership transfer by this replica is in progress.
     pub fn is_handing_over(&self) -> bool {
         self.roster().is_some_and(|roster| self.health.handover.is_under_way(&roster))
     }

@@ -1,9 +1,9 @@
-//! Compares the states of the members, if the program asks for that.
+//! Compares the states of the members, if the program enables it.
 //!
 //! 1. The leader appends an entry. Its index is where the states are compared.
 //! 2. Each member hashes its state at that index, and sends the hash to all others.
-//! 3. Each member compares the hashes, and asks for those that are missing. So the comparison
-//!    survives a change of the leader.
+//! 3. Each member compares the hashes, and requests those that are missing, so the comparison
+//!    survives a leader change.
 
 use std::collections::BTreeMap;
 
@@ -16,39 +16,40 @@ use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::PeerMessage;
 
-/// Of how many comparisons the hashes are kept: members may be a little apart.
+/// How many comparisons' hashes are kept, since members may be slightly out of step.
 const KEPT_MAX: usize = 4;
-/// A member whose state machine cannot be compared never tells its hash. So each attempt to get a missing hash waits twice as long
-/// as the one before, up to this many intervals.
+/// A member whose state machine cannot be compared never sends its hash. Requests for a missing
+/// hash therefore back off exponentially, up to this many intervals.
 const RETRY_INTERVALS_MAX: u64 = 64;
 
 #[derive(Debug, Default)]
 pub struct Comparisons {
     /// The leader begins no comparison before this tick.
     not_before: u64,
-    /// The last entry of a comparison.
+    /// The index of the last comparison entry.
     last_index: Index,
-    /// Entries up to here were in the log when this replica started. They are applied again, and compared no more.
+    /// Entries up to here were in the log at startup. They are replayed without being compared
+    /// again.
     replayed: Index,
-    /// The machine hashes its state at this index, since this tick.
+    /// The index at which the state machine is hashing its state, and the tick at which it began.
     hashing: Option<(Index, u64)>,
     hashes: BTreeMap<Index, BTreeMap<RaftId, StateHash>>,
     /// How often the leader has repeated the comparison only because a hash was missing.
     repetitions: u32,
-    /// When to ask for the hashes that have not come.
+    /// When to request the missing hashes.
     ask_at: Option<u64>,
-    /// How often this replica has asked for those of the last comparison.
+    /// How often this replica has requested the hashes of the last comparison.
     requests: u32,
-    /// What the last comparison has said about each member.
+    /// Each member's result in its last comparison.
     verdicts: BTreeMap<RaftId, Verdict>,
-    /// Where all members had the same state last.
+    /// The last index at which all members had the same state.
     equal_index: Index,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Verdict {
     index: Index,
-    /// Its state was another one than that of most members.
+    /// Its state differed from the majority's.
     differs: bool,
 }
 
@@ -62,7 +63,7 @@ impl Comparisons {
         self.equal_index
     }
 
-    /// The index at which a member was found to have another state; 0 if it was not.
+    /// The index at which a member's state was found to differ; 0 if it was not.
     pub fn different_at(&self, member: RaftId) -> Index {
         self.verdicts
             .get(&member)
@@ -91,7 +92,7 @@ impl Comparisons {
         Some(Error::rejected(Code::Corrupted, message))
     }
 
-    /// Whether the interval between two comparisons is over.
+    /// Whether the interval between two comparisons has elapsed.
     pub fn may_begin<C>(&self, cx: &Context<C>) -> bool {
         interval_ticks(cx).is_some() && cx.now() >= self.not_before
     }
@@ -107,7 +108,7 @@ impl Comparisons {
         let Some(interval) = interval_ticks(cx).filter(|_| self.hashing.is_none()) else {
             return false;
         };
-        // After a start nothing is known, although there may be no further write.
+        // Nothing is known after a restart, so compare even if no write follows.
         let is_first = self.last_index == 0 && reports.own.applied_index > 0;
         let has_news = is_first || last_user_index > self.last_index;
         if !has_news && !self.repeats(reports, interval) {
@@ -120,8 +121,8 @@ impl Comparisons {
     }
 
     /// Whether to compare again although nothing was written. A member that lagged, or whose
-    /// message was lost, has not sent its hash. One that has restarted no longer knows that its
-    /// state differs.
+    /// message was lost, has not delivered its hash. One that has restarted no longer knows that
+    /// its state differs.
     fn repeats(&mut self, reports: &Reports<'_>, interval: u64) -> bool {
         let has_forgotten = |id| {
             self.different_at(id) > 0
@@ -132,7 +133,7 @@ impl Comparisons {
             return false;
         }
         if !reports.membership().raft_ids().all(|id| reports.is_in_step(id)) {
-            // When it is back, it may answer.
+            // Reset the backoff: the member may respond once it is back.
             self.repetitions = 0;
             return false;
         }
@@ -157,7 +158,7 @@ impl Comparisons {
         hash: Result<StateHash>,
     ) {
         let Some((index, since)) = self.hashing.take() else { return };
-        // A state machine in memory stands still meanwhile, for at most a tenth of the time.
+        // An in-memory state machine is blocked while it hashes. Limit that to a tenth of the time.
         self.not_before = self.not_before.max(cx.now() + 9 * cx.clock.since(since));
         let hash = match hash {
             Ok(hash) => hash,
@@ -193,7 +194,7 @@ impl Comparisons {
         }
     }
 
-    /// Asks for missing hashes, since messages may be lost and a quiet group makes no other
+    /// Requests missing hashes, since messages may be lost and an idle group starts no new
     /// comparison. Called at every tick.
     pub fn ask_for_hashes<C>(&mut self, cx: &mut Context<C>, members: &Members) {
         if self.ask_at.take_if(|at| *at <= cx.now()).is_none() {
@@ -245,7 +246,7 @@ impl Comparisons {
         }
     }
 
-    /// Compares what is known for an index. Returns the members whose state is another one, which was not known before.
+    /// Compares the known hashes for an index. Returns the members that are newly found to differ.
     fn compare(&mut self, index: Index, members: &[RaftId]) -> Vec<RaftId> {
         let is_last = self.hashes.last_key_value().is_some_and(|(last, _)| *last == index);
         let Some(hashes) = self.hashes.get(&index) else { return Vec::new() };
@@ -261,7 +262,7 @@ impl Comparisons {
         }
         let are_equal = told.windows(2).all(|pair| pair[0].1 == pair[1].1);
         if usual.is_none() && (are_equal || is_last && !is_complete) {
-            // Nobody knows who is right before the others have told theirs.
+            // No verdict is possible until more members have sent their hashes.
             return Vec::new();
         }
         self.verdicts.retain(|member, _| members.contains(member));
@@ -286,7 +287,7 @@ fn retry_ticks(interval: u64, attempts: u32) -> u64 {
     interval * 2_u64.saturating_pow(attempts).min(RETRY_INTERVALS_MAX)
 }
 
-/// `None` if the program asks for no comparisons.
+/// `None` if comparisons are disabled.
 fn interval_ticks<C>(cx: &Context<C>) -> Option<u64> {
     let interval_ms = cx.options.group.state_comparison_interval_ms;
     (interval_ms > 0).then(|| cx.clock.ticks(interval_ms))

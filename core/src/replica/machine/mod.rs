@@ -38,13 +38,13 @@ const BATCH_ENTRIES_MAX: u64 = 4_096;
 pub struct Machine {
     status: Status,
     restore: Restore,
-    /// Why the snapshot that the state machine is being restored from cannot be read at the moment.
+    /// Why the snapshot being restored is temporarily unreadable.
     restore_delay: Option<Error>,
     /// The record of the last restore.
     restored_with: Ticket,
     search: StateSearch,
     queue: ApplyQueue,
-    /// The state machine gets no entry until this record of the meta is durable.
+    /// No entry is applied until this metadata record is durable.
     gated_by: Ticket,
     /// Its own state is durable up to here.
     synced_index: Index,
@@ -57,8 +57,8 @@ enum Status {
         index_max: Index,
     },
     Open,
-    /// It gets nothing more, but the replica still votes and acknowledges. With `is_given_up`, the
-    /// log may be compacted without a snapshot: see `released_log.rs`.
+    /// It receives no more work, but the replica still votes and acknowledges. With `is_given_up`,
+    /// the log may be compacted without a snapshot: see `released_log.rs`.
     Failed {
         error: Error,
         is_given_up: bool,
@@ -72,7 +72,7 @@ impl Default for Status {
 }
 
 impl Status {
-    /// Makes every transition.
+    /// All transitions go through here.
     fn enter(&mut self, next: Status) {
         use Status::*;
         let is_legal = matches!((&*self, &next), (Opening { .. }, _) | (_, Failed { .. }));
@@ -144,7 +144,7 @@ impl Machine {
         self.queue.applying()
     }
 
-    /// The last entry that it was given. Later ones up to `submitted` are the library's own.
+    /// The last entry passed to it. Later ones up to `submitted` are internal.
     pub fn last_user_index(&self) -> Index {
         self.queue.last_user_index()
     }
@@ -173,7 +173,8 @@ impl Machine {
         self.queue.accept_committed(entries);
     }
 
-    /// Takes the state machine out of service. Returns `error`, with the entries at which it failed.
+    /// Takes the state machine out of service. Returns `error`, with the entries at which it
+    /// failed.
     pub fn fail<C>(&mut self, cx: &mut Context<C>, mut error: Error) -> Error {
         if let Some((first, last)) =
             self.queue.current().filter(|_| error.code == Code::ApplyFailed)
@@ -289,14 +290,14 @@ impl Machine {
         Ok(self.queue.finish_oldest())
     }
 
-    /// Finishes the oldest batch, if it has only entries of the library itself.
+    /// Finishes the oldest batch if it has only internal entries.
     pub fn finish_internal_batch(&mut self) -> Option<Batch> {
         self.queue.oldest().filter(|batch| batch.entries.is_empty())?;
         self.queue.finish_oldest()
     }
 
-    /// The state machine applies what it was handed, it is handed what raft-rs has handed out, and
-    /// that is committed. Between two drains this may be false for a moment.
+    /// Asserts `applied <= submitted <= applying <= commit_index`. This may be temporarily false
+    /// between two drains.
     pub fn assert_order(&self, commit_index: Index) {
         let order = [self.applied(), self.submitted(), self.applying(), commit_index];
         debug_assert!(

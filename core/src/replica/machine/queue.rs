@@ -1,8 +1,8 @@
-//! Committed entries on their way from raft-rs to the state machine, and their results on the way back.
+//! Tracks committed entries from raft-rs to the state machine, until their results return.
 //!
-//! `applying` is the last entry that raft-rs has handed out, `submitted` the last one that was handed to the
-//! machine, and `applied` the last one that the machine has applied. The queue keeps indexes only: payloads
-//! are read again, from the entry cache or the disk.
+//! `applying` is the last entry that raft-rs has handed out, `submitted` the last one passed to the
+//! state machine, and `applied` the last one that it has applied. The queue keeps only indexes:
+//! payloads are read again from the entry cache or the disk.
 
 use std::collections::VecDeque;
 
@@ -13,10 +13,10 @@ use crate::replica::data::membership::Membership;
 use crate::types::ids::{Index, RaftId, Term};
 use crate::types::message::AppliedEntry;
 
-/// How many batches the machine may have at the same time.
+/// Limit on batches outstanding at the state machine.
 const OUTSTANDING_MAX: usize = 4;
 
-/// An entry that was handed to the machine.
+/// An entry that was submitted to the state machine.
 #[derive(Clone, Copy, Debug)]
 pub struct SubmittedEntry {
     pub index: Index,
@@ -25,8 +25,8 @@ pub struct SubmittedEntry {
     pub sequence: u64,
 }
 
-/// Entries that were handed to the machine together. `entries` is empty if the machine sees none of them: it
-/// never sees configuration changes and the empty entries of new leaders.
+/// Entries that were submitted together. `entries` is empty if the state machine sees none of them:
+/// it never sees configuration changes or the empty entries of new leaders.
 #[derive(Debug)]
 pub struct Batch {
     pub entries: Vec<SubmittedEntry>,
@@ -38,20 +38,20 @@ pub struct Batch {
 
 #[derive(Debug, Default)]
 pub struct ApplyQueue {
-    /// The machine has applied everything up to here.
+    /// The state machine has applied everything up to here.
     applied: Index,
-    /// Everything up to here was handed to the machine.
+    /// Everything up to here was submitted to the state machine.
     submitted: Index,
-    /// The last entry that the machine has seen. Later ones up to `submitted` are the library's own.
+    /// The last entry that the state machine has seen. Later ones up to `submitted` are internal.
     last_user_index: Index,
     /// raft-rs has handed out all committed entries up to here.
     applying: Index,
     outstanding: VecDeque<Batch>,
-    /// Bytes that raft-rs has handed out and the machine has not applied. Entries up to
+    /// Bytes that raft-rs has handed out and the state machine has not applied. Entries up to
     /// `counted_from` do not count.
     unapplied_bytes: u64,
     counted_from: Index,
-    /// The first entry of the read from the disk that the machine is waiting for, if there is one.
+    /// The first index of the disk read that the state machine is waiting for, if any.
     reading: Option<Index>,
 }
 
@@ -91,7 +91,7 @@ impl ApplyQueue {
         self.unapplied_bytes
     }
 
-    /// Takes note of committed entries that raft-rs has handed out.
+    /// Records committed entries that raft-rs has handed out.
     pub fn accept_committed(&mut self, entries: &[Entry]) {
         if let Some(last) = entries.last() {
             self.applying = last.index;
@@ -100,7 +100,7 @@ impl ApplyQueue {
         }
     }
 
-    /// The entries that the machine can take next, as `[low, high)`, if it can take any.
+    /// The entries that the state machine can take next, as `[low, high)`, if any.
     pub fn wanted(&self) -> Option<(Index, Index)> {
         let wants = self.outstanding.len() < OUTSTANDING_MAX && self.reading.is_none();
         (wants && self.submitted < self.applying).then_some((self.submitted + 1, self.applying + 1))
@@ -111,7 +111,7 @@ impl ApplyQueue {
         self.reading = Some(low);
     }
 
-    /// A read from the disk has ended. Returns whether it was for the machine.
+    /// A disk read has completed. Returns whether it was for the state machine.
     pub fn on_read_ended(&mut self, low: Index) -> bool {
         let own = self.reading == Some(low);
         if own {
@@ -120,8 +120,9 @@ impl ApplyQueue {
         own
     }
 
-    /// Takes note of the next entries for the state machine. Returns those that it sees, without
-    /// the ids of their proposals, and the sequences of own proposals that the group skips.
+    /// Records the next entries as submitted. Returns those that the state machine sees, without
+    /// their proposal ids, and the sequence numbers of this replica's proposals that the group
+    /// skips.
     pub fn submit(
         &mut self,
         entries: &[Entry],
@@ -169,7 +170,7 @@ impl ApplyQueue {
         (visible, skipped)
     }
 
-    /// The first and the last entry of the batch that the machine has now.
+    /// The first and last index of the batch that the state machine is applying.
     pub fn current(&self) -> Option<(Index, Index)> {
         let entries = &self.outstanding.front()?.entries;
         Some((entries.first()?.index, entries.last()?.index))

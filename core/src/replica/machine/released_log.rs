@@ -4,10 +4,10 @@
 //! which all groups of the node share. So it drops entries without a snapshot, and its next start
 //! gets the state from another member.
 //!
-//! Two things must not be lost by that. A majority must keep each entry, so the leader releases
-//! only what a majority has in working state machines. And `raftctl skip` relies on a member that
-//! has failed at the entry to build the state without it. So the member first stops offering that,
-//! and the leader releases nothing before it has heard so, nor while a skip may be on its way.
+//! Two things must be preserved. A majority must keep each entry, so the leader releases only what
+//! a majority has in working state machines. And `raftctl skip` relies on a member that has failed
+//! at the entry to build the state without it. So the member first withdraws that offer, and the
+//! leader releases nothing until it has seen the withdrawal, nor while a skip may be pending.
 
 use crate::replica::data::membership::Member;
 use crate::replica::data::meta::Meta;

@@ -1,8 +1,8 @@
-//! How far the state machine is with replacing its state by a snapshot.
+//! The progress of restoring the state machine from a snapshot.
 //!
 //! The order ensures that a power cut at any point does no harm:
 //!
-//! 1. The snapshot is complete and durable in the store. Only then does the replica hear of it.
+//! 1. The snapshot is complete and durable in the store. Only then is the replica notified.
 //! 2. One record names it: `Reset` if it replaces the log, or `Restoring` if the log continues it.
 //! 3. Once that is durable, a leader gets its acknowledgement, and the state machine is restored.
 //! 4. The record `Restored` says that this is done. Without it, the next start does it again.
@@ -21,14 +21,14 @@ pub enum Restore {
     Interrupted { snapshot: Uuid, index: Index },
     /// The state is lost, or ends before the log begins: see `search.rs`.
     Searching { loss: Error },
-    /// The record is on its way to the disk. It has no ticket if it is part of a ready of raft-rs.
+    /// The record is not durable yet. It has no ticket if it is part of a raft-rs ready.
     Recording { snapshot: SnapshotMeta, durable_with: Option<Ticket>, loss: Option<Error> },
     /// The state machine is being restored. If it has failed, the next start does that.
     Running { snapshot: SnapshotMeta, loss: Option<Error> },
 }
 
 impl Restore {
-    /// Makes every transition.
+    /// All transitions go through here.
     pub fn enter(&mut self, next: Restore) {
         use Restore::*;
         let is_legal = match next {

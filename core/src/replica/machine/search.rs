@@ -12,8 +12,8 @@ use crate::replica::members::Roster;
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::PeerMessage;
 
-/// A silent member may be sending. The next one is asked after this many election timeouts, and
-/// after twice as many the next time, so that a long transfer is not duplicated again and again.
+/// A silent member may be busy sending. The next one is asked after this many election timeouts,
+/// doubling each time, so that a long transfer is not duplicated repeatedly.
 const PATIENCE_ELECTIONS: u64 = 5;
 
 #[derive(Debug, Default)]
@@ -65,8 +65,8 @@ impl StateSearch {
         roster.members.send(cx, to, PeerMessage::StateWanted { index });
     }
 
-    /// Stays with the same member as long as that answers, since a transfer may take long.
-    /// Followers do not hear from each other, so a silent one may be well.
+    /// Stays with the same member as long as it responds, since a transfer may take long. Followers
+    /// do not hear from each other, so a silent one may be healthy.
     fn choose(&mut self, roster: &Roster<'_>) -> Option<RaftId> {
         let (asked, clock) = (self.asked, roster.clock);
         let patience_ticks = clock.elections(PATIENCE_ELECTIONS << self.silent_count.min(10));

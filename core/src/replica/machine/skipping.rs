@@ -5,8 +5,8 @@
 //! skip the entry on all members. The decision is a part of the membership: every member knows it
 //! before its state machine gets the entry, also after a restart or from a snapshot.
 //!
-//! A member that has applied the entry nevertheless, perhaps because its program is newer, has
-//! another state than the others. It gets the state of a member that has skipped the entry.
+//! A member that has applied the entry anyway, perhaps because its program is newer, has diverged
+//! from the others. It gets the state of a member that has skipped the entry.
 
 use super::released_log::released_index;
 use super::Machine;
@@ -20,8 +20,8 @@ use crate::replica::members::Reports;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 
-/// The most entries that a group skips. Each is a defect of the program, and every configuration
-/// entry lists them all.
+/// Limit on the entries that a group skips. Each indicates a bug in the program, and every
+/// configuration entry lists them all.
 const SKIPPED_MAX: usize = 64;
 /// After this many election timeouts, a silent member no longer prevents a skip. It may be lost,
 /// and cannot be replaced while most state machines have failed.

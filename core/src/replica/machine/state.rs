@@ -28,7 +28,7 @@ pub enum Opened {
 }
 
 impl Machine {
-    /// Whether the record of a snapshot is on its way to the disk.
+    /// Whether a snapshot's record is not durable yet.
     pub fn is_recording_snapshot(&self) -> bool {
         matches!(self.restore, Restore::Recording { .. })
     }
@@ -105,8 +105,8 @@ impl Machine {
         reported: Index,
     ) -> Opened {
         let (compacted, commit) = (consensus.log().compacted_index(), consensus.commit_index());
-        // An on-disk state machine never sees the library's own entries, so it may lack nothing
-        // although its index is below the compacted one.
+        // An on-disk state machine never sees internal entries, so it may be up to date although
+        // its index is below the compacted one.
         let lacks_nothing = cx.has_on_disk_machine()
             && cx.meta.last_user_index.is_some_and(|last| reported >= last);
         let applied =

@@ -19,7 +19,7 @@ use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, Term};
 use crate::types::message::Completion;
 
-/// The timeout of a change that the leader has decided on itself, in election timeouts.
+/// The timeout of an automatic change, in election timeouts.
 const CHANGE_ELECTIONS: u64 = 10;
 
 const UNCONFIRMED: &str =
@@ -32,7 +32,7 @@ pub struct Changes<C> {
 struct PendingChange<C> {
     /// Empty for an entry that keeps the members, such as a skip.
     steps: Vec<Change>,
-    /// `None` if the leader has decided on it itself.
+    /// `None` for an automatic change.
     call: Option<C>,
     timeout_ticks: u64,
     deadline: Tick,
@@ -120,7 +120,7 @@ impl<C> PendingChange<C> {
     fn fail(self, cx: &mut Context<C>, error: Error) {
         match self.call {
             Some(call) => cx.outbox.fail(call, error),
-            // The leader tries again as long as there is a reason for it.
+            // The leader retries as long as the change is needed.
             None => tracing::info!(group = cx.group_id(), "a member was not replaced yet: {error}"),
         }
     }
@@ -145,7 +145,7 @@ impl<C> Changes<C> {
         requested.flat_map(|change| &change.steps).any(|step| step.node_id == node_id)
     }
 
-    /// The changes that are not complete, and what each waits for, as text for people.
+    /// A human-readable list of the incomplete changes and what each waits for.
     pub fn describe(&self, reports: &Reports<'_>) -> String {
         let describe = |change: &PendingChange<C>| {
             let state = match change.stage {
@@ -194,7 +194,7 @@ impl<C> Changes<C> {
         changes_voters: bool,
         deposed: Option<&Error>,
     ) {
-        // The leader decides anew what the new membership needs.
+        // The leader reevaluates its automatic changes against the new membership.
         self.pending.retain(|change| change.call.is_some() || change.stage != Stage::Waiting);
         for change in &mut self.pending {
             if change.stage == (Stage::Joint { is_last: false }) {
@@ -264,7 +264,8 @@ impl<C> Changes<C> {
         }
     }
 
-    /// Ends the changes whose callers have gone, unless their last entry is in the log.
+    /// Cancels the changes that their callers have abandoned, unless their last entry is in the
+    /// log.
     pub fn cancel(&mut self, cx: &mut Context<C>, is_cancelled: fn(&C) -> bool) {
         let can_end = |change: &PendingChange<C>| {
             let is_made = match change.stage {
@@ -324,7 +325,7 @@ impl<C> ChangeHandler<'_, C> {
         }
     }
 
-    /// Begins a change that the leader has decided on itself. It blocks no other while it waits.
+    /// Begins an automatic change. It blocks no other while it waits.
     pub(super) fn decide(&mut self, steps: Vec<Change>) {
         let is_pending = self.changes.pending.iter().any(|change| change.steps == steps);
         if !is_pending && !self.members.membership().is_joint() {
@@ -396,14 +397,14 @@ impl<C> ChangeHandler<'_, C> {
                 return false;
             }
         };
-        // If raft-rs takes no more entries at the moment, the next drain tries again.
+        // If raft-rs currently accepts no entries, the next drain retries.
         let Some((index, term)) = self.consensus.propose_configuration(entry) else { return false };
         self.changes.pending[position].stage = Stage::Proposed { index, term, is_last };
         true
     }
 
-    /// Whether a step removes or demotes a member that answers. The leader never does that unasked:
-    /// the member may have come back while the change waited.
+    /// Whether a step removes or demotes a member that responds. The leader never does that
+    /// automatically: the member may have come back while the change waited.
     fn takes_from_live(&self, step: &Change) -> bool {
         let mut named = self.members.membership().of_node(step.node_id);
         matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)

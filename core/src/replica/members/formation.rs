@@ -1,4 +1,4 @@
-//! How a new group forms: its initial members get to know each other before any of them votes.
+//! How a new group forms: its initial members exchange incarnations before any of them votes.
 //!
 //! Every initial member sends its incarnation to all others, until it has durably stored the
 //! incarnations of all and knows that all others have too. Only then does it start raft-rs. This
@@ -41,7 +41,7 @@ type Incarnations = BTreeMap<RaftId, Uuid>;
 
 /// How a replica begins whose group has not formed on this node.
 pub enum Unformed {
-    /// It is no initial member, and waits to be added.
+    /// It is not an initial member, and waits to be added.
     Waiting,
     /// It needs the backup that `restore_from` names first.
     Fetching,
@@ -79,7 +79,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         return Unformed::Fetching;
     }
     cx.meta.members = members_digest(cx.group_id(), &members, backup);
-    // The first message of a peer says which incarnation it has. Until then, any will do.
+    // A peer's first message carries its incarnation. Until then, any is accepted.
     let others = members.iter().filter(|member| member.node_id != cx.node_id());
     let peers = others.map(|other| (any_incarnation_of(other.node_id), other.address.clone()));
     cx.outbox.set_peers(peers.collect());
@@ -160,7 +160,7 @@ impl Forming {
         }
     }
 
-    /// Handles what another initial member says about itself and the incarnations that it has.
+    /// Handles another initial member's formation message.
     pub fn on_message<C>(&mut self, cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) {
         let PeerMessage::Formation { members, stored, answer_wanted, machine_version, .. } =
             &envelope.body
@@ -181,7 +181,7 @@ impl Forming {
             return;
         }
         let is_new = cx.meta.stored.insert(from, peer.incarnation).is_none();
-        // A member that has begun anew may have another version than before.
+        // A member that has restarted its formation may have a different version than before.
         let is_changed = cx.meta.set_version(from, *machine_version);
         if is_new || is_changed {
             self.store(cx);
@@ -248,7 +248,7 @@ impl Forming {
                 role: ConfiguredRole::Voter as i32,
                 outgoing: false,
                 text: String::new(),
-                // A member that understands more introduces itself later.
+                // A member that supports a newer version introduces itself later.
                 machine_version: version,
             }
         };
@@ -267,7 +267,7 @@ impl Forming {
         membership
     }
 
-    /// What the formation waits for, as text for people.
+    /// A human-readable description of what the formation waits for.
     pub fn describe<C>(&self, cx: &Context<C>, members: &Members) -> String {
         let unmet = (1..).zip(&self.members).filter(|(id, _)| !cx.meta.stored.contains_key(id));
         let unmet = unmet.map(|(_, InitialMember { node_id, address })| {
@@ -287,7 +287,7 @@ impl Forming {
         }
     }
 
-    /// The usual reason why initial members do not meet: this node is not where the list says.
+    /// The usual reason why initial members do not connect: this node is not at its listed address.
     fn describe_wrong_address(&self, options: &NodeOptions) -> Option<String> {
         let NodeOptions { node_id, advertised_address: actual, .. } = options;
         let listed = &self.members.iter().find(|member| member.node_id == *node_id)?.address;

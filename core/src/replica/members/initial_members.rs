@@ -1,7 +1,8 @@
 //! Checks that the list of initial members in the options cannot form a second group.
 //!
-//! Programs pass the same options at every start, and a list forms a new group whenever all of its nodes have empty directories.
-//! For a list of one, that takes a single lost disk. So a replica never runs with such a list while its group has other members.
+//! Programs pass the same options at every start, and a list forms a new group whenever all of its
+//! nodes have empty directories. For a single-node list, one lost disk is enough. A replica
+//! therefore never runs with such a list while its group has other members.
 
 use crate::deliberate::{is_on, Bug};
 use crate::options::GroupOptions;
@@ -12,10 +13,11 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId};
 
-/// Checks a change that the leader is asked for. Learners count too: any member can be promoted later, by a leader that does not
-/// know this node's options.
+/// Checks a change requested of the leader. Learners count too: any member can be promoted later,
+/// by a leader that does not know this node's options.
 ///
-/// **Errors**: `InitialMembersConflict` if it adds a member to a group that was started with a list of one.
+/// **Errors**: `InitialMembersConflict` if it adds a member to a group that was started with a
+/// single-node list.
 pub fn check_change(options: &GroupOptions, steps: &[Change]) -> Result<()> {
     let adds = steps.iter().any(|step| step.kind.adds());
     if options.initial_members.len() != 1 || !adds || is_on(Bug::GrowFromAListOfOne) {
@@ -30,9 +32,11 @@ pub fn check_change(options: &GroupOptions, steps: &[Change]) -> Result<()> {
     Err(Error::rejected(Code::InitialMembersConflict, message))
 }
 
-/// Checks the start of a group that has formed. `membership` is in force at `commit`, and the log ends at `last_index`.
+/// Checks the start of a group that has formed. `membership` is in force at `commit`, and the log
+/// ends at `last_index`.
 ///
-/// **Errors**: `InitialMembersConflict` if the list has one node and the group has others; those of `storage`.
+/// **Errors**: `InitialMembersConflict` if the list has one node and the group has others; any
+/// error from `storage`.
 pub fn check_start(
     options: &GroupOptions,
     membership: &Membership,
@@ -76,8 +80,8 @@ pub fn check_joining(options: &GroupOptions) -> Result<()> {
     Err(Error::rejected(Code::InitialMembersConflict, message))
 }
 
-/// Warns if the group could outlive the disks of all listed nodes. This is not refused, since every list gets out of date when
-/// the members are replaced, and the group must still restart then.
+/// Warns if the group could outlive the disks of all listed nodes. This is not an error: every list
+/// becomes outdated as members are replaced, and the group must still be able to restart.
 fn warn_if_outdated(options: &GroupOptions, membership: &Membership) {
     let listed: Vec<NodeId> = options.initial_members.iter().map(|member| member.node_id).collect();
     let voters: Vec<NodeId> = membership.voters().map(|voter| voter.node_id).collect();

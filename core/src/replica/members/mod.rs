@@ -1,8 +1,8 @@
 //! Who the members are, how they are reached, and how they change.
 //!
-//! [`Members`] holds the membership in force and what was heard from each member; [`Roster`] and
-//! [`Reports`] answer questions about them. [`Phase`] says how far this replica is a member itself,
-//! and [`Changes`] holds the membership changes that it makes as the leader.
+//! [`Members`] holds the current membership and what was heard from each member; [`Roster`] and
+//! [`Reports`] answer questions about them. [`Phase`] tracks this replica's own membership, and
+//! [`Changes`] holds the membership changes that it makes as the leader.
 
 mod changes;
 pub mod formation;
@@ -41,7 +41,7 @@ use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 /// The membership is recorded again after this many entries. A start searches all entries after the
 /// last such record for newer configurations, so this bounds the time that it takes.
 const REFRESH_ENTRIES: u64 = 65_536;
-/// How many senders are remembered that are not in the membership yet.
+/// Limit on remembered senders that are not in the membership yet.
 const CONTACTS_MAX: usize = 16;
 
 #[derive(Default)]
@@ -59,7 +59,7 @@ pub struct Members {
     peers: Peers,
 }
 
-/// Who has sent a message.
+/// The classification of a message's sender.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Sender {
     /// A member, or possibly one that was added while this replica lagged.
@@ -146,9 +146,9 @@ impl Members {
         cx.outbox.emit(GroupEvent::Membership { index });
     }
 
-    /// Has the driver connect to the other members: at their addresses in the membership, and at
-    /// those in this node's list of initial members. So all members can move at once, if each is
-    /// restarted with a list of the new addresses.
+    /// Tells the driver to connect to the other members, both at their addresses in the membership
+    /// and at those in this node's list of initial members. All members can therefore move at once,
+    /// if each is restarted with a list of the new addresses.
     pub fn connect<C>(&self, cx: &mut Context<C>) {
         let mut peers = self.membership.peers(cx.node_id());
         for InitialMember { node_id, address } in &cx.options.group.initial_members {
@@ -166,7 +166,7 @@ impl Members {
         outbox.record(Record::Membership { index, membership: self.membership.to_bytes() });
     }
 
-    /// The same, if that is due and the log has that index already.
+    /// Like `record`, but only if a refresh is due and the log already has that index.
     pub fn refresh<C>(&mut self, outbox: &mut Outbox<C>, consensus: &Consensus, index: Index) {
         let is_due = index >= self.refreshed_at + REFRESH_ENTRIES;
         if is_due
@@ -248,8 +248,8 @@ impl Members {
         self.membership.get(consensus.leader()).is_some() && consensus.is_in_lease()
     }
 
-    /// Whether a refusal counts. Any node could say that this replica was removed, but only nodes
-    /// that it knows have had a message to refuse.
+    /// Whether to trust a refusal. Any node could claim that this replica was removed, but only
+    /// nodes that it knows can have received a message to refuse.
     pub fn believes_refusal<C>(
         &self,
         cx: &Context<C>,

@@ -1,7 +1,7 @@
 //! What was last heard from each of the other members, and from the leader.
 //!
 //! A leader needs it to decide which membership changes are safe, and which member could take over.
-//! The other members learn from its heartbeats how the group is.
+//! The other members learn the group's health from its heartbeats.
 
 use std::collections::BTreeMap;
 
@@ -40,13 +40,13 @@ struct Heartbeat {
     report: LeaderReport,
 }
 
-/// The commit index of a while ago. A healthy member has that much, however fast the log grows.
+/// A recent commit index, which a healthy member has reached however fast the log grows.
 #[derive(Debug, Default)]
 struct PastCommit {
     /// Up to two election timeouts old.
     index: Index,
     next_index: Index,
-    /// The highest commit index that a leader has named, and when one last did.
+    /// The highest commit index that a leader has reported, and when one last did.
     newest: Index,
     heard_at: Option<Tick>,
 }
@@ -56,10 +56,10 @@ pub struct Peers {
     peers: BTreeMap<RaftId, Peer>,
     report_count: u64,
     heartbeat: Option<Heartbeat>,
-    /// When the last heartbeat arrived that named no missing link.
+    /// When the last heartbeat arrived that reported no missing link.
     linked_at: Option<Tick>,
     past_commit: PastCommit,
-    /// Since when this replica leads without a break; `None` until its first tick as the leader.
+    /// Since when this replica has led continuously; `None` until its first tick as the leader.
     leads_since: Option<Tick>,
     dial_failures: DialFailures,
     /// How often the connection to a member has ended, and when it last did.
@@ -120,7 +120,7 @@ impl Peers {
         self.past_commit.heard_at
     }
 
-    /// The highest commit index that a leader has named.
+    /// The highest commit index that a leader has reported.
     pub(super) fn newest_commit_index(&self) -> Index {
         self.past_commit.newest
     }
@@ -157,8 +157,8 @@ impl Peers {
             && !consensus.awaits_read(&message.context)
     }
 
-    /// Takes note of a valid message, while this replica is in `term`. Returns the report in it, if
-    /// it is a heartbeat of a leader whose term is not over.
+    /// Records a valid message received in `term`. Returns its report if it is a heartbeat from a
+    /// leader whose term is not stale.
     pub fn on_message(
         &mut self,
         clock: &Clock,

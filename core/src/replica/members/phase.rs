@@ -1,4 +1,4 @@
-//! The stages in the life of a replica.
+//! The life cycle of a replica.
 
 use super::formation::{Forming, Unformed};
 use super::removal::Removal;
@@ -16,7 +16,7 @@ pub enum Phase {
     Running(Consensus),
     /// Serves no calls, but still votes and acknowledges: see `removal.rs`.
     Removed(Consensus, Removal),
-    /// Stopped by the program, or out of service for good.
+    /// Stopped by the program, or permanently out of service.
     Stopped(Error),
 }
 
@@ -31,7 +31,7 @@ impl From<Unformed> for Phase {
 }
 
 impl Phase {
-    /// Makes every transition.
+    /// All transitions go through here.
     fn transition(&mut self, next: impl FnOnce(Phase) -> Phase) {
         use Phase::*;
         let (has_started, is_stopped) = (self.consensus().is_some(), matches!(self, Stopped(_)));

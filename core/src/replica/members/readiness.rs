@@ -3,8 +3,8 @@
 //! Raft makes any change safe for the log. But a group stops for good if most of its new voters are
 //! away, and a program loses its data if it deletes a removed replica while the new ones only have
 //! the log. So every new voter, and a majority of the future voters, must be *ready*: it has
-//! answered a heartbeat since the change was requested, its log has caught up, and its state machine
-//! has applied everything that the log held at that moment.
+//! answered a heartbeat since the change was requested, its log has caught up, and its state
+//! machine has applied everything that the log held at that moment.
 
 use super::roster::{Reports, Roster};
 use crate::deliberate::{is_on, Bug};

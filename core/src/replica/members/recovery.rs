@@ -1,7 +1,8 @@
-//! A group that has lost the majority of its members for good goes on with one of those that are left.
+//! Recovery: a group that has permanently lost its majority continues with one surviving member.
 //!
-//! Its log gets a record that makes this replica the only member, and a new formation. The other members keep the old formation.
-//! So they cannot disturb the group, and stop when they meet it, unless they have a leader: see `health/rivals.rs`.
+//! That member's log gets records that make it the only member of a new formation. The other
+//! members keep the old formation, so they cannot disrupt the group. They stop on contact with it,
+//! unless they have a leader: see `health/rivals.rs`.
 
 use raft::eraftpb::EntryType;
 
@@ -15,8 +16,9 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, RaftId, Term, Uuid};
 use crate::types::status::{Member, MemberRole};
 
-/// A recovery raises the term by this much. An operator who compares logs for the next recovery then never prefers a disk of the
-/// formation before, whose members may have had later elections.
+/// A recovery raises the term by this much. An operator who compares logs for the next recovery
+/// then never prefers a disk from the previous formation, whose members may have held later
+/// elections.
 const RECOVERY_TERMS: Term = 1_000_000;
 
 /// What the log of a stopped node says about a group.
@@ -52,9 +54,11 @@ impl HeldGroup {
     }
 }
 
-/// The records that make this node the only member of a group. Everything in its log counts as committed from then on.
+/// The records that make this node the only member of a group. Everything in its log counts as
+/// committed from then on.
 ///
-/// **Errors**: `MembershipInvalid` if the node is no member of the group, or the group never formed; those of `reader`.
+/// **Errors**: `MembershipInvalid` if the node is not a member of the group, or the group never
+/// formed; any error from `reader`.
 pub fn recover_alone(
     group: &RecoveredGroup,
     reader: &dyn EntryReader,
@@ -72,7 +76,8 @@ pub fn recover_alone(
     let mut meta = Meta::from_bytes(&group.meta)?;
     let mut membership = Membership::from_bytes(&group.membership)?;
     if let Some(newest) = newest_in_log(group, reader)? {
-        // Its versions and skipped entries may have been in force. This node goes on even if it was about to be removed.
+        // Its versions and skipped entries may already have taken effect. This node continues even
+        // if it was about to be removed.
         let names_it = newest.get(meta.raft_id).is_some();
         let members = if names_it { newest.members.clone() } else { membership.members };
         membership = Membership { members, ..newest };
@@ -85,11 +90,12 @@ pub fn recover_alone(
     let end = (group.last_index, group.last_term());
     meta.former_formations.push(meta.formation);
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
-    // No entry says that the others have left, so new members must begin behind this point.
+    // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
     // There is no other state to wait for.
     (meta.skipped_index, meta.state_since) = (0, 0);
-    // The former initial members must not take this replica for one of them, and form the old group anew.
+    // The former initial members must not mistake this replica for one of them and form the old
+    // group again.
     meta.initial_nodes.clear();
     meta.stored.clear();
     meta.members = Uuid::NIL;
@@ -98,11 +104,12 @@ pub fn recover_alone(
         Record::Membership { index: group.last_index, membership: membership.to_bytes() };
     let term = group.hard_state.term.max(group.last_term()) + RECOVERY_TERMS;
     let hard_state = HardState { term, vote: 0, commit: group.last_index };
-    // The formation comes first: an interrupted recovery must not leave a second quorum within the old one.
+    // Write the formation first: an interrupted recovery must not leave a second quorum within the
+    // old formation.
     Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])
 }
 
-/// The membership of the last configuration entry behind the one that the log has recorded.
+/// The membership in the last configuration entry after the recorded membership.
 fn newest_in_log(group: &RecoveredGroup, reader: &dyn EntryReader) -> Result<Option<Membership>> {
     let (mut newest, mut next) = (None, group.membership_index.max(group.compacted_index) + 1);
     while next <= group.last_index {

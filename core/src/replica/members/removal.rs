@@ -59,8 +59,8 @@ impl Removal {
         let Removal::Unconfirmed(mut confirming) = self else { return self };
         // Any node can make up a raft id, so the set grows only by those of members.
         confirming.extend(membership.get(from).map(|member| member.raft_id));
-        // A replica that has missed the whole change does not know the voters, and waits for the
-        // word of their leader.
+        // A replica that has missed the whole change does not know the voters, and waits for their
+        // leader's confirmation.
         let is_leaving =
             membership.get(own).is_some_and(|own| own.role() == ConfiguredRole::Leaving);
         let knows_voters = is_leaving || membership.is_dead(own);

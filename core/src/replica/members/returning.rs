@@ -1,5 +1,5 @@
-//! The changes that a leader makes by itself: for nodes that return with an empty data directory,
-//! for learners that stand by, and for what members say about themselves.
+//! Automatic membership changes: for nodes that return with an empty data directory, for standby
+//! learners, and for members' introductions.
 //!
 //! An emptied node has forgotten its votes, so it never continues as the member that it was. The
 //! leader adds it as a new member, a learner. Once that has caught up, it takes the vote of the old
@@ -34,7 +34,8 @@ impl<C> ChangeHandler<'_, C> {
         let step = match &members[..] {
             [] => return,
             [_] => Change::add_learner(node_id, address).of(incarnation),
-            // It was emptied again while it had two members. The vote is kept for its next one.
+            // It was emptied again while it had two members. Keep the vote for its next
+            // incarnation.
             [old, new, ..] => {
                 let votes = |member: &Member| member.role() == ConfiguredRole::Voter;
                 let spare = if !votes(old) && votes(new) { old } else { new };

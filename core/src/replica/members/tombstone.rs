@@ -1,11 +1,12 @@
-//! What remains of a group that was forgotten on this node.
+//! The tombstone of a group that was forgotten on this node.
 //!
-//! Other members may count on the votes and entries that the node had, for example members that have not heard of its removal yet.
-//! The data directory keeps its incarnation, so they would take an empty replica for the old one. A tombstone prevents that. It
-//! names the raft ids that the node must never use again, and it keeps the node from forming the group anew.
+//! Other members may rely on the node's earlier votes and entries, for example those that have not
+//! learned of its removal yet. The data directory keeps its incarnation, so they would mistake an
+//! empty replica for the old one. A tombstone prevents that: it lists the raft ids that the node
+//! must never use again, and keeps the node from forming the group again.
 //!
-//! A leader that still lists such a raft id is told so. It marks the member as lost, and takes the node back as it would an emptied
-//! one: see `returning.rs`.
+//! A leader that still lists such a raft id is notified. It marks the member as lost, and takes the
+//! node back like an emptied one: see `returning.rs`.
 
 use bytes::Bytes;
 use raft::eraftpb::MessageType;
@@ -17,8 +18,8 @@ use crate::replica::data::meta::Meta;
 use crate::types::error::{Code, Result};
 use crate::types::message::{Envelope, PeerIdentity};
 
-/// The meta record that must remain when a group is forgotten. `None` if the group never formed on this node: it has neither voted nor
-/// acknowledged anything then.
+/// The meta record that must remain when a group is forgotten. `None` if the group never formed on
+/// this node: it has neither voted nor acknowledged anything then.
 ///
 /// **Errors**: `Corrupted`.
 pub fn tombstone(group: &RecoveredGroup) -> Result<Option<Bytes>> {
@@ -43,13 +44,15 @@ pub fn is_tombstone(group: &RecoveredGroup) -> bool {
     Meta::from_bytes(&group.meta).is_ok_and(|meta| meta.is_tombstone())
 }
 
-/// Whether the group was forgotten, and its log has been empty since. Its stored snapshots are of the forgotten history then.
+/// Whether the group was forgotten, and its log has been empty since. Its stored snapshots then
+/// belong to the forgotten history.
 pub fn has_forgotten(group: &RecoveredGroup) -> bool {
     group.last_index == 0
         && Meta::from_bytes(&group.meta).is_ok_and(|meta| !meta.forgotten.is_empty())
 }
 
-/// Whether a message is addressed to a member that this node has forgotten. If so, a leader is told.
+/// Whether a message is addressed to a member that this node has forgotten. If so, a heartbeat is
+/// answered with a refusal.
 pub(super) fn refuses<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> bool {
     let last_raft_id = cx.meta.forgotten.get(&envelope.formation);
     let is_forgotten = last_raft_id.is_some_and(|last| envelope.to <= *last);

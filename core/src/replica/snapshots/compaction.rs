@@ -1,4 +1,4 @@
-//! How much of the log is kept behind the newest snapshot.
+//! How much of the log is retained before the newest snapshot.
 
 use std::collections::VecDeque;
 
@@ -98,9 +98,9 @@ impl Compaction {
         }
     }
 
-    /// Releases the log that members have by now, or must do without. Without pins, it would be
-    /// compacted up to `index`. While it `may_grow`, a member that makes progress keeps its pin:
-    /// otherwise one long transfer would be followed by the next.
+    /// Releases the pins of members that have caught up or must do without. Without pins, the log
+    /// would be compacted up to `index`. While it `may_grow`, a member that makes progress keeps
+    /// its pin: otherwise one long transfer would be followed by the next.
     fn release_pins<C>(
         &mut self,
         cx: &Context<C>,

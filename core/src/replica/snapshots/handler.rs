@@ -16,7 +16,7 @@ use crate::replica::members::{Members, Roster};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
 use crate::types::message::PeerMessage;
 
-/// Exists for one step, and borrows what that needs.
+/// Borrows the parts that handling snapshots needs, for one step.
 pub struct SnapshotHandler<'a, C> {
     pub cx: &'a mut Context<C>,
     pub consensus: &'a mut Consensus,
@@ -162,14 +162,14 @@ impl<C> SnapshotHandler<'_, C> {
         let is_in_log = (log.compacted_index() + 1..=log.last_log_index()).contains(&index);
         if is_in_log && self.machine.release_log(index) {
             self.consensus.log_mut().drop_snapshot();
-            // An on-disk state machine must not be taken to lack nothing.
+            // An on-disk state machine must no longer be assumed to be up to date.
             self.cx.record_last_user_index(None);
             self.compact_to(index);
         }
     }
 
-    /// A new member gets the newest snapshot, although that was taken before it was added, and then
-    /// the log. So a state machine in memory need not stand still for another one.
+    /// A new member gets the newest snapshot, even if it was taken before the member was added, and
+    /// then the log. This avoids blocking an in-memory state machine for another snapshot.
     fn serve_new_member(&mut self) {
         let Some((to, index_min)) = self.consensus.log_mut().take_unnamed() else { return };
         match self.consensus.send_older_snapshot(to) {
@@ -240,7 +240,7 @@ impl<C> SnapshotHandler<'_, C> {
         if let Some(held) = self.consensus.log().snapshot().filter(suits) {
             return self.send_state(from, self.consensus.term(), held.snapshot);
         }
-        // The new snapshot will be there when the member asks again.
+        // The new snapshot will be ready when the member asks again.
         self.snapshots.want(Some(index));
         if self.snapshots.schedule.failure().is_some() || is_stuck {
             self.members.send(self.cx, from, PeerMessage::NoState);

@@ -1,4 +1,4 @@
-//! The snapshots that a replica takes and sends, and the log that it compacts behind them.
+//! The snapshots that a replica takes and sends, and the log compaction that they allow.
 //!
 //! [`Schedule`] says when to take one, [`Compaction`] how much log to keep, and [`Transfers`] which
 //! members are being sent one. A received snapshot is restored by `machine/`.

@@ -32,7 +32,7 @@ pub struct Schedule<C> {
     failure: Option<Error>,
     /// After a failure, no snapshot is due before this tick.
     retry_at: Tick,
-    /// A state machine in memory stands still while it is saved. Only urgent snapshots are due
+    /// An in-memory state machine is blocked while it is saved. Only urgent snapshots are due
     /// before this tick, so that saving takes at most a tenth of the time.
     rest_until: Tick,
 }
@@ -207,7 +207,7 @@ impl<C> Schedule<C> {
             let message = format!("snapshots fail, so the log is not compacted: {}", error.message);
             self.failure = Some(Error::rejected(error.code, message));
         }
-        // A state machine in memory must not spend most of its time on attempts that fail late.
+        // An in-memory state machine must not spend most of its time on attempts that fail late.
         self.retry_at = now + cx.clock.elections(RETRY_ELECTIONS).max(duration_ticks);
         Some(Taken::Failed)
     }

@@ -86,8 +86,8 @@ impl Transfers {
         self.pauses.remove(&to);
         self.stream_failures = None;
         if cx.has_on_disk_machine() {
-            // The member rejects entries until its replica hears of the snapshot. That must not
-            // stream the state again.
+            // The member rejects entries until its replica has processed the snapshot. Those
+            // rejections must not trigger another stream.
             self.pauses
                 .insert(to, Pause { until: clock.now() + clock.elections(1), ..Pause::default() });
         }

@@ -1,4 +1,4 @@
-//! The results of calls: each call completes exactly once, with a true result.
+//! The results of calls: each call completes exactly once, with a correct result.
 
 use bytes::Bytes;
 
@@ -497,7 +497,7 @@ fn a_leader_does_not_append_more_than_it_can_send_from_memory() {
 fn a_read_waits_until_this_nodes_machine_has_applied_what_was_committed_before_it() {
     let mut world = World::formed(3);
     let write = world.propose(1, "x");
-    // Everything goes on except the machines of nodes 2 and 3.
+    // Run everything except the state machines of nodes 2 and 3.
     let go_on = |world: &mut World| {
         for _ in 0..20 {
             for node_id in 1..=3 {
@@ -581,7 +581,8 @@ fn a_read_that_waits_for_a_machine_to_open_completes_though_no_entry_follows() {
 fn a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began() {
     let mut world = World::formed(3);
     world.read_index(2);
-    // The request reaches the leader, and its heartbeats reach both followers. Then the leader pauses.
+    // The request reaches the leader, and its heartbeats reach both followers. Then the leader
+    // pauses.
     for _ in 0..3 {
         let packet = world.network.pop_front().unwrap();
         world.deliver(packet);
@@ -591,7 +592,7 @@ fn a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began() {
     world.run(&[&[2, 3]], 1);
     assert!(world.has_succeeded(write));
 
-    // The old leader goes on, and its two links deliver what waited in them, each in order.
+    // The old leader resumes, and each of its two links delivers its backlog in order.
     let link = |from| held.iter().filter(move |packet| (packet.from, packet.to) == (from, 1));
     let (mut from_2, mut from_3) = (link(2).cloned(), link(3).cloned());
     world.deliver(from_2.next().unwrap());

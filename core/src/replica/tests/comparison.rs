@@ -27,8 +27,8 @@ fn comparing_as(machine_kind: MachineKind) -> World {
     world
 }
 
-/// Lets time pass while the state machine of node 3 never says what state it has, or always does. Returns how many comparisons
-/// began, and how often node 3 was asked for its hash.
+/// Runs for `ticks` while the state machine of node 3 either never or always returns its hash.
+/// Returns how many comparisons began, and how often node 3 was asked for its hash.
 fn pass(world: &mut World, ticks: u64, third_answers: bool) -> (usize, usize) {
     let comparisons = |world: &World| {
         let log = world.node(1).log.lock().unwrap();
@@ -67,7 +67,7 @@ fn a_member_that_never_tells_its_state_is_asked_ever_less_often() {
     assert!((4..=10).contains(&comparisons), "{comparisons} comparisons");
     assert!((4..=100).contains(&requests), "{requests} requests");
 
-    // What is written is compared as soon as ever.
+    // A new write is compared without any backoff.
     world.propose(1, "second");
     assert_eq!(pass(&mut world, INTERVAL_TICKS / 2, false).0, 1);
 }

@@ -14,7 +14,8 @@ fn can_stop(world: &World, node_id: NodeId) -> bool {
     world.node(node_id).replica.as_ref().unwrap().condition().can_stop
 }
 
-/// Has node 1 make a change, and runs until it has left the joint configuration with these voters. The others do not know yet.
+/// Starts a change on node 1, and runs until that node has left the joint configuration with these
+/// voters. The others do not know yet.
 fn change_until_left(world: &mut World, steps: Vec<Change>, voters: &[NodeId]) -> u64 {
     let call = world.change(1, steps);
     world.run_until(|world| {
@@ -50,7 +51,8 @@ fn a_removed_voter_that_has_missed_the_change_helps_those_who_still_need_it() {
     assert_eq!(world.status(3).failure.map(|failure| failure.code), Some(Code::Removed));
     assert!(!can_stop(&world, 3));
 
-    // The next leader is still in the joint configuration, and node 3 needs a snapshot to acknowledge its entries.
+    // The next leader is still in the joint configuration, and node 3 needs a snapshot to
+    // acknowledge its entries.
     world.crash(1);
     assert!(world.serves(&[3, 2, 4]));
     world.run(&[&[2, 3, 4]], 20);
@@ -70,7 +72,7 @@ fn a_learner_does_not_take_the_questions_of_a_demoted_leader_for_heartbeats() {
     assert!(problems[0].contains("no leader"), "{problems:?}");
 }
 
-/// Delivers what is on its way from `from` to `to`, and syncs `to`.
+/// Delivers the messages in flight from `from` to `to`, and syncs `to`.
 fn pass(world: &mut World, from: NodeId, to: NodeId) {
     let all = std::mem::take(&mut world.network).into_iter();
     let (these, others): (Vec<_>, Vec<_>) = all.partition(|p| (p.from, p.to) == (from, to));
@@ -87,14 +89,16 @@ fn with_learner() -> World {
     world
 }
 
-/// Node 4 replaces node 3, which has the longest log, and is told of its removal by node 1. Then node 1 dies.
+/// Node 4 replaces node 3, which has the longest log, and is told of its removal by node 1. Then
+/// node 1 dies.
 fn leave_longest_log_on_the_removed(world: &mut World) {
     world.change(1, vec![Change::promote(4), Change::remove(3)]);
     world.run_until(|world| !world.node(1).replica.as_ref().unwrap().voters()[1].is_empty());
     world.sync(1);
     let running: Vec<NodeId> = (2..=4).filter(|id| world.node(*id).replica.is_some()).collect();
     running.iter().for_each(|node_id| pass(world, 1, *node_id));
-    // A write follows the last entry of the change, and reaches only node 3. Only node 1 learns of the commit.
+    // A write follows the last entry of the change, and reaches only node 3. Only node 1 learns of
+    // the commit.
     world.propose(1, "write");
     world.sync(1);
     pass(world, 1, 3);
@@ -175,7 +179,7 @@ fn a_voter_may_not_stop_while_a_change_in_the_log_needs_it() {
     let last_index = world.status(1).last_index;
     world.change(1, vec![Change::remove(3)]);
     world.run_until(|world| world.status(1).last_index > last_index);
-    // The disks of the followers are slow, and heartbeats go on.
+    // The followers' disks are slow, while heartbeats continue.
     for _ in 0..5 {
         (1..=3).for_each(|node_id| world.tick(node_id));
         while let Some(packet) = world.network.pop_front() {

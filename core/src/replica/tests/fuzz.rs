@@ -1,4 +1,4 @@
-//! Random messages from members. The replica may refuse or believe them, but it must never panic.
+//! Random messages from members. The replica may refuse or accept them, but it must never panic.
 
 use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};

@@ -1,4 +1,4 @@
-//! What a leader knows about the health of the members, and the transfers of leadership that it begins by itself.
+//! What a leader knows about the health of the members, and its automatic leadership transfers.
 
 use raft::eraftpb::MessageType;
 
@@ -10,13 +10,13 @@ use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::NodeId;
 use crate::types::status::Role;
 
-/// Lets time pass and everything happen, except for the disks in `hung_disks` and the
-/// machines in `stuck_machines`.
+/// Runs the cluster for `ticks`, except for the disks in `hung_disks` and the state machines in
+/// `stuck_machines`.
 pub fn live(world: &mut World, ticks: u64, hung_disks: &[NodeId], stuck_machines: &[NodeId]) {
     live_losing(world, ticks, hung_disks, stuck_machines, &mut |_| false);
 }
 
-/// The same, on a network that loses some packets.
+/// Like `live`, on a network that loses some packets.
 pub fn live_losing(
     world: &mut World,
     ticks: u64,
@@ -98,7 +98,7 @@ fn a_leader_whose_disk_hangs_hands_over_and_the_others_serve() {
     let call = world.propose(successor, "served");
     live(&mut world, 3, &[1], &[]);
     assert!(world.outcome(call).is_ok());
-    // When its disk answers again, the node is an ordinary follower.
+    // When its disk responds again, the node is an ordinary follower.
     live(&mut world, 30, &[], &[]);
     assert_eq!(leader(&world), Some(successor));
     assert_eq!(world.applied(1), ["on its way to the disk", "served"]);
@@ -202,7 +202,7 @@ fn a_leader_that_is_about_to_stop_hands_over_without_an_election_timeout() {
     let successor = leader(&world).expect("no time had to pass");
     assert_ne!(successor, 1);
     assert!(!is_handing_over(&world, 1));
-    // A leader that has no successor is not handing over, so nobody waits for it.
+    // A leader without a successor is not handing over, so shutdown does not wait for it.
     let mut alone = World::formed(1);
     alone.step(1, Event::HandOver);
     assert!(!is_handing_over(&alone, 1));
@@ -257,7 +257,7 @@ fn a_member_that_knows_no_leader_has_nothing_to_hand_over() {
 pub fn machine_fails(world: &mut World, node_id: u64) {
     let error = Error::unknown(Code::ApplyFailed, "a defect of the program");
     world.step(node_id, Event::MachineFailed { error });
-    // It gets nothing more.
+    // It receives no more work.
     world.node_mut(node_id).work.clear();
 }
 

@@ -19,7 +19,7 @@ fn roles(world: &World, node_id: NodeId) -> Vec<(u64, NodeId, MemberRole)> {
     members.iter().map(|member| (member.raft_id, member.node_id, member.role)).collect()
 }
 
-/// Three members that leave it to a person to replace an emptied node.
+/// Three members that require an operator to replace an emptied node.
 fn without_returns() -> World {
     let mut world = World::default();
     for node_id in 1..=3 {
@@ -92,7 +92,8 @@ fn a_node_that_is_to_vote_counts_only_once_it_has_caught_up() {
     let mut world = World::formed(2);
     world.propose(1, "before");
     world.settle();
-    // Node 3 runs, but the group was not started there. So it can tell its incarnation, but it never joins.
+    // Node 3 runs, but the group was not started there. It reports its incarnation, but never
+    // joins.
     let added = world.change(1, vec![voter(3)]);
     for _ in 0..5 {
         world.settle();
@@ -185,7 +186,8 @@ fn a_change_whose_leader_is_replaced_while_it_adds_learners_is_answered_at_once(
 
 fn replace_leader_of_change(world: &mut World) {
     let added = world.change(1, vec![voter(4)]);
-    // The entry that adds the learner reaches nodes 2 and 3. Then node 1 is cut off until another one leads.
+    // The entry that adds the learner reaches nodes 2 and 3. Then node 1 is cut off until another
+    // one leads.
     world.sync(1);
     world.settle_without(1);
     while ![2, 3].iter().any(|node_id| world.status(*node_id).role == Role::Leader) {
@@ -308,14 +310,15 @@ fn a_lone_voter_tells_its_learner_of_no_term_that_a_power_cut_can_take_back() {
 fn the_last_voter_takes_over_once_its_disk_has_answered() {
     let mut world = World::formed(2);
     world.change(1, vec![Change::demote(1)]);
-    // Until both logs have the entry that leaves the joint configuration, and before the leader knows that.
+    // Until both logs have the entry that leaves the joint configuration, and before the leader
+    // knows that.
     while world.node(2).durable.last_index() < 4 {
         world.sync(1);
         let packet = world.network.pop_front().expect("the change goes on");
         world.deliver(packet);
         world.sync(2);
     }
-    // The next entry reaches node 2, whose disk does not answer any more.
+    // The next entry reaches node 2, whose disk no longer responds.
     world.propose(1, "last");
     world.sync(1);
     while let Some(packet) = world.network.pop_front() {
@@ -481,7 +484,7 @@ fn a_new_leader_leaves_the_joint_configuration_of_the_old_one() {
     }
     let expected =
         [(1, 1, MemberRole::Voter), (2, 2, MemberRole::Voter), (3, 3, MemberRole::Learner)];
-    // Node 3 is no voter any more, so node 2 needs node 1 to go on.
+    // Node 3 is no longer a voter, so node 2 needs node 1 to make progress.
     world.restart(1).unwrap();
     for _ in 0..60 {
         world.settle();
@@ -562,7 +565,8 @@ fn a_membership_that_was_not_recorded_is_found_in_the_log_at_the_start() {
     }
 }
 
-/// If the commit index was not recorded either, only the machine knows that the entry was committed.
+/// If the commit index was not recorded either, only the state machine knows that the entry was
+/// committed.
 fn find_membership_in_log(is_commit_recorded: bool) {
     let mut world = World::of(3);
     world.node_mut(3).options.machine_kind = MachineKind::OnDisk;
@@ -581,7 +585,7 @@ fn find_membership_in_log(is_commit_recorded: bool) {
     let before = roles(&world, 3);
     assert_eq!(before.len(), 4);
     world.crash(3);
-    // Neither record is synced by itself, so a power cut may leave the older ones.
+    // Neither record triggers a sync, so a power cut may leave the older ones.
     let durable = &mut world.node_mut(3).durable;
     durable.membership = membership;
     if !is_commit_recorded {

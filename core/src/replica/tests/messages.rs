@@ -52,7 +52,8 @@ fn group() -> World {
     world
 }
 
-/// Sends a message to replica 2, and expects that it is refused and that the group continues to serve.
+/// Sends a message to replica 2, and expects that it is refused and that the group continues to
+/// serve.
 #[track_caller]
 fn is_refused(mut world: World, message: Message) {
     let dropped = |world: &World| world.node(2).replica.as_ref().unwrap().dropped_messages();
@@ -134,7 +135,8 @@ fn an_append_whose_indexes_do_not_match_is_refused() {
 #[test]
 fn an_append_that_conflicts_below_the_commit_index_changes_nothing() {
     is_refused(group(), append(4, 2, vec![entry(3, 1), entry(4, 1)]));
-    // With correct indexes, the append is answered with the commit index, and the entries stay as they are.
+    // With correct indexes, the append is answered with the commit index, and the entries stay as
+    // they are.
     let mut world = group();
     let envelope = envelope(&world, append(2, 2, vec![entry(3, 2), entry(4, 2)]));
     world.step(2, Event::Message { peer: identity(1), envelope });
@@ -297,7 +299,8 @@ fn the_answer_to_a_read_of_an_earlier_boot_answers_none_of_this_one() {
     world.deliver(asked);
     world.crash(2);
     world.restart(2).unwrap();
-    // The others continue without node 2, and the leader finds the read index that node 2 had asked for.
+    // The others continue without node 2, and the leader finds the read index that node 2 had asked
+    // for.
     let newer = world.propose(1, "newer");
     let mut answer = None;
     for _ in 0..10 {
@@ -327,7 +330,8 @@ fn the_answer_to_a_read_of_an_earlier_boot_answers_none_of_this_one() {
     assert!(world.outcome(read).as_ref().unwrap().index >= newer);
 }
 
-/// A message of node 9, which is no member, and claims a raft id that the group has not assigned.
+/// A message from node 9, which is not a member and claims a raft id that the group has not
+/// assigned.
 fn from_stranger(world: &mut World, to: NodeId, body: PeerMessage) {
     let (formation, to_incarnation) = (world.status(to).formation, identity(to).incarnation);
     let envelope = Envelope { group_id: GROUP, formation, from: 9, to, to_incarnation, body };

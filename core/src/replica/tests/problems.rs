@@ -1,4 +1,4 @@
-//! What a replica says about its health, in each role.
+//! What a replica reports about its health, in each role.
 
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};

@@ -1,8 +1,9 @@
-//! Random runs of whole groups. Messages are lost and overtake each other, nodes lose power, disks and
-//! machines are slow. Whatever happens, committed entries stay, all machines apply the same, and every call
-//! completes once, with a true result.
+//! Randomized runs of whole groups. Messages are lost and reordered, nodes lose power, and disks
+//! and state machines are slow. Committed entries must survive, all state machines must apply the
+//! same entries, and every call must complete once, with a correct result.
 //!
-//! The seed is printed. `REPLICA_SEED` runs a single seed, `REPLICA_SEEDS` sets the number of seeds.
+//! The seed is printed. `REPLICA_SEED` runs a single seed, `REPLICA_SEEDS` sets the number of
+//! seeds.
 
 use std::collections::BTreeMap;
 
@@ -35,10 +36,10 @@ impl Chance {
     }
 }
 
-/// What must hold at all times.
+/// The state for checking invariants.
 #[derive(Default)]
 struct Truth {
-    /// What the machines applied at each index.
+    /// What the state machines applied at each index.
     applied: BTreeMap<Index, String>,
     leaders: BTreeMap<Term, NodeId>,
 }
@@ -65,8 +66,8 @@ impl Truth {
     }
 }
 
-/// One node at a time loses its disk and joins again with an empty one, or is removed and added again. No
-/// voter is demoted meanwhile, so that a majority remains.
+/// One node at a time loses its disk and joins again with an empty one, or is removed and added
+/// again. No voter is demoted meanwhile, so that a majority remains.
 #[derive(Default)]
 struct Replacing {
     happens: bool,

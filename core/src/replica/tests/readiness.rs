@@ -16,7 +16,8 @@ fn add_voter(node_id: NodeId) -> Change {
     Change { kind: ChangeKind::AddVoter, ..learner(node_id) }
 }
 
-/// Lets ticks pass on all nodes while a client writes. `act` does what a node does, apart from syncing and receiving.
+/// Ticks all nodes while a client writes. `act` performs a node's work other than syncing and
+/// receiving.
 fn run_with(world: &mut World, ticks: u64, mut act: impl FnMut(&mut World, NodeId)) {
     let nodes: Vec<NodeId> = world.nodes.keys().copied().collect();
     for _ in 0..ticks {

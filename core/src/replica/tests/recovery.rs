@@ -1,4 +1,4 @@
-//! Tests of a group that goes on after it has lost its majority.
+//! Tests of recovering a group that has lost its majority.
 
 use super::world::{learner, Reader, World};
 use crate::replica::{recover_alone, Event};
@@ -21,7 +21,7 @@ fn one_member_goes_on_alone_with_its_whole_log_and_takes_in_others() {
     assert_eq!(world.applied(2), ["kept", "goes on"]);
     assert_eq!(world.node(2).replica.as_ref().unwrap().members().len(), 1);
 
-    // It stays so after another start.
+    // This survives another restart.
     world.crash(2);
     world.restart(2).unwrap();
     world.settle();

@@ -6,7 +6,7 @@ use crate::machine::MachineKind;
 use crate::replica::{Event, ReplicaOptions};
 use crate::types::ids::NodeId;
 
-/// The machines of the `failed` nodes fail at the first of 200 entries. Returns its index.
+/// The state machines of the `failed` nodes fail at the first of 200 entries. Returns its index.
 fn group_with_failed(failed: &[NodeId], machine_kind: MachineKind) -> (World, u64) {
     let mut world = World::default();
     for node_id in 1..=3 {

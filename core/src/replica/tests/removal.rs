@@ -26,8 +26,8 @@ fn pass(world: &mut World, rounds: u64) {
     }
 }
 
-/// Syncs and delivers step by step, without any ticks, until the node `removed` knows that it was removed.
-/// The node `powerless` never syncs the removal of the other one.
+/// Syncs and delivers step by step, without any ticks, until the node `removed` knows that it was
+/// removed. The node `powerless` never syncs the removal of the other one.
 fn until_removed(world: &mut World, removed: NodeId, powerless: Option<NodeId>) {
     for _ in 0..1_000 {
         for node_id in [1, 2] {
@@ -328,7 +328,8 @@ fn a_stranger_does_not_remove_a_leader_that_is_alive() {
         let envelope = Envelope { group_id: GROUP, formation, from: 99, to, to_incarnation, body };
         world.deliver(Packet { from: 9, to, peer, envelope });
     };
-    // One message without any effect, in the moment after a restart. The group has a leader all the time.
+    // One message without any effect, in the moment after a restart. The group has a leader all the
+    // time.
     world.crash(2);
     world.restart(2).unwrap();
     say(&mut world, 2, PeerMessage::NoState);

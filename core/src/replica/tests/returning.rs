@@ -1,4 +1,4 @@
-//! Tests of nodes that come back with an empty data directory, and of learners that stand by.
+//! Tests of nodes that return with an empty data directory, and of standby learners.
 
 use super::world::{learner, options, options_with, World};
 use crate::replica::{Event, ReplicaOptions};
@@ -21,7 +21,7 @@ fn empty(world: &mut World, life: u8) -> PeerIdentity {
     PeerIdentity { node_id: 3, incarnation }
 }
 
-/// What the leader hears of it, again and again.
+/// The event that the leader repeatedly receives for the returned node.
 fn returned(world: &mut World, peer: PeerIdentity) {
     world.step(1, Event::NodeReturned { peer, address: "host3:2".to_string() });
 }
@@ -182,7 +182,7 @@ fn every_member_can_read_what_the_others_say_about_themselves() {
     assert_eq!(texts(&world, 3)[1], "elsewhere");
 }
 
-/// Starts node `node_id` again, with a program that understands this version of the state machine.
+/// Restarts node `node_id` with a program that supports this state machine version.
 fn upgrade(world: &mut World, node_id: NodeId, machine_version: u64) -> crate::Result<()> {
     world.crash(node_id);
     world.node_mut(node_id).options.group.machine_version = machine_version;
@@ -212,7 +212,7 @@ fn a_new_version_of_the_state_machine_comes_into_force_at_one_index_on_all_membe
     // After a restart each entry has the version that it had.
     upgrade(&mut world, 2, 6).unwrap();
     assert_eq!(versions(&world, 2), [0, 0, 5]);
-    // An old program would apply the entries in another way.
+    // An old program would apply the entries differently.
     let refused = upgrade(&mut world, 3, 4).unwrap_err();
     assert!(refused.message.contains("has version 5, and this program understands 4"), "{refused}");
 }
@@ -261,7 +261,8 @@ fn a_new_member_is_reached_although_its_node_was_last_met_with_another_directory
     assert_eq!(world.applied(2), ["kept"]);
 }
 
-/// Node 3 has started once without its volume, and the leader has added that incarnation as a learner. Then the volume is back.
+/// Node 3 has started once without its volume, and the leader has added that incarnation as a
+/// learner. Then the volume is back.
 fn with_volume_back() -> World {
     let mut world = World::formed(3);
     world.crash(3);

@@ -7,11 +7,11 @@ use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, NodeId};
 use crate::types::status::Role;
 
-/// The machine of a node fails at the entries that it has to apply.
+/// Makes a node's state machine fail at its pending entries.
 fn machine_fails(world: &mut World, node_id: NodeId) {
     let error = Error::unknown(Code::ApplyFailed, "a defect of the program");
     world.step(node_id, Event::MachineFailed { error });
-    // It gets nothing more.
+    // It receives no more work.
     world.node_mut(node_id).work.clear();
 }
 
@@ -21,7 +21,8 @@ fn skip(world: &mut World, node_id: NodeId, index: Index) -> u64 {
     completion
 }
 
-/// Three members, of which those in `applying` apply the entry "poison", and the others fail at it. Returns its index.
+/// Three members, of which those in `applying` apply the entry "poison", and the others fail at it.
+/// Returns its index.
 fn with_poison(world: &mut World, applying: &[NodeId]) -> Index {
     world.propose(1, "before");
     world.settle();
@@ -218,7 +219,8 @@ fn an_entry_that_nobody_has_failed_at_is_not_skipped_although_a_member_lacks_it(
 fn a_stored_snapshot_of_a_member_that_applied_the_skipped_entry_is_never_restored() {
     let mut world = World::formed(3);
     let index = with_saved_poison(&mut world, 3);
-    // Node 2 has received that snapshot, and has lost its power before it could install or delete it.
+    // Node 2 has received that snapshot, and has lost its power before it could install or delete
+    // it.
     world.node_mut(2).store = world.node(3).store.clone();
     skip_at_leader(&mut world, index);
     assert_all_skip_after_restart_of(&mut world, [1, 2]);
@@ -248,7 +250,7 @@ fn an_entry_that_a_majority_has_applied_is_not_skipped_while_one_of_them_is_down
     world.run(&[&[1, 3]], 5);
     let message = &world.outcome(skipped).as_ref().unwrap_err().message;
     assert!(message.contains("a majority has applied it"), "{message}");
-    // It could not be replaced either, so it must not prevent the skip for ever.
+    // It could not be replaced either, so it must not prevent the skip forever.
     world.run(&[&[1, 3]], 300);
     let skipped = skip(&mut world, 1, index);
     world.run(&[&[1, 3]], 5);

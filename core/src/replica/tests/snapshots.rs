@@ -198,7 +198,7 @@ fn a_log_is_never_compacted_beyond_what_an_on_disk_machine_has_synced() {
     assert_eq!(world.status(1).first_index, 7);
 }
 
-/// The group of [`lagging`], after node 3 has caught up and then lost the state of its machine.
+/// The group of [`lagging`], after node 3 has caught up and then lost its state.
 fn without_state() -> World {
     let mut world = lagging();
     for _ in 0..5 {
@@ -208,7 +208,7 @@ fn without_state() -> World {
     world
 }
 
-/// Restarts a node that still has its log, but whose machine has lost its state.
+/// Restarts a node that still has its log, but whose state machine has lost its state.
 fn lose_state(world: &mut World, node_id: u64) {
     world.crash(node_id);
     let node = world.node_mut(node_id);
@@ -233,7 +233,7 @@ fn a_machine_that_is_below_the_log_gets_its_state_from_another_member_and_the_lo
     let call = world.propose(3, "and goes on");
     world.settle();
     assert!(world.outcome(call).is_ok());
-    // After a restart, the replica still knows that its machine has the state.
+    // After a restart, the replica still knows that its state machine has the state.
     world.sync_machine(3);
     world.crash(3);
     world.restart(3).unwrap();
@@ -338,7 +338,7 @@ fn a_power_cut_while_a_state_is_restored_has_it_restored_again() {
         }
     }
     world.crash(3);
-    // The machine was interrupted while it was restored, so the index that it reports means nothing.
+    // The restore was interrupted, so the index that the state machine reports is meaningless.
     world.node_mut(3).machine.applied_index = 3;
     world.restart(3).unwrap();
     for _ in 0..10 {
@@ -433,7 +433,7 @@ fn a_machine_that_is_ahead_of_the_commit_index_raises_it() {
     world.quiesce();
     let node = world.node_mut(1);
     node.machine_durable = node.machine.clone();
-    // A commit index alone is never synced, so it may be lost with the power.
+    // A commit index alone never triggers a sync, so a power cut may lose it.
     node.durable.hard_state.commit = 2;
     world.crash(1);
     world.restart(1).unwrap();
@@ -546,7 +546,7 @@ fn a_state_is_not_streamed_again_before_the_member_has_heard_of_its_arrival() {
         world.quiesce();
     });
     assert_ne!(world.applied(3), world.applied(1), "nothing more was sent");
-    // It never hears of that one, so it gets another.
+    // It is never notified of that snapshot, so it gets another.
     (0..20).for_each(|_| world.settle());
     assert_eq!(world.applied(3), world.applied(1));
 }
@@ -642,7 +642,7 @@ fn an_on_disk_machine_that_has_taken_over_a_stored_state_replaces_it_after_a_res
     }
 }
 
-/// A group of one with a snapshot and entries behind it, and a node that waits to be added.
+/// A single-member group with a snapshot and entries after it, and a node that waits to be added.
 fn with_snapshot_and_newcomer() -> World {
     let mut world = World::formed(1);
     world.propose(1, "in the snapshot");
@@ -670,7 +670,8 @@ fn a_new_member_begins_with_the_newest_snapshot_there_is_and_no_state_is_saved_f
     }
     assert_eq!(world.applied(2), ["in the snapshot", "after it"]);
     assert_eq!(snapshots_taken(&world, 1), 1, "the one of before");
-    // It is a full member: it votes, leads, and can bring in the next one with the snapshot that it got.
+    // It is a full member: it votes, leads, and can bring in the next one with the snapshot that it
+    // got.
     let voter = Change::add_voter(2, "host2:1").of(Uuid([2; 16]));
     let change = world.change(1, vec![voter]);
     for _ in 0..5 {
@@ -757,7 +758,7 @@ fn saving_a_machine_that_stands_still_meanwhile_takes_at_most_a_tenth_of_the_tim
         world.work(1);
     }
     let before = snapshots_taken(&world, 1);
-    // It takes 20 ticks to save the state, and entries go on to arrive.
+    // Saving the state takes 20 ticks, while entries keep arriving.
     (0..20).for_each(|_| world.tick(1));
     world.propose(1, "second");
     world.quiesce();
@@ -791,7 +792,8 @@ fn an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log() {
     compact(&mut world, &[1, 2, 3]);
     lose_state(&mut world, 3);
 
-    // Node 3 gets an entry, and a state that contains it, but never hears that the entry is committed.
+    // Node 3 gets an entry, and a state that contains it, but never hears that the entry is
+    // committed.
     world.propose(1, "b");
     let append = world.network.iter().position(|packet| packet.to == 3).unwrap();
     let append = world.network.remove(append).unwrap();
@@ -804,7 +806,7 @@ fn an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log() {
     while world.work(1) {}
     assert!(world.transfer(1));
 
-    // The others go on without it, and compact their logs.
+    // The others continue without it, and compact their logs.
     world.crash(1);
     world.restart(1).unwrap();
     world.run(&[&[1, 2], &[3]], 40);

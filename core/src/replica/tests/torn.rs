@@ -1,4 +1,5 @@
-//! A barrier that crosses the end of a segment is written in pieces, and a crash may keep any prefix of its records.
+//! A barrier that crosses the end of a segment is written in pieces, and a crash may keep any
+//! prefix of its records.
 
 use super::world::{learner, options, Reader, World};
 use crate::log::Record;
@@ -18,7 +19,8 @@ fn restart_with(world: &mut World, node_id: NodeId, records: &[Record]) {
     world.restart(node_id).unwrap();
 }
 
-/// Lets the leader reach a node until that has entries to write. Returns its records up to the first with entries.
+/// Lets the leader reach a node until that has entries to write. Returns its records up to the
+/// first with entries.
 fn catch_up_until_entries(world: &mut World, leader: NodeId, node_id: NodeId) -> Vec<Record> {
     for _ in 0..10 {
         world.tick(leader);

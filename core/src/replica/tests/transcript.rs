@@ -1,29 +1,36 @@
 //! Runs the plain-text scripts in `transcripts`: commands, and below a line `----` all their
 //! effects. Each part of the replica has a folder of them.
 //!
-//! The scripts also describe the protocol to readers, so keep them short. `REPLICA_TRANSCRIPTS=rewrite`
-//! writes the actual effects into the files. Look at the difference before you commit it.
+//! The scripts also document the protocol, so keep them short. `REPLICA_TRANSCRIPTS=rewrite` writes
+//! the actual effects into the files; review the diff before you commit it.
 //!
-//! | command | does |
-//! |---|---|
-//! | `nodes <n>` | opens nodes 1 to n with each other as initial members |
-//! | `formed <n>` | the same, and then forms the group and elects node 1 in term 2, without printing |
-//! | `add <n>` | opens an empty node that waits to be added |
-//! | `wipe <n>` | gives a node a new, empty data directory and opens it with the same initial members |
-//! | `tick <n> [count]`, `sync <n>`, `work <n>`, `read <n>`, `transfer <n>` | time passes; the disk has synced; the machine does a piece of work; the disk has read; snapshots are transferred |
-//! | `deliver <from> <to>`, `drop <from> <to>` | delivers, or loses, all messages that are in flight from one node to another |
-//! | `propose <n> <data>`, `read-index <n>`, `snapshot <n>`, `lead <n> <to>`, `change <n> <step>, ...` | calls; the steps are `learner`, `voter`, `promote`, `demote` and `remove` with a node |
-//! | `crash <n>`, `restart <n>` | a power cut, and the start after it |
-//! | `commit-lost <n>` | the commit index on a crashed node's disk is set back, as a power cut may |
-//! | `fail <n>`, `lose-state <n>` | the state machine fails at its next entry; it loses its state |
-//! | `full <n>`, `free <n>` | the disk of the log is full; it has room again |
-//! | `skip <n> <index>` | asks the group to skip an entry |
-//! | `run <ticks>` | lets time pass on all nodes, and finishes everything after each tick |
-//! | `health <n>` | prints the node's problems, and how many failures its group tolerates |
-//! | `status <n>` | prints the node's role, term and indexes |
-//! | `outcome <call>` | prints what became of a call; calls are numbered from 1 |
-//! | `settle` | finishes everything that is in progress, and lets three ticks pass |
-//! | `quietly <command>` | runs the command without printing |
+//! The commands:
+//!
+//! - `nodes <n>`: opens nodes 1 to n with each other as initial members
+//! - `formed <n>`: the same, and then forms the group and elects node 1 in term 2, without printing
+//! - `add <n>`: opens an empty node that waits to be added
+//! - `wipe <n>`: gives a node a new, empty data directory and opens it with the same initial
+//!   members
+//! - `tick <n> [count]`: advances the node's clock
+//! - `sync <n>`, `read <n>`: completes the pending disk sync, or the pending disk reads
+//! - `work <n>`: runs one piece of the state machine's work
+//! - `transfer <n>`: transfers the pending snapshots
+//! - `deliver <from> <to>`, `drop <from> <to>`: delivers, or loses, all messages that are in flight
+//!   from one node to another
+//! - `propose <n> <data>`, `read-index <n>`, `snapshot <n>`, `lead <n> <to>`,
+//!   `change <n> <step>, ...`: calls; the steps are `learner`, `voter`, `promote`, `demote` and
+//!   `remove` with a node
+//! - `crash <n>`, `restart <n>`: a power cut, and the start after it
+//! - `commit-lost <n>`: the commit index on a crashed node's disk is set back, as a power cut may
+//! - `fail <n>`, `lose-state <n>`: the state machine fails at its next entry; it loses its state
+//! - `full <n>`, `free <n>`: the disk of the log is full; it has room again
+//! - `skip <n> <index>`: asks the group to skip an entry
+//! - `run <ticks>`: lets time pass on all nodes, and finishes everything after each tick
+//! - `health <n>`: prints the node's problems, and how many failures its group tolerates
+//! - `status <n>`: prints the node's role, term and indexes
+//! - `outcome <call>`: prints what became of a call; calls are numbered from 1
+//! - `settle`: finishes everything that is in progress, and lets three ticks pass
+//! - `quietly <command>`: runs the command without printing
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -40,7 +47,7 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
-/// Describes every effect of a node, each in a line.
+/// Describes every effect of a node, one per line.
 pub fn describe(node_id: NodeId, effects: &Effects<u64>, lines: &mut Vec<String>) {
     let mut line = |text: String| lines.push(format!("{node_id}: {text}"));
     for record in &effects.records {

@@ -1,5 +1,5 @@
-//! A simulated cluster for tests: replicas, state machines, disks that lose what was not synced, and a
-//! network that delivers only what a test tells it to.
+//! A simulated cluster for tests: replicas, state machines, disks that lose what was not synced,
+//! and a network that delivers only what a test tells it to.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -120,7 +120,7 @@ impl EntryReader for Reader {
 pub struct Machine {
     pub applied_index: Index,
     pub entries: Vec<(Index, Bytes)>,
-    /// The version of the machine at each entry.
+    /// The state machine version at each entry.
     pub versions: Vec<u64>,
 }
 
@@ -142,7 +142,7 @@ pub struct Node {
     pub reads: Vec<(Index, Index, u64)>,
     pub sends: Vec<SendSnapshot>,
     pub machine: Machine,
-    /// The state that an on-disk machine still has after a crash.
+    /// The state of an on-disk state machine that survives a crash.
     pub machine_durable: Machine,
     pub store: BTreeMap<Uuid, StoredSnapshot>,
     pub done: Vec<(u64, Result<Completion>)>,
@@ -165,9 +165,9 @@ pub struct World {
     pub jitter: u64,
     pub next_call: u64,
     pub calls: BTreeMap<u64, NodeId>,
-    /// Calls of nodes that lost power. Nobody is left to receive a result.
+    /// Calls on nodes that lost power. They never complete.
     pub lost: BTreeSet<u64>,
-    /// For each read, the highest applied index of any machine when it began. The read must
+    /// For each read, the highest applied index of any state machine when it began. The read must
     /// not return an older state.
     pub floors: BTreeMap<u64, Index>,
     /// Every effect as a line of text, if `traces` is set.
@@ -209,7 +209,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     }
 }
 
-/// The same, with some options of the group changed.
+/// Like `options`, with some group options changed.
 pub fn options_with(
     node_id: NodeId,
     initial: &[NodeId],
@@ -220,11 +220,11 @@ pub fn options_with(
     options
 }
 
-/// The event that says that the log admits entries of any size, or none.
 pub fn on_disk(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     ReplicaOptions { machine_kind: MachineKind::OnDisk, ..options(node_id, initial) }
 }
 
+/// The event reporting that the log admits entries of any size, or none.
 pub fn space(admission: Admission) -> Event<u64> {
     Event::Space { admission, of_refused: admission, is_scarce: admission == Admission::Full }
 }
@@ -245,7 +245,7 @@ impl World {
         world
     }
 
-    /// The same, with everything from the start on in the trace.
+    /// Like `of`, with tracing enabled from the start.
     pub fn of_traced(count: u64) -> World {
         let mut world = World { traces: true, ..World::default() };
         let initial: Vec<NodeId> = (1..=count).collect();
@@ -264,7 +264,7 @@ impl World {
         world
     }
 
-    /// The same with on-disk state machines.
+    /// Like `formed`, with on-disk state machines.
     pub fn formed_on_disk(count: u64) -> World {
         let (mut world, initial) = (World::default(), Vec::from_iter(1..=count));
         initial.iter().for_each(|node_id| world.add(on_disk(*node_id, &initial)).unwrap());
@@ -372,7 +372,7 @@ impl World {
         true
     }
 
-    /// Does the next piece of the machine's work. Returns whether there was one.
+    /// Runs the state machine's next piece of work. Returns whether there was one.
     pub fn work(&mut self, node_id: NodeId) -> bool {
         let node = self.node_mut(node_id);
         let Some(work) = node.work.pop_front() else { return false };
@@ -413,7 +413,7 @@ impl World {
         true
     }
 
-    /// Makes an on-disk machine's state durable.
+    /// Makes the state of an on-disk state machine durable.
     pub fn sync_machine(&mut self, node_id: NodeId) {
         let node = self.node_mut(node_id);
         node.machine_durable = node.machine.clone();
@@ -496,7 +496,8 @@ impl World {
         }
     }
 
-    /// Runs all nodes, one message at a time, until a condition holds. What is sent at that moment is still in the network.
+    /// Runs all nodes, one message at a time, until a condition holds. What is sent at that moment
+    /// is still in the network.
     pub fn run_until(&mut self, holds: impl Fn(&World) -> bool) {
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
         while !holds(self) {
@@ -510,7 +511,8 @@ impl World {
         }
     }
 
-    /// Whether the last of these nodes can write within ten election timeouts, while they reach only each other.
+    /// Whether the last of these nodes can write within ten election timeouts, while they reach
+    /// only each other.
     pub fn serves(&mut self, nodes: &[NodeId]) -> bool {
         self.run(&[nodes], 60);
         let call = self.propose(nodes[nodes.len() - 1], "probe");
@@ -518,8 +520,8 @@ impl World {
         self.has_succeeded(call)
     }
 
-    /// Lets `ticks` pass on the nodes of `sides`, which reach only the nodes of their own side. Returns the packets that would
-    /// have crossed, in order.
+    /// Runs `ticks` ticks with the network partitioned into `sides`. Returns the packets that would
+    /// have crossed the partition, in order.
     pub fn run(&mut self, sides: &[&[NodeId]], ticks: u64) -> Vec<Packet> {
         let mut held = self.quiesce_sides(sides);
         for _ in 0..ticks {
@@ -556,7 +558,8 @@ impl World {
         held
     }
 
-    /// Finishes everything that is in progress, without any ticks, but delivers nothing to one node.
+    /// Finishes everything that is in progress, without any ticks, but delivers nothing to one
+    /// node.
     pub fn settle_without(&mut self, cut_off: NodeId) {
         for _ in 0..50 {
             for node_id in
@@ -573,7 +576,8 @@ impl World {
         }
     }
 
-    /// Finishes everything that is in progress, without any ticks, but no state machine does its work.
+    /// Finishes everything that is in progress, without any ticks, but no state machine does its
+    /// work.
     pub fn settle_without_machines(&mut self) {
         for _ in 0..50 {
             for node_id in self.nodes.keys().copied().collect::<Vec<_>>() {
@@ -648,7 +652,8 @@ impl World {
         completion
     }
 
-    /// Asks for a change. A group of one may grow, as if its node had been started again without initial members.
+    /// Asks for a change. A group of one may grow, as if its node had been started again without
+    /// initial members.
     pub fn change(&mut self, node_id: NodeId, change: Vec<Change>) -> u64 {
         let node = self.node_mut(node_id);
         if let (Some(replica), [_]) = (&mut node.replica, &node.options.group.initial_members[..]) {
@@ -686,13 +691,13 @@ impl World {
         (error.code, error.outcome)
     }
 
-    /// What the machine of a node has applied.
+    /// What a node's state machine has applied.
     pub fn applied(&self, node_id: NodeId) -> Vec<String> {
         let entries = self.node(node_id).machine.entries.iter();
         entries.map(|(_, data)| String::from_utf8_lossy(data).into_owned()).collect()
     }
 
-    /// Ends a node as a power cut would: what was not synced is lost.
+    /// Simulates a power cut on a node: unsynced data is lost.
     pub fn crash(&mut self, node_id: NodeId) {
         let open =
             self.calls.iter().filter(|(call, node)| **node == node_id && !self.is_done(**call));
@@ -728,14 +733,15 @@ impl World {
         self.crash(node_id);
     }
 
-    /// Starts a node again with what its disk holds.
+    /// Restarts a node from the contents of its disk.
     pub fn restart(&mut self, node_id: NodeId) -> Result<()> {
         let applied_index = self.restart_without_machine(node_id)?;
         self.step(node_id, Event::MachineOpened { applied_index });
         Ok(())
     }
 
-    /// As `restart`, but the machine is not open yet. Returns the index that it will have applied.
+    /// Like `restart`, but the state machine is not open yet. Returns the applied index that it
+    /// will report.
     pub fn restart_without_machine(&mut self, node_id: NodeId) -> Result<Index> {
         let node = self.node_mut(node_id);
         node.options.boot_counter += 1;
@@ -745,7 +751,8 @@ impl World {
                 && stored.received.index <= recovered.last_index
                 && !may_hold_skipped(&recovered, stored.received.index)
         };
-        // As in the runtime, a machine that keeps nothing starts from the newest snapshot in the store.
+        // As in the runtime, an in-memory state machine starts from the newest snapshot in the
+        // store.
         if node.options.machine_kind != MachineKind::OnDisk && recovered.unrestored.is_none() {
             let newest = node.store.values().filter(usable).max_by_key(|s| s.received.index);
             node.options.stored_snapshot = newest.map(|stored| stored.received.clone());
