@@ -1,6 +1,6 @@
-//! Background jobs: work that may take long, on threads of its own.
+//! Background jobs: potentially slow work, on dedicated threads.
 //!
-//! Each kind of job has a limit of threads. A thread starts when there is a job for it, and ends when there is none.
+//! Each kind of job has a thread limit. Threads start on demand and exit when idle.
 
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -11,28 +11,32 @@ use super::system::System;
 use crate::os::lock::{Condvar, Mutex, MutexGuard};
 use crate::types::error::{Code, Error, Result};
 
-/// How many jobs of a kind may wait if peers ask for them.
+/// Limit on queued jobs of one kind that peers can request.
 const WAITING_MAX: usize = 16;
 
-/// The background jobs of a node, by kind. Kinds that could wait for each other have separate threads.
+/// The background jobs of a node, by kind. Kinds that could wait for each other have separate
+/// threads.
 pub(in crate::runtime) struct Background {
-    /// Reads the log for followers and machines that lag.
+    /// Reads the log for lagging followers and state machines.
     pub(in crate::runtime) log_reads: Arc<Jobs>,
     /// Prepares and recycles journal segments, and moves entries into sled.
     pub(in crate::runtime) log_maintenance: Arc<Jobs>,
-    /// Saves snapshots, and deletes old ones. This must not wait for a peer, or the log could not be compacted.
+    /// Saves snapshots, and deletes old ones. This must not wait for a peer, or the log could not
+    /// be compacted.
     pub(in crate::runtime) snapshots_saved: Arc<Jobs>,
     /// Sends snapshots.
     pub(in crate::runtime) snapshots_out: Arc<Jobs>,
-    /// Receives snapshots. With shared threads, two nodes that send to each other could wait for each other for ever.
+    /// Receives snapshots. With a shared pool, two nodes that send to each other could deadlock.
     pub(in crate::runtime) snapshots_in: Arc<Jobs>,
     /// Writes backups. An archive may be slow or hang, and must not hold up the snapshots.
     pub(in crate::runtime) backups: Arc<Jobs>,
-    /// Asks nodes that are to be added who they are. This must not wait for a snapshot, which may take hours.
+    /// Queries the identity of nodes that are to be added. This must not wait for a snapshot, which
+    /// may take hours.
     pub(in crate::runtime) identify: Arc<Jobs>,
-    /// Answers `raftctl`, which may wait for something for as long as a person likes.
+    /// Serves `raftctl` requests, which may block indefinitely.
     pub(in crate::runtime) control: Arc<Jobs>,
-    /// Answers what other nodes pass on. They must not use up the threads that tell whether this node is healthy.
+    /// Serves requests forwarded by other nodes. They must not exhaust the threads that serve this
+    /// node's health checks.
     pub(in crate::runtime) control_of_peers: Arc<Jobs>,
 }
 
@@ -109,7 +113,7 @@ impl Jobs {
         self.start_thread(state);
     }
 
-    /// As `run`, but drops the job and returns false if too many wait already.
+    /// Like `run`, but drops the job and returns false if the queue is full.
     pub(in crate::runtime) fn run_unless_full(
         self: &Arc<Jobs>,
         job: impl FnOnce() + Send + 'static,
@@ -121,7 +125,8 @@ impl Jobs {
         true
     }
 
-    /// Starts a thread if jobs wait and none runs: the system may have refused one before. Called at every tick.
+    /// Starts a thread if jobs are queued and none is running, since an earlier spawn may have
+    /// failed. Called at every tick.
     pub(in crate::runtime) fn start_missing_thread(self: &Arc<Jobs>) {
         let state = self.state.lock();
         if state.threads == 0 && !state.waiting.is_empty() {
@@ -143,7 +148,8 @@ impl Jobs {
         }
     }
 
-    /// Drops the waiting jobs, and blocks until the threads have ended. Running jobs must have been told to end before.
+    /// Drops the queued jobs, and blocks until the threads have exited. Running jobs must already
+    /// have been told to stop.
     pub(in crate::runtime) fn stop(&self) {
         self.begin_stop();
         let mut state = self.state.lock();
@@ -152,19 +158,19 @@ impl Jobs {
         }
     }
 
-    /// Whether none of its threads runs.
+    /// Whether none of its threads is running.
     pub(in crate::runtime) fn is_idle(&self) -> bool {
         self.state.lock().threads == 0
     }
 
-    /// Drops the waiting jobs. No job starts any more.
+    /// Drops the queued jobs, and refuses new ones.
     pub(in crate::runtime) fn begin_stop(&self) {
         let mut state = self.state.lock();
         state.stopped = true;
         let dropped = std::mem::take(&mut state.waiting);
         drop(state);
         for job in dropped {
-            // A job may hold objects of the program, and their drop is the program's code.
+            // A job may own the program's objects, whose destructors may panic.
             let _ = catch_unwind(AssertUnwindSafe(|| drop(job)));
         }
     }
@@ -185,7 +191,7 @@ impl Jobs {
     }
 }
 
-/// Runs `work`, and turns a panic into an error, so that whoever waits for the result gets one.
+/// Runs `work`, and turns a panic into an error, so that the caller always gets a result.
 pub(in crate::runtime) fn catch_panic<T>(
     what: &str,
     work: impl FnOnce() -> Result<T>,

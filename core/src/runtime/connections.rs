@@ -1,4 +1,5 @@
-//! The blocking connections of background threads. `close` cuts them, so that those threads end.
+//! The blocking connections of background threads. `close` shuts them down, so that those threads
+//! exit.
 
 use std::collections::BTreeMap;
 use std::net::Shutdown;
@@ -13,7 +14,7 @@ use crate::types::message::PeerIdentity;
 use crate::wire::PeerInfo;
 
 pub(crate) struct BlockingConnections {
-    /// What this node tells the nodes that it dials about itself.
+    /// This node's description of itself in handshakes.
     own: PeerInfo,
     system: Arc<dyn System>,
     state: Mutex<State>,
@@ -37,7 +38,7 @@ impl BlockingConnections {
         BlockingConnections { own, system, state: Mutex::default() }
     }
 
-    /// Dials another node. Blocks. The connection is cut when this node closes.
+    /// Dials another node. Blocks. The connection is shut down when this node closes.
     pub(crate) fn dial(
         &self,
         dial: &Dial<'_>,
@@ -69,13 +70,13 @@ impl BlockingConnections {
         Ok(ConnectionGuard { connections: self, number })
     }
 
-    /// Cuts every connection, and refuses new ones.
+    /// Shuts down every connection, and refuses new ones.
     pub(crate) fn cut(&self) {
         self.state.lock().cut = true;
         self.cut_present();
     }
 
-    /// Cuts the connections that there are: reads and writes on them fail at once.
+    /// Shuts down the current connections: reads and writes on them fail immediately.
     pub(crate) fn cut_present(&self) {
         let streams = std::mem::take(&mut self.state.lock().streams);
         for stream in streams.into_values() {

@@ -1,4 +1,5 @@
-//! Takes the questions and orders of `raftctl`: from the socket in the data directory, and from nodes that pass them on.
+//! Accepts `raftctl` requests, from the socket in the data directory and from nodes that forward
+//! them.
 
 use std::fmt;
 use std::io;
@@ -18,13 +19,13 @@ use crate::os::stream::Stream;
 use crate::types::error::Error;
 use crate::types::message::PeerIdentity;
 
-/// Answers what is asked over a connection. It is called on a thread of its own.
+/// Serves the requests of one connection, on a dedicated thread.
 type Serve = Arc<dyn Fn(Box<dyn Stream>, Origin) + Send + Sync>;
 
-/// Where a question comes from.
+/// The origin of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// From a process on this machine that may open the socket.
+    /// From a process on this host that may open the socket.
     Socket { user_id: u32, process_id: i32 },
     /// From another node, which is not the leader.
     Peer(PeerIdentity),
@@ -36,7 +37,7 @@ impl Origin {
     }
 }
 
-/// Who asked, for the log.
+/// Describes the requester for the log.
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -48,7 +49,7 @@ impl fmt::Display for Origin {
     }
 }
 
-/// How long to wait when the system has no descriptors for another connection.
+/// How long to wait after `accept` fails, typically for lack of file descriptors.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 
 pub(super) struct Control {
@@ -76,7 +77,7 @@ impl Control {
         }
     }
 
-    /// Opens the socket. A node without it works: some file systems have no sockets.
+    /// Opens the socket. Failure is not fatal, since some file systems do not support sockets.
     pub(super) fn begin(self: &Arc<Control>, directory: &Path, serve: Serve) {
         let _ = self.serve.set(serve);
         let mut socket = self.socket.lock();
@@ -97,18 +98,18 @@ impl Control {
         }
     }
 
-    /// Ends the thread that accepts connections, and removes the socket. The directory is still locked.
+    /// Ends the thread that accepts connections, and removes the socket. The directory is still
+    /// locked.
     pub(super) fn close(&self) {
         let mut socket = self.socket.lock();
         socket.is_closed = true;
         let Some((listener, path)) = socket.open.take() else { return };
-        // Both fail only if a person has removed the socket, or the disk is gone.
+        // These fail only if an operator has removed the socket, or the disk is gone.
         let _ = SockRef::from(&*listener).shutdown(Shutdown::Both);
         let _ = std::fs::remove_file(path);
     }
 
-    /// Answers over this connection, on a background thread. If too many wait already, the
-    /// connection is closed.
+    /// Serves this connection on a background thread, or closes it if the queue is full.
     pub(super) fn serve(&self, stream: Box<dyn Stream>, origin: Origin) {
         let Some(serve) = self.serve.get().cloned() else { return };
         let jobs = if origin.is_peer() { &self.jobs_of_peers } else { &self.jobs };

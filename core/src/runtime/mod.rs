@@ -1,4 +1,4 @@
-//! The threads of a node: they carry events to the replicas, and execute what the replicas want.
+//! The threads of a node: they deliver events to the replicas, and execute their effects.
 //!
 //! | part | is |
 //! |---|---|

@@ -27,10 +27,11 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::message::PeerIdentity;
 use crate::types::status::NodeStatus;
 
-/// The standby thread runs the event loop when a barrier takes longer than this, or than a tick if that is shorter.
+/// The standby thread runs the event loop when a barrier takes longer than this, or than a tick if
+/// that is shorter.
 const STANDBY_AFTER: Duration = Duration::from_millis(20);
 
-/// `serve` answers `raftctl`.
+/// `serve` handles `raftctl` requests.
 pub(crate) fn open(
     options: NodeOptions,
     serve: fn(&Arc<NodeHandle>, Box<dyn Stream>, Origin),
@@ -80,7 +81,7 @@ pub(crate) fn open(
     let node = event_loop.node().clone();
     let path = directory.path().to_path_buf();
     start_threads(&node, event_loop, directory)?;
-    // The node owns this closure, so a strong reference would keep it for ever.
+    // The node owns this closure, so a strong reference would form a cycle.
     let weak = Arc::downgrade(&node);
     let serve = move |stream, origin| {
         if let Some(node) = weak.upgrade() {
@@ -132,8 +133,8 @@ fn transport_options(
     transport
 }
 
-/// Starts the worker thread, which starts the others and ends them again. If one of them cannot start, all have ended and
-/// the directory is released when this returns.
+/// Starts the worker thread, which starts and later stops the others. If one of them cannot start,
+/// all have exited and the directory is released when this returns.
 fn start_threads(
     node: &Arc<NodeHandle>,
     event_loop: EventLoop,
@@ -180,7 +181,7 @@ fn run_worker(
         Ok(loop_lock) => loop_lock.into_loop().close(worked, directory, completion),
         Err(_) => Err(Error::rejected(Code::Internal, "the event loop is still in use")),
     });
-    // These have ended already, unless `close` panicked.
+    // These have already stopped, unless `close` panicked.
     node.machine_threads.stop();
     node.completions.stop();
     node.set_closed(result);

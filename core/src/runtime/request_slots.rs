@@ -1,4 +1,5 @@
-//! Limits the requests of `raftctl` that may take long, so that threads are always left for `status` and `health`.
+//! Limits long-running `raftctl` requests, so that threads are always left for `status` and
+//! `health`.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -6,10 +7,11 @@ use crate::types::error::{Code, Error, Result};
 
 /// How many requests of one kind may run at a time.
 const SLOTS: usize = 16;
-/// The threads that answer the socket: those for both kinds of long requests, and some for short ones.
+/// The threads that serve the socket: enough for both kinds of long requests, plus some for short
+/// ones.
 pub(super) const THREADS_MAX: usize = 2 * SLOTS + 8;
 
-/// The long requests that run, by kind.
+/// The number of running long requests, by kind.
 #[derive(Default)]
 pub(crate) struct RequestSlots {
     followers: AtomicUsize,

@@ -1,4 +1,4 @@
-//! Opens what a node has stored: its log and its snapshots.
+//! Opens a node's stored data: its log and its snapshots.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -27,11 +27,11 @@ pub(super) struct Disks {
     pub(super) data: Arc<dyn Disk>,
     pub(super) log: Arc<dyn Disk>,
     pub(super) snapshots: Arc<dyn Disk>,
-    /// The folder of sled. `None` in a simulator, which has a model of it.
+    /// The sled directory. `None` in a simulator, which uses a model of sled.
     pub(super) sled: Option<PathBuf>,
 }
 
-/// What a node has on its disks, and in the storage of its snapshots.
+/// A node's data on its disks and in its snapshot storage.
 pub(super) struct Storage {
     pub(super) data: Arc<dyn Disk>,
     pub(super) presence: Presence,
@@ -85,7 +85,8 @@ impl Storage {
                 SnapshotStore::open_later(watched(storage), &recovered, block_sizes)
             }
             None => {
-                // Snapshots free space in the log, so they may use some of the space that the log leaves free.
+                // Snapshots free space in the log, so they may use some of the space that the log
+                // leaves free.
                 let free_bytes_min = log.free_bytes_min().min(options.free_bytes_min) / 2;
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?;
                 SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
@@ -109,10 +110,12 @@ impl Storage {
     }
 }
 
-/// Forgets the positions of the nodes that are in no group of this one any more. Nothing here relies on what they have promised.
-/// A node that was recovered from an older copy could otherwise never add this one again.
+/// Discards the positions of nodes that no longer share a group with this one, since nothing here
+/// relies on their promises. Otherwise a node that was recovered from an older copy could never add
+/// this one again.
 fn forget_former_peers(log: &mut Log, own: &mut RecoveredGroup, groups: &[RecoveredGroup]) {
-    // A group whose records are damaged reports that when it starts. It may have any member.
+    // A group with damaged records reports that when it starts. Its members are unknown, so keep
+    // all positions.
     let Ok(held) = groups.iter().map(HeldGroup::of).collect::<Result<Vec<_>>>() else { return };
     let members = held.iter().flat_map(|group| &group.members);
     let members: BTreeSet<NodeId> = members.map(|member| member.node_id).collect();

@@ -1,4 +1,4 @@
-//! A call of `backup`: what is known of its archive, and its completion.
+//! A `backup` call: what is known about its archive, and its completion.
 
 use std::sync::Arc;
 
@@ -15,21 +15,22 @@ use crate::types::storage::Storage;
 /// Receives the result of a backup.
 pub(crate) type BackupDone = Box<dyn FnOnce(Result<Backup>) + Send>;
 
-/// A backup from its beginning to its end. It counts as a pending call of the group. If it is dropped, it fails.
+/// A backup in progress. It counts as a pending call of the group, and fails if it is dropped.
 pub(crate) struct BackupCall {
     group: Arc<GroupHandle>,
     completions: Arc<Completions>,
-    /// `None` once `done` is called. Its drop is the program's code too.
+    /// `None` once `done` is called. Dropping it also runs the program's code.
     archive: Option<Arc<dyn Storage>>,
     /// `None` once it is called.
     done: Option<BackupDone>,
     /// Set by the event loop before anything is written.
     id: Uuid,
-    /// The newest backup of the group in the archive, and the last entry that its machine had seen, if it was on disk.
+    /// The group's newest backup in the archive and, for an on-disk state machine, the last entry
+    /// that it had seen.
     previous: Option<(Backup, Option<Index>)>,
-    /// The formation whose backups were looked at. It is nil if the replica had not started yet.
+    /// The formation whose backups were examined; nil if the replica had not started yet.
     formation: Uuid,
-    /// The formation that was backed up last, which a restore takes for the newest.
+    /// The formation that was backed up last, which a restore treats as the newest.
     last_formation: Option<Uuid>,
     /// The number of this backup in the archive.
     number: u64,
@@ -60,7 +61,7 @@ impl BackupCall {
         &self.group
     }
 
-    /// Reads which backups of the group the archive has. Blocks.
+    /// Lists the group's backups in the archive. Blocks.
     pub(crate) fn read_archive(&mut self) -> Result<()> {
         let storage = self.archive()?;
         let (archive, status) = (Archive::new(&*storage), self.group.status());
@@ -94,7 +95,8 @@ impl BackupCall {
         self.id = id;
     }
 
-    /// Refuses to put the history of a formation without a leader in front of another one, which may have succeeded it.
+    /// Refuses to let a leaderless formation supersede the backups of another one, which may be its
+    /// successor.
     pub(in crate::runtime) fn check_formation(&self, status: &ReplicaStatus) -> Result<()> {
         if status.formation != self.formation {
             return Err(Error::rejected(
@@ -112,8 +114,9 @@ impl BackupCall {
         Err(Error::rejected(Code::Busy, message))
     }
 
-    /// Returns the newest backup if nothing was applied since. The machine's state is that of `point`. `term_of` returns the term
-    /// that an entry of the log has. `is_sound` says whether any member's state at an index can be taken to be right.
+    /// Returns the newest backup if nothing was applied since. `point` describes the current state.
+    /// `term_of` returns the term of a log entry. `is_sound` returns whether every member's state
+    /// at an index can be trusted.
     ///
     /// **Errors**: `Busy` if the log ends before the backup does.
     pub(in crate::runtime) fn unchanged(
@@ -128,7 +131,8 @@ impl BackupCall {
         match term_of(backup.index) {
             Some(term)
                 if term == backup.term && is_newest && (is_sound(backup.index) || !is_reached) => {}
-            // Another term means that all disks were set back to older copies, unless the entry is not committed.
+            // A different term means that all disks were rolled back to older copies, unless the
+            // entry is uncommitted.
             _ if is_reached => return Ok(None),
             _ => {
                 let message = format!(
@@ -139,7 +143,7 @@ impl BackupCall {
                 return Err(Error::rejected(Code::Busy, message));
             }
         }
-        // The library's own entries do not change the state.
+        // Internal entries do not change the state.
         let seen = || Membership::from_bytes(&point.membership).ok()?.last_user_index;
         let is_unchanged =
             backup.index >= point.index || last_user_index.is_some() && *last_user_index == seen();

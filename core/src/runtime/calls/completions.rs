@@ -1,4 +1,5 @@
-//! Calls of the program, from their acceptance to their completion; and the thread that calls completions and listeners.
+//! The program's calls, from acceptance to completion, and the thread that invokes completions and
+//! listeners.
 
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -46,14 +47,14 @@ impl<T: 'static> Callback<T> {
 pub(crate) enum Call {
     One {
         callback: Callback,
-        /// What it counts against the group's limit of pending bytes.
+        /// Its size, counted against the group's limit on pending bytes.
         bytes: usize,
     },
     /// A call that waits for room. It does not count against the limits that it waits for.
     Waiting {
         callback: Callback,
     },
-    /// A membership change, which its caller may give up.
+    /// A membership change, which its caller may cancel.
     Change {
         callback: Callback,
         cancellation: Cancellation,
@@ -64,9 +65,9 @@ pub(crate) enum Call {
     },
 }
 
-/// The results of a batch, collected until all are there.
+/// The results of a batch, collected until all have arrived.
 pub(crate) struct Batch {
-    /// The bytes of all its entries.
+    /// The total size of its entries.
     bytes: usize,
     results: Mutex<Results>,
 }
@@ -89,7 +90,7 @@ impl Call {
         matches!(self, Call::Change { cancellation, .. } if cancellation.is_cancelled())
     }
 
-    /// Returns the completion to call now: none while other results of the batch are missing.
+    /// Returns the completion to call now, or `None` while other results of the batch are missing.
     pub(crate) fn finish(self, result: Result<Completion>) -> Option<Delivery> {
         match self {
             Call::One { callback, bytes } => Some(Delivery::One { callback, result, bytes }),
@@ -146,7 +147,7 @@ impl Delivery {
         }
     }
 
-    /// Calls the program. A panic in its closure ends here.
+    /// Invokes the program's closure, and catches its panics.
     fn deliver(self) {
         let call = AssertUnwindSafe(|| match self {
             Delivery::One { callback, result, .. } | Delivery::Waiting { callback, result } => {
@@ -160,7 +161,7 @@ impl Delivery {
     }
 }
 
-/// Something that calls the program's code.
+/// A pending invocation of the program's code.
 pub(crate) enum Delivered {
     Call(Option<Arc<GroupHandle>>, Delivery),
     GroupEvent(Arc<GroupHandle>, GroupEvent),
@@ -169,7 +170,8 @@ pub(crate) enum Delivered {
 }
 
 impl Delivered {
-    /// Calls the program. A panic ends here, also one in the drop of a replaced listener.
+    /// Invokes the program's code, and catches its panics, including one from dropping a replaced
+    /// listener.
     pub(crate) fn call(self) {
         if catch_unwind(AssertUnwindSafe(|| self.call_program())).is_err() {
             tracing::error!("a callback of the program panicked");
@@ -179,7 +181,7 @@ impl Delivered {
     fn call_program(self) {
         match self {
             Delivered::Call(group, delivery) => {
-                // The completion may make the next call, which needs the room.
+                // Release first: the completion may make the next call, which needs the room.
                 if let Some(group) = group {
                     delivery.count(&group.metrics);
                     let (count, bytes) = delivery.pending();
@@ -193,8 +195,8 @@ impl Delivered {
     }
 }
 
-/// The queue of the completion thread. The limits on pending calls bound it, because a call is pending until its completion
-/// is called.
+/// The queue of the completion thread. The limits on pending calls bound it, because a call is
+/// pending until its completion is called.
 #[derive(Default)]
 pub(crate) struct Completions {
     state: Mutex<State>,
@@ -209,7 +211,7 @@ struct State {
 }
 
 impl Completions {
-    /// Takes everything out of `deliveries`, and wakes the thread at most once.
+    /// Moves all of `deliveries` into the queue, and wakes the thread at most once.
     pub(crate) fn push_all(&self, deliveries: &mut Vec<Delivered>) {
         if deliveries.is_empty() {
             return;
@@ -222,7 +224,7 @@ impl Completions {
         }
     }
 
-    /// Lets the thread end once the queue is empty.
+    /// Lets the thread exit once the queue is empty.
     pub(crate) fn stop(&self) {
         self.state.lock().stopped = true;
         self.arrived.notify_one();
@@ -238,7 +240,7 @@ impl Completions {
         }
     }
 
-    /// Returns what waits, without blocking.
+    /// Takes the queued deliveries, without blocking.
     pub(crate) fn try_take(&self) -> VecDeque<Delivered> {
         std::mem::take(&mut self.state.lock().waiting)
     }

@@ -29,7 +29,7 @@ impl Events {
         group.admits_event().then(|| Delivered::GroupEvent(group.clone(), event))
     }
 
-    /// Records an event, and has the completion thread pass it to the group's listener.
+    /// Records an event, and queues it for the group's listener on the completion thread.
     pub(crate) fn emit(&self, group: &Arc<GroupHandle>, event: GroupEvent) {
         if let Some(delivered) = self.record(group, event) {
             self.completions.push_all(&mut vec![delivered]);

@@ -1,4 +1,4 @@
-//! What a group's handles share with the event loop: limits, status, the listener of events.
+//! The state that a group's handles share with the event loop: limits, status and event listener.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -38,13 +38,13 @@ pub(crate) struct GroupHandle {
     view: Mutex<View>,
     listener: Mutex<ListenerPlace>,
     pub(crate) subscriptions: Subscriptions,
-    /// How many events are on their way to the listener.
+    /// How many events are queued for the listener.
     group_events: AtomicUsize,
     end: Mutex<End>,
     pub(crate) metrics: Arc<GroupMetrics>,
 }
 
-/// Whether the state machine is dropped, and who waits for that.
+/// Whether the state machine has been dropped, and the callbacks waiting for that.
 #[derive(Default)]
 struct End {
     gone: bool,
@@ -54,13 +54,14 @@ struct End {
 #[derive(Default)]
 struct ListenerPlace {
     listener: Option<Listener>,
-    /// The group has stopped, and the listener got its last event. A listener that is set now is dropped at once.
+    /// The group has stopped, and the listener has received its last event. Any new listener is
+    /// dropped immediately.
     over: bool,
     /// Counts the calls of `set_listener`: a listener may replace itself while it is being called.
     version: u64,
 }
 
-/// The replica as the event loop last described it.
+/// The replica's state as last published by the event loop.
 #[derive(Default)]
 struct View {
     status: GroupStatus,
@@ -69,7 +70,7 @@ struct View {
     condition: Option<Condition>,
     /// The nodes that a snapshot is being sent to.
     sending: Vec<(NodeId, Moved)>,
-    /// The snapshot that arrives.
+    /// The snapshot that is being received.
     receiving: Option<Moved>,
 }
 
@@ -97,7 +98,7 @@ impl View {
     }
 }
 
-/// How much of a snapshot has moved.
+/// The progress of a snapshot transfer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Moved {
     pub(crate) bytes: u64,
@@ -135,11 +136,11 @@ impl GroupHandle {
         let failure = self.view().status.failure.clone();
         let failure =
             failure.unwrap_or_else(|| Error::rejected(Code::Stopped, "the group is stopped"));
-        // Calls that were pending may have taken effect. This one has not begun.
+        // Calls that were pending may have taken effect, but this one has not begun.
         Err(Error { outcome: Outcome::Rejected, ..failure })
     }
 
-    /// Refuses every call from now on with `error`. If there was an earlier error, that one stays.
+    /// Refuses all further calls with `error`. An earlier error takes precedence.
     pub(crate) fn put_out_of_service(&self, error: Error) {
         let mut view = self.view();
         if view.status.failure.is_none() {
@@ -150,7 +151,8 @@ impl GroupHandle {
         self.out_of_service.store(true, Ordering::Release);
     }
 
-    /// Counts `count` calls with `bytes` in all against the group's limits, or refuses them with `Busy`.
+    /// Counts `count` calls with a total of `bytes` against the group's limits, or refuses them
+    /// with `Busy`.
     pub(crate) fn reserve(&self, count: usize, bytes: usize) -> Result<()> {
         let counted = self.pending_count.fetch_add(count, Ordering::Relaxed) + count;
         let weighed = self.pending_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
@@ -176,8 +178,8 @@ impl GroupHandle {
         ))
     }
 
-    /// Counts a call that waits for room. It has a limit of its own, because it must not use the room that it waits for. Returns
-    /// the size of the last call that was refused.
+    /// Counts a call that waits for room. It has a limit of its own, because it must not use the
+    /// room that it waits for. Returns the size of the last call that was refused.
     pub(crate) fn reserve_waiter(&self) -> Result<Wanted> {
         if self.room_waiters.fetch_add(1, Ordering::Relaxed) >= ROOM_WAITERS_MAX {
             self.release_waiter();
@@ -222,7 +224,7 @@ impl GroupHandle {
         status
     }
 
-    /// What keeps the replica from serving, and whether the group goes on without it.
+    /// The replica's problems, and whether the group stays available without it.
     pub(crate) fn health(&self) -> (Vec<String>, bool) {
         let view = self.view();
         (view.problems(), view.can_stop())
@@ -241,8 +243,8 @@ impl GroupHandle {
         members
     }
 
-    /// Updates the status. If the replica has stopped, every call is refused from now on, until a removed replica is added
-    /// again. A failure of a replica that goes on is only shown.
+    /// Updates the status. If the replica has stopped, all further calls are refused, until a
+    /// removed replica is added again. A failure of a replica that keeps running is only reported.
     pub(crate) fn publish(&self, status: GroupStatus) {
         let stopped = status.role == Role::Stopped;
         if let Some(error) = status.failure.as_ref().filter(|_| stopped) {
@@ -288,7 +290,7 @@ impl GroupHandle {
         self.view().receiving = received;
     }
 
-    /// Calls `done` once the state machine is dropped; at once if it is dropped already.
+    /// Calls `done` once the state machine has been dropped, which may be immediately.
     pub(crate) fn when_gone(&self, done: Done) {
         let mut end = self.end.lock();
         if !end.gone {
@@ -298,7 +300,7 @@ impl GroupHandle {
         done(Ok(()));
     }
 
-    /// Notes that the state machine is dropped. Returns the functions to call for that.
+    /// Records that the state machine has been dropped. Returns the waiting callbacks.
     pub(crate) fn set_gone(&self) -> Vec<Done> {
         let mut end = self.end.lock();
         end.gone = true;
@@ -313,12 +315,14 @@ impl GroupHandle {
             place.version += 1;
             std::mem::replace(&mut place.listener, listener)
         };
-        // The drop of a listener is the program's code, which may call this group. So the lock is released first.
+        // Release the lock first: dropping a listener runs the program's code, which may call this
+        // group.
         drop(place);
         drop(dropped);
     }
 
-    /// Drops the listener, and every later one at once. The drop tells the program that no more events will come.
+    /// Drops the listener; later ones are dropped as soon as they are set. The drop signals to the
+    /// program that no more events will come.
     pub(crate) fn end_listening(&self) {
         self.subscriptions.end();
         let mut place = self.listener.lock();
@@ -329,8 +333,8 @@ impl GroupHandle {
         drop(last);
     }
 
-    /// Counts one more event for the listener, if the limit allows. A listener that blocks misses later events; the status is
-    /// always current.
+    /// Counts one more event for the listener, if the limit allows. A listener that blocks misses
+    /// later events; the status is always current.
     pub(crate) fn admits_event(&self) -> bool {
         if self.group_events.fetch_add(1, Ordering::Relaxed) < EVENTS_MAX {
             return true;

@@ -1,4 +1,4 @@
-//! The newest events of all groups of a node, for operators who look when something has happened already.
+//! The recent events of all groups of a node, for operators who investigate after the fact.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,9 +12,9 @@ const EVENTS_MAX: usize = 256;
 
 #[derive(Clone, Debug)]
 pub(crate) struct PastEvent {
-    /// Counts the events of the node, from 1 on.
+    /// The event's sequence number on this node, starting at 1.
     pub(crate) number: u64,
-    /// Seconds since the beginning of 1970.
+    /// Unix time in seconds.
     pub(crate) at_seconds: u64,
     pub(crate) group_id: GroupId,
     pub(crate) event: GroupEvent,
@@ -50,8 +50,8 @@ impl History {
         self.changed.notify_all();
     }
 
-    /// The events that came after this one, as far as they are kept. If there are none, waits up to `most` for one.
-    /// `None` once no more can come.
+    /// The retained events after `number`. If there are none, waits up to `most` for one. `None`
+    /// once the history has ended.
     pub(crate) fn after(&self, number: u64, most: Duration) -> Option<Vec<PastEvent>> {
         let mut state = self.state.lock();
         if state.last <= number && !state.has_ended && !most.is_zero() {
@@ -69,7 +69,8 @@ impl History {
     }
 }
 
-/// Whether both events tell how far the same transfer is. The later one is enough: a large snapshot has thousands of them.
+/// Whether both events report progress of the same transfer. Only the later one is kept, since a
+/// large snapshot produces thousands.
 fn goes_on(earlier: &GroupEvent, later: &GroupEvent) -> bool {
     use GroupEvent::{SnapshotReceiving, SnapshotSending};
     match (earlier, later) {

@@ -28,7 +28,7 @@ pub(crate) enum Command {
     StopGroup {
         key: GroupKey,
     },
-    /// Delete what the log holds of a group that does not run, and call `done` when that is durable.
+    /// Delete the log of a group that is not running, and call `done` when that is durable.
     ForgetGroup {
         group_id: GroupId,
         done: Done,
@@ -39,7 +39,8 @@ pub(crate) enum Command {
         timeout_ticks: u64,
         call: Call,
     },
-    /// The nodes that a membership change adds have said who they are, or one of them could not be asked.
+    /// The nodes that a membership change adds have been identified, or one of them could not be
+    /// queried.
     Identified {
         key: GroupKey,
         number: u64,
@@ -55,7 +56,7 @@ pub(crate) enum Command {
         key: GroupKey,
         answer: MachineAnswer,
     },
-    /// A background thread has finished something for a state machine.
+    /// A background job for a state machine has finished.
     Machine {
         key: GroupKey,
         answer: MachineAnswer,
@@ -65,12 +66,12 @@ pub(crate) enum Command {
         key: GroupKey,
         fetched: Result<InitialState>,
     },
-    /// A backup goes on with the state that the machine has.
+    /// Continue a backup with the state machine's current state.
     BackUp {
         key: GroupKey,
         call: Box<BackupCall>,
     },
-    /// A snapshot is about to arrive, and the machine's old state can save much of it.
+    /// A snapshot is about to arrive; saving the old state can avoid much of the transfer.
     SaveState {
         key: GroupKey,
         saving: SavingState,
@@ -109,7 +110,7 @@ impl NewMachine {
 pub(crate) enum MachineAnswer {
     Opened(MachineResult<Opened>),
     Applied(MachineResult<Vec<Bytes>>),
-    /// The state of an on-disk machine is durable up to this index.
+    /// An on-disk state machine is durable up to this index.
     Synced(Index),
     SyncFailed(Error),
     SnapshotTaken(Result<SnapshotTaken>),
@@ -118,20 +119,22 @@ pub(crate) enum MachineAnswer {
         snapshot: Uuid,
         result: Result<()>,
     },
-    /// The machine has the state of this node's newest snapshot, which has this index; 0 if there was no snapshot.
+    /// The state machine was restored from this node's newest snapshot, which has this index; 0 if
+    /// there was no snapshot.
     RestoredNewest(Result<Index>),
-    /// The snapshot that the machine needs is damaged or lost. `is_begun` says whether the machine has read a part of it.
+    /// The snapshot that the state machine needs is damaged or lost. `is_begun` is set if it has
+    /// read part of it.
     StateLost {
         error: Error,
         is_begun: bool,
     },
-    /// The snapshot that the machine needs cannot be read now. This is tried again.
+    /// The snapshot that the state machine needs is temporarily unreadable. The restore is retried.
     RestoreDelayed(Error),
     /// A stored snapshot could not be sent, because a block of it is damaged.
     SnapshotDamaged {
         snapshot: Uuid,
     },
-    /// An on-disk machine could not save its state for a peer.
+    /// An on-disk state machine could not save its state for a peer.
     StreamFailed(Error),
     SnapshotSent {
         to: RaftId,
@@ -140,7 +143,7 @@ pub(crate) enum MachineAnswer {
 }
 
 impl MachineAnswer {
-    /// Whether the machine cannot go on, which takes its group out of service on this node.
+    /// Whether the state machine has failed, which takes its group out of service on this node.
     pub(crate) fn is_failure(&self) -> bool {
         match self {
             MachineAnswer::Opened(result) => result.is_err(),
@@ -178,16 +181,17 @@ enum Submitted {
     Long(Payload),
 }
 
-/// Everything that waits for the event loop. The groups' limits on pending calls bound it, and so does the work that the loop
-/// itself has started.
+/// Everything queued for the event loop. It is bounded by the groups' limits on pending calls, and
+/// by the work that the loop itself has started.
 #[derive(Default)]
 struct Waiting {
-    /// Short payloads share blocks: one allocation for many proposals. The blocks are small enough for the allocator to reuse.
+    /// Short payloads share blocks: one allocation for many proposals. The blocks are small enough
+    /// for the allocator to reuse.
     block: BytesMut,
     full_blocks: Vec<Bytes>,
     submissions: Vec<Submission>,
     commands: Vec<Command>,
-    /// The loop has ended and takes nothing any more.
+    /// The loop has ended and accepts nothing more.
     closed: bool,
 }
 
@@ -203,7 +207,7 @@ impl Waiting {
     }
 }
 
-/// Proposals of one group with one timeout in ticks.
+/// Proposals of one group that share a timeout, in ticks.
 pub(crate) type Proposals = (GroupKey, u64, Vec<(Payload, Call)>);
 
 /// What the event loop has taken: proposals in order, and commands.
@@ -216,7 +220,7 @@ pub(crate) struct Taken {
 
 pub(crate) struct Inbox {
     waiting: Mutex<Waiting>,
-    /// Whether something waits. Reading this is cheap, taking the lock is not.
+    /// Whether the inbox is non-empty. Reading this is cheaper than taking the lock.
     filled: AtomicBool,
     /// The loop sleeps, or is about to, and must be woken.
     sleeping: AtomicBool,
@@ -283,17 +287,17 @@ impl Inbox {
         }
     }
 
-    /// Wakes the loop, or makes its next sleep return at once.
+    /// Wakes the loop, or makes its next sleep return immediately.
     pub(crate) fn wake_always(&self) {
         self.waker.wake();
     }
 
-    /// Whether something waits.
+    /// Whether the inbox is non-empty.
     pub(crate) fn has_some(&self) -> bool {
         self.filled.load(Ordering::Acquire)
     }
 
-    /// Takes everything that waits. Reuses the vectors of `taken`.
+    /// Takes the whole content of the inbox. Reuses the vectors of `taken`.
     pub(crate) fn take(&self, taken: &mut Taken) {
         let mut waiting = self.waiting.lock();
         self.filled.store(false, Ordering::Release);
@@ -321,7 +325,7 @@ impl Inbox {
         }
     }
 
-    /// Says that the loop is going to sleep. Returns false if something has arrived meanwhile.
+    /// Announces that the loop is about to sleep. Returns false if something has arrived meanwhile.
     pub(crate) fn may_sleep(&self) -> bool {
         self.sleeping.store(true, Ordering::SeqCst);
         let waiting = self.waiting.lock();
@@ -342,7 +346,7 @@ impl Inbox {
     }
 }
 
-/// The error of calls on a stopped group.
+/// The error for calls on a stopped group.
 pub(crate) fn stopped() -> Error {
     Error::rejected(Code::Stopped, "the group is stopped on this node: start it again to go on")
 }

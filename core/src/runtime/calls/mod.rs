@@ -1,6 +1,6 @@
-//! The way into the event loop and out of it: calls and commands in, results and events out.
+//! The event loop's interface: calls and commands in, results and events out.
 //!
-//! Any thread may use these types. They know nothing of the parts that do the work.
+//! Any thread may use these types. They do not depend on the parts that do the work.
 
 pub(crate) mod backup_call;
 pub(crate) mod completions;
@@ -14,13 +14,13 @@ pub(crate) mod subscriptions;
 
 use crate::types::error::{Code, Error, Result};
 
-/// Names one start of a group on this node. Never used twice while the node is open.
+/// Identifies one start of a group on this node. Never reused while the node is open.
 pub(crate) type GroupKey = u64;
 
-/// Called once, with the result of something that takes a while.
+/// Called once, with the result of an asynchronous operation.
 pub(crate) type Done = Box<dyn FnOnce(Result<()>) + Send>;
 
-/// The error of calls on a closed node.
+/// The error for calls on a closed node.
 pub(crate) fn closed() -> Error {
     Error::rejected(Code::Closed, "the node is closed: open it again to go on")
 }

@@ -12,7 +12,7 @@ use crate::types::ids::GroupId;
 pub(crate) struct RunningGroups(Mutex<BTreeMap<GroupId, Arc<GroupHandle>>>);
 
 impl RunningGroups {
-    /// Adds a group that is about to start. **Errors**: `GroupExists` if it runs already.
+    /// Adds a group that is about to start. **Errors**: `GroupExists` if it is already running.
     pub(crate) fn add(&self, group: &Arc<GroupHandle>) -> Result<()> {
         let group_id = group.options.group_id;
         let mut groups = self.0.lock();

@@ -1,14 +1,14 @@
-//! A request to save the old state of an on-disk machine before a snapshot arrives.
+//! A request to save the old state of an on-disk state machine before a snapshot arrives.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use super::super::system::Signal;
 
-/// The request. It ends when it is dropped, whether it has succeeded or not.
+/// The request. Dropping it signals completion, whether it succeeded or not.
 pub(crate) struct SavingState(Arc<SavingStatus>);
 
-/// What the thread that made the request waits for.
+/// The status that the requesting thread waits on.
 #[derive(Default)]
 pub(crate) struct SavingStatus {
     is_over: AtomicBool,
@@ -39,7 +39,7 @@ impl SavingStatus {
         self.is_over.load(Ordering::Acquire)
     }
 
-    /// Whether the machine was still opening, so that its state was not known yet.
+    /// Whether the state machine was still opening, so that its state was not known yet.
     pub(crate) fn is_too_early(&self) -> bool {
         self.is_too_early.load(Ordering::Acquire)
     }

@@ -1,4 +1,4 @@
-//! Puts a node together, for production and for the simulator alike.
+//! Assembles a node, both in production and in the simulator.
 
 use std::sync::Arc;
 
@@ -19,11 +19,11 @@ pub(in crate::runtime) struct Connected {
     pub(in crate::runtime) network: Box<dyn Network>,
     pub(in crate::runtime) waker: Box<dyn Wake>,
     pub(in crate::runtime) system: Arc<dyn System>,
-    /// `None` if connections are plain.
+    /// `None` without TLS.
     pub(in crate::runtime) security: Option<Arc<Security>>,
 }
 
-/// Makes an event loop. No thread runs it yet.
+/// Creates an event loop. No thread runs it yet.
 pub(in crate::runtime) fn make_event_loop(
     options: NodeOptions,
     identity: Identity,

@@ -1,15 +1,16 @@
 //! Spins for the next call of the program, before the event loop sends commit updates and sleeps.
 //!
-//! A thread that makes one call after another is back about 20 us after each completion. If the loop slept at once, it would
-//! have sent commit updates that the next entries repeat, and the thread would have to wake it. So the loop spins for a
-//! moment, but only while the program does make calls at such intervals.
+//! A thread that makes sequential calls is back about 20 us after each completion. If the loop
+//! slept immediately, it would send commit updates that the next entries make redundant, and the
+//! thread would have to wake it. So the loop spins briefly, but only while the program does call at
+//! such intervals.
 
 use std::time::{Duration, Instant};
 
 use super::super::system::spin::AdaptiveSpin;
 use super::EventLoop;
 
-/// The loop spins for this long at most. In measurements 998 of 1,000 calls had come by then.
+/// The maximum spin time. In measurements, 998 of 1,000 calls arrived within it.
 const SPIN_MAX: Duration = Duration::from_micros(50);
 /// A call within this time counts as quick. A sleeping loop would need as long to see it.
 const QUICK: Duration = Duration::from_micros(100);
@@ -41,7 +42,8 @@ impl CallSpin {
 }
 
 impl EventLoop {
-    /// To be called when a completion leaves the program without a call to that group. Returns whether there is another call.
+    /// Called when a completion leaves the program with no call in flight to that group. Returns
+    /// whether another call has arrived.
     pub(super) fn spin_for_calls(&mut self) -> bool {
         let inbox = &self.node.inbox;
         if self.log.wants_barrier() || inbox.has_some() {
@@ -69,7 +71,8 @@ impl EventLoop {
 mod tests {
     use super::*;
 
-    /// Makes calls, each `pause` after the completion of the one before. Returns whether the loop spun every time.
+    /// Makes calls, each `pause` after the completion of the one before. Returns whether the loop
+    /// spun every time.
     fn calls(call_spin: &mut CallSpin, count: u32, pause: Duration) -> bool {
         let now = Instant::now();
         (0..count).fold(true, |always, _| {

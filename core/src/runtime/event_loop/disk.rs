@@ -1,5 +1,5 @@
-//! The event loop's work with the disk: which entries the log has room for, barriers and what waits for them, and maintenance
-//! of the log.
+//! The event loop's disk work: admission to the log, barriers and their waiters, and log
+//! maintenance.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,32 +20,34 @@ use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 /// The journal is sealed once the node has written nothing for this long.
 const IDLE: Duration = Duration::from_secs(1);
 
-/// The directories are checked at least this often, to see that they were not emptied.
+/// How often, at least, the directories are checked for having been emptied.
 const PRESENCE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Disk {
     /// The root of the data directory.
     data: Arc<dyn crate::disk::Disk>,
     presence: Presence,
-    /// When the last job of maintenance began. Each checks `presence` first.
+    /// When the last maintenance job began. Each checks `presence` first.
     presence_checked: Instant,
     /// The tick at which the positions of the peers were last appended to the log.
     remembered_at: Option<u64>,
     /// When the running barrier began.
     barrier_since: Option<Instant>,
-    /// The log file says already that the disk hangs.
+    /// The hanging disk has already been logged.
     hang_is_reported: bool,
-    /// Effects whose records are not durable yet: the position of their end in the journal, the group, and their number.
-    /// Ascending.
+    /// Effects whose records are not durable yet, in ascending order: their end position in the
+    /// journal, their group, and their number.
     effects: VecDeque<(Lsn, GroupKey, u64)>,
     /// Groups that start once the journal is durable up to a position.
     starting_groups: Vec<(Lsn, GroupKey)>,
-    /// Groups that were forgotten, and are gone once the journal is durable up to a position.
+    /// Groups that were forgotten. Each deletion completes once the journal is durable up to its
+    /// position.
     pub(super) forgotten_groups: Vec<(Lsn, Done)>,
     /// When the last barrier began.
     last_busy: Instant,
     maintenance_runs: bool,
-    /// Set after every barrier, every piece of maintenance and every tick: only then something new can be due.
+    /// Set after every barrier, maintenance job and tick, since only those can make new maintenance
+    /// due.
     maintenance_may_be_due: bool,
 }
 
@@ -88,13 +90,15 @@ impl Disk {
     }
 }
 
-/// Room in the log: what is admitted, and what replicas know of it.
+/// Log admission: what the log accepts, and what the replicas were told about it.
 pub(super) struct Space {
-    /// Bytes of proposals that wait in all replicas until they can be appended.
+    /// Total bytes of proposals queued in all replicas, waiting to be appended.
     queued_bytes: u64,
-    /// The size of the largest entry that the log refused and still would refuse; 0 if there is none.
+    /// The size of the largest entry that the log refused and still would refuse; 0 if there is
+    /// none.
     refused_bytes: u64,
-    /// Whether the log admits a small entry, and one of `refused_bytes`, as the replicas were last told.
+    /// Whether the log admits a small entry, and one of `refused_bytes`, as the replicas were last
+    /// told.
     admission: Admission,
     of_refused: Admission,
     is_scarce: bool,
@@ -114,7 +118,7 @@ impl Default for Space {
 }
 
 impl EventLoop {
-    /// Gives proposals to their replica, as far as the log has room for them, and refuses the others.
+    /// Passes as many proposals to their replica as the log has room for, and refuses the rest.
     pub(super) fn propose(
         &mut self,
         key: GroupKey,
@@ -136,7 +140,7 @@ impl EventLoop {
         }
     }
 
-    /// Returns how many of the proposals, from the first one on, the log has room for.
+    /// Returns how many of the leading proposals fit into the log.
     fn fitting(&self, proposals: &[(Payload, Call)]) -> usize {
         let mut bytes = self.space.queued_bytes;
         let fits = |(payload, _): &&(Payload, Call)| {
@@ -149,7 +153,8 @@ impl EventLoop {
     /// Returns whether the log admits the entries of a message.
     pub(super) fn admission_of(&self, envelope: &Envelope) -> Admission {
         let bytes = entry_bytes(envelope);
-        // Entries of a leader need not leave room for proposals that wait here: those can go on waiting.
+        // A leader's entries need not leave room for locally queued proposals, which can keep
+        // waiting.
         let queued_bytes = match &envelope.body {
             PeerMessage::Propose { .. } => self.space.queued_bytes,
             _ => 0,
@@ -160,8 +165,9 @@ impl EventLoop {
         }
     }
 
-    /// Refuses a message whose entries the log does not admit. An append is dropped as if it were lost, since raft-rs cannot
-    /// undo one that it has seen. The replica refuses proposals, so that their callers need not wait for the timeout.
+    /// Refuses a message whose entries the log does not admit. An append is dropped as if it were
+    /// lost, since raft-rs cannot undo one that it has seen. The replica refuses proposals, so that
+    /// their callers need not wait for the timeout.
     pub(super) fn refuse_for_space(
         &mut self,
         peer: PeerIdentity,
@@ -178,7 +184,8 @@ impl EventLoop {
         self.step(key, self.space_event());
     }
 
-    /// Counts the proposals that a replica has not appended yet: they were admitted, and still need their room.
+    /// Counts the proposals that a replica has not appended yet: they were admitted, and still need
+    /// their room.
     pub(super) fn count_queued(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let Stage::Running(replica) = &hosted.stage else { return };
@@ -187,7 +194,7 @@ impl EventLoop {
         self.space.queued_bytes = self.space.queued_bytes - counted + queued_bytes;
     }
 
-    /// A group has no replica any more, and nothing of it waits for room.
+    /// Releases the queued bytes of a group that no longer has a replica.
     pub(super) fn forget_queued(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         self.space.queued_bytes -= std::mem::take(&mut hosted.queued_bytes);
@@ -196,7 +203,7 @@ impl EventLoop {
     /// Tells every replica when the log stops admitting entries, and when it admits them again.
     pub(super) fn update_space(&mut self) {
         if self.failure.is_some() {
-            // A node that is out of service takes no proposals, however much space there is.
+            // A node that is out of service accepts no proposals, regardless of space.
             return;
         }
         let admission = self.log.admission(0);
@@ -231,7 +238,7 @@ impl EventLoop {
         }
     }
 
-    /// What replicas need to know of the room in the log.
+    /// The event that reports the log's admission state to a replica.
     pub(super) fn space_event(&self) -> Event<Call> {
         let Space { admission, of_refused, is_scarce, .. } = self.space;
         Event::Space { admission, of_refused, is_scarce }
@@ -247,7 +254,8 @@ impl EventLoop {
         if self.failure.is_some() || !self.log.wants_barrier() {
             return None;
         }
-        // Every acknowledgement changes the position of a peer. Once a tick keeps that off the path of a proposal.
+        // Every acknowledgement changes a peer's position. Recording them only once per tick keeps
+        // that off the proposal path.
         if self.disk.remembered_at != Some(self.ticks.count()) {
             self.remember_peers();
         }
@@ -258,7 +266,8 @@ impl EventLoop {
         barrier
     }
 
-    /// Appends the positions of the peers to the log, if they have changed. With them this node notices a peer that was rolled back.
+    /// Appends the peers' positions to the log, if they have changed. They let this node detect a
+    /// peer that was rolled back.
     pub(super) fn remember_peers(&mut self) {
         if let Some(memory) = self.network.take_memory() {
             self.log.append(self.own_records, Record::Meta(memory.into()), false);
@@ -266,8 +275,9 @@ impl EventLoop {
         }
     }
 
-    /// Takes the result of a barrier. Replies that waited for it leave at once. Everything else follows in the next turn,
-    /// which does not sleep: by then more messages have arrived, and a leader answers all of them with one.
+    /// Handles a finished barrier. Replies that waited for it are sent immediately. Everything else
+    /// follows in the next turn, which does not sleep: by then more messages have arrived, and a
+    /// leader answers all of them with one.
     pub(super) fn barrier_done(&mut self, finished: FinishedBarrier) {
         self.disk.maintenance_due();
         if std::mem::take(&mut self.disk.hang_is_reported) {
@@ -280,7 +290,8 @@ impl EventLoop {
         self.disk.barrier_since = None;
         match self.log.finish_barrier(finished) {
             Ok(durable) => {
-                // The acknowledgements carry it: whoever counts them notices if this node comes back without their entries.
+                // Acknowledgements carry the position, so that a peer that counts them can detect
+                // it if this node returns without those entries.
                 self.network.set_position(durable);
                 self.persisted(durable);
                 self.send_replies();
@@ -307,12 +318,13 @@ impl EventLoop {
         }
     }
 
-    /// A member has said that the data directory must not vote. This blocks the loop for one sync, so that the mark is durable
-    /// before a program learns of the failure and starts the node again.
+    /// Marks the data directory after a member has reported that it must not vote. This blocks the
+    /// loop for one sync, so that the mark is durable before a program learns of the failure and
+    /// restarts the node.
     pub(super) fn mark_directory(&mut self, mark: Mark) {
         let code = self.failure.as_ref().map(|failure| failure.code);
         if matches!(code, Some(Code::WrongIdentity | Code::DirectoryInUse)) {
-            // Every member says it, at every dial.
+            // Every member repeats the report at every dial.
             return;
         }
         let mut error = mark.refusal(&*self.disk.data);
@@ -323,7 +335,8 @@ impl EventLoop {
         self.storage_failed(error);
     }
 
-    /// The disk failed, which is final: no replica of this node may vote or acknowledge any more.
+    /// Handles a disk failure, which is permanent: no replica of this node may vote or acknowledge
+    /// any more.
     pub(super) fn storage_failed(&mut self, error: Error) {
         if self.failure.is_none() {
             tracing::error!(%error, "the node is out of service");
@@ -343,14 +356,14 @@ impl EventLoop {
         self.publish_node();
     }
 
-    /// Returns how long the disk has not answered, if that is longer than an election timeout.
+    /// Returns how long the disk has been unresponsive, if that is at least an election timeout.
     pub(super) fn disk_hangs_for(&self) -> Option<Duration> {
         let options = &self.node.options;
         let election = Duration::from_millis(options.election_ticks * options.tick_ms);
         self.disk.waiting_for(self.now()).filter(|waited| *waited >= election)
     }
 
-    /// Says in the log file that the disk hangs, once.
+    /// Logs a hanging disk, once.
     pub(super) fn report_hanging_disk(&mut self) {
         if self.disk.hang_is_reported || self.disk_hangs_for().is_none() {
             return;
@@ -367,7 +380,7 @@ impl EventLoop {
         format!("the disk of this node has not answered for {seconds:.1} s")
     }
 
-    /// Takes the result of log maintenance, and starts what is due next on a background thread.
+    /// Collects the result of log maintenance, and starts the next due job on a background thread.
     pub(super) fn maintain_log(&mut self) {
         if let Some(finished) = self.node.take_finished_maintenance() {
             self.disk.maintenance_runs = false;
@@ -383,7 +396,7 @@ impl EventLoop {
         self.disk.maintenance_may_be_due = false;
         let now = self.now();
         if now.saturating_duration_since(self.disk.presence_checked) >= PRESENCE_INTERVAL {
-            // The cheapest job that there is.
+            // Request the cheapest job, just to run the presence check.
             self.log.measure_free_space();
         }
         let idle = now.saturating_duration_since(self.disk.last_busy) >= IDLE;
@@ -398,7 +411,7 @@ impl EventLoop {
     }
 }
 
-/// What the log file says of two admissions. That a large entry has to wait a moment is not worth a line.
+/// The admission state to log. A large entry that must wait briefly is not worth a log line.
 fn reported(admission: Admission, of_refused: Admission) -> Admission {
     match of_refused {
         Admission::Full => Admission::Full,

@@ -1,5 +1,5 @@
-//! Gives events to replicas, and executes their effects: records go to the log, messages to peers, work to state machines,
-//! completions to the program.
+//! Steps replicas and executes their effects: records go to the log, messages to peers, work to
+//! state machines, and completions to the program.
 
 use std::sync::atomic::Ordering;
 
@@ -20,7 +20,7 @@ use crate::types::event::GroupEvent;
 use crate::types::message::Completion;
 
 impl EventLoop {
-    /// Gives an event to a group's replica. Until the replica is open, calls wait.
+    /// Passes an event to a group's replica. Calls are held until the replica is open.
     pub(super) fn step(&mut self, key: GroupKey, event: Event<Call>) {
         let Some(hosted) = self.groups.get_mut(&key) else {
             return self.refuse(key, event, not_running(None));
@@ -28,7 +28,8 @@ impl EventLoop {
         match &mut hosted.stage {
             Stage::Running(replica) => {
                 if let Event::SnapshotReceived { snapshot, .. } = &event {
-                    // A snapshot that was received twice may have been found useless the first time, and deleted.
+                    // A snapshot that was received twice may have been found useless and deleted
+                    // the first time.
                     if !self.node.snapshots.holds(hosted.queue.group_id, snapshot.snapshot) {
                         return;
                     }
@@ -169,7 +170,7 @@ impl EventLoop {
         }
     }
 
-    /// Calls the completions that may run on the event loop. They may have made new calls.
+    /// Invokes the completions that may run on the event loop. They may make new calls.
     pub(super) fn deliver_quick(&mut self) -> Called {
         let mut outcome = Called::None;
         let is_one = self.deliveries.len() == 1;
@@ -204,7 +205,8 @@ impl EventLoop {
         }
     }
 
-    /// Reads entries for a follower or a machine that lags, on a background thread, since the disk may be slow.
+    /// Reads entries for a lagging follower or state machine, on a background thread, since the
+    /// disk may be slow.
     fn read_entries(&mut self, key: GroupKey, low: u64, high: u64, bytes_max: u64) {
         let held = self.groups.get(&key).and_then(|hosted| hosted.held.as_ref());
         let Some(held) = held else { return };
@@ -212,7 +214,7 @@ impl EventLoop {
         let inbox = self.node.inbox.clone();
         self.node.background.log_reads.run(move || {
             let entries = catch_panic("reading the log", || reader.read(low, high, bytes_max));
-            // After the close nobody waits for the answer.
+            // This fails only after close, when the result is no longer needed.
             let _ = inbox.command(Command::EntriesRead { key, low, entries });
         });
     }

@@ -1,4 +1,4 @@
-//! Forgets groups that could not form, so that they can be formed anew.
+//! Forgets groups that could not form, so that they can be formed again.
 
 use super::super::calls::completions::Delivered;
 use super::super::calls::Done;
@@ -52,7 +52,7 @@ impl EventLoop {
         }
     }
 
-    /// The journal is durable up to `durable`: groups that were forgotten before are gone.
+    /// Completes the deletions that are durable now that the journal has reached `durable`.
     pub(super) fn finish_forgetting(&mut self, durable: Lsn) {
         for (position, done) in std::mem::take(&mut self.disk.forgotten_groups) {
             match position <= durable {
@@ -62,7 +62,7 @@ impl EventLoop {
         }
     }
 
-    /// Nothing will become durable any more.
+    /// Fails the pending deletions, since nothing will become durable any more.
     pub(super) fn fail_forgetting(&mut self, error: &Error) {
         for (_, done) in std::mem::take(&mut self.disk.forgotten_groups) {
             self.call_done(done, Err(error.clone()));

@@ -26,7 +26,7 @@ use crate::types::ids::{GroupId, Uuid, FEATURE_LEVEL};
 use crate::types::message::PeerIdentity;
 use crate::types::storage::Storage;
 
-/// A group that runs on this node, from its start until its machine is dropped.
+/// A group that runs on this node, from its start until its state machine is dropped.
 pub(super) struct HostedGroup {
     pub(super) group: Arc<GroupHandle>,
     pub(super) queue: Arc<MachineQueue>,
@@ -37,23 +37,24 @@ pub(super) struct HostedGroup {
     pub(super) must_be_durable: Lsn,
     /// Whether it is in `EventLoop::dirty`.
     pub(super) dirty: bool,
-    /// The tick at which the health of the replica and the progress of the members were last published, and that health.
+    /// The tick at which the replica's health and the members' progress were last published, and
+    /// the key of that health.
     pub(super) published: Option<(u64, ConditionKey)>,
     /// Bytes of proposals that the replica has not appended yet.
     pub(super) queued_bytes: u64,
     pub(super) waiting_calls: WaitingCalls,
     pub(super) commit_updates: CommitUpdates,
-    /// The other members, as the replica last named them.
+    /// The other members, as last reported by the replica.
     pub(super) peers: Vec<(PeerIdentity, String)>,
-    /// When the `restore_snapshot` that is running must have ended, or read more.
+    /// The deadline by which the running `restore_snapshot` must finish or read more data.
     restore_deadline: Option<Instant>,
-    /// What it had read when the deadline was set.
+    /// How many bytes it had read when the deadline was set.
     restored_bytes: u64,
     /// A received snapshot that the replica has neither installed nor refused yet.
     pub(super) offered_snapshot: Option<Uuid>,
 }
 
-/// A group of the log that does not run.
+/// A group that is in the log but not running.
 pub(super) struct StoppedGroup {
     pub(super) held: RecoveredGroup,
     must_be_durable: Lsn,
@@ -63,7 +64,7 @@ pub(super) enum Stage {
     /// The group was stopped a moment ago, and its last records are not durable yet. Calls wait.
     WaitingForDisk,
     Running(Box<Replica<Call>>),
-    /// The group could not start, or is stopping. Every call gets the reason.
+    /// The group could not start, or is stopping. Every call fails with the reason.
     Failed,
 }
 
@@ -161,7 +162,8 @@ impl EventLoop {
         self.step(key, event);
     }
 
-    /// An on-disk machine has said which index it has applied. A machine in memory starts from the newest local snapshot.
+    /// Handles an opened state machine. An on-disk one has reported its applied index; an in-memory
+    /// one starts from the newest local snapshot.
     fn machine_opened(&mut self, key: GroupKey, result: MachineResult<Opened>) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         match result {
@@ -194,7 +196,7 @@ impl EventLoop {
         self.step(key, event.unwrap_or_else(|error| Event::MachineFailed { error }));
     }
 
-    /// Takes a group out of service if its `restore_snapshot` neither ends nor reads any more.
+    /// Takes a group out of service if its `restore_snapshot` has stopped making progress.
     pub(super) fn check_restore(&mut self, key: GroupKey, now: Instant) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         if hosted.restore_deadline.take_if(|until| *until <= now).is_none() {
@@ -217,7 +219,8 @@ impl EventLoop {
         self.step(key, Event::MachineFailed { error });
     }
 
-    /// Opens the replica, once its records are durable. It votes and acknowledges while its machine still opens.
+    /// Opens the replica, once its records are durable. It votes and acknowledges while its state
+    /// machine is still opening.
     pub(super) fn open_replica(&mut self, key: GroupKey) {
         if let Some(failure) = self.failure.clone() {
             return self.fail_group(key, failure);
@@ -249,7 +252,7 @@ impl EventLoop {
                 hosted.queue.push(Work::Open);
                 hosted.dirty = true;
                 self.dirty.push(key);
-                // Later changes of the space reach every running replica.
+                // Send the current admission state; later changes reach every running replica.
                 self.step(key, self.space_event());
                 self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
                 self.resume_waiting(key);
@@ -274,14 +277,14 @@ impl EventLoop {
         let archive: Arc<dyn Storage> = node.program_storages.add(archive, String::new());
         self.node.background.backups.run(move || {
             let fetched = fetch_backup(&node.backups, &group, &archive, kind);
-            // After the close nobody waits for it.
+            // This fails only after close, when the result is no longer needed.
             let _ = node.command(Command::FetchedBackup { key, fetched });
         });
     }
 
     pub(super) fn fetched_backup(&mut self, key: GroupKey, fetched: Result<InitialState>) {
         if self.shutdown.has_begun() {
-            // The group ends, and perhaps the archive failed because of that.
+            // The group is stopping, which may be why the archive failed.
             return;
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
@@ -295,7 +298,7 @@ impl EventLoop {
         self.step(key, Event::BackupFetched { result: fetched });
     }
 
-    /// The group cannot start. Every call, now and later, gets the reason.
+    /// Marks a group that cannot start. All pending and future calls fail with the reason.
     pub(super) fn fail_group(&mut self, key: GroupKey, error: Error) {
         tracing::error!(%error, "a group could not be started");
         self.withdraw(key, error);
@@ -314,7 +317,8 @@ impl EventLoop {
         self.refuse_waiting(key, &error);
     }
 
-    /// Stops a group on this node: its calls complete and its machine is dropped. Its data stays on the disk.
+    /// Stops a group on this node: its calls complete and its state machine is dropped. Its data
+    /// stays on the disk.
     pub(super) fn stop_group(&mut self, key: GroupKey) {
         let error = stopped();
         self.step(key, Event::Stop { error: error.clone() });
@@ -325,7 +329,8 @@ impl EventLoop {
         let group_id = hosted.queue.group_id;
         self.keys.remove(&group_id);
         self.peers.changed = true;
-        // The status must not count the group any more when somebody learns that it has stopped.
+        // Update the node's status first, so that it no longer counts the group when `stop`
+        // returns.
         self.publish_node();
         self.close_machine(&hosted, || {});
         if let Some(held) = hosted.held {
@@ -334,8 +339,8 @@ impl EventLoop {
         }
     }
 
-    /// Has the machine and the listener dropped on other threads, since their drop is the program's code. Then calls
-    /// `dropped`, and tells the callers of `stop` that the group has ended.
+    /// Drops the state machine and the listener on other threads, since their destructors are the
+    /// program's code. Then calls `dropped`, and notifies the callers of `stop`.
     pub(super) fn close_machine(
         &mut self,
         hosted: &HostedGroup,
@@ -344,7 +349,8 @@ impl EventLoop {
         let group = hosted.group.clone();
         let end_listening = Box::new(move || group.end_listening());
         self.deliveries.push(Delivered::Run(end_listening));
-        // Completions come before the end of `stop`, so they must be on their way before the machine can be dropped.
+        // Completions must precede the end of `stop`, so queue them before the state machine can be
+        // dropped.
         self.deliver();
         let (node, group) = (self.node.clone(), hosted.group.clone());
         hosted.queue.close(Box::new(move || {
@@ -363,21 +369,21 @@ impl EventLoop {
 }
 
 impl Stage {
-    /// Whether the replica may still use a snapshot that has arrived.
+    /// Whether the replica may still use a received snapshot.
     pub(super) fn keeps_snapshot(&self, snapshot: Uuid) -> bool {
         matches!(self, Stage::Running(replica) if replica.keeps_snapshot(snapshot))
     }
 }
 
 impl StoppedGroup {
-    /// A group that the log held when it was opened, by its id.
+    /// A group recovered from the log, keyed by its id.
     pub(super) fn of_log(held: RecoveredGroup) -> (GroupId, StoppedGroup) {
         (held.group_id, StoppedGroup { held, must_be_durable: 0 })
     }
 }
 
 impl HostedGroup {
-    /// Whether a restore or a waiting call has exceeded its time.
+    /// Whether a restore or a waiting call has timed out.
     pub(super) fn is_late(&mut self, now: Instant, ticks: u64) -> bool {
         if self.restore_deadline.is_some() && self.restored_bytes != self.read_bytes() {
             self.set_restore_deadline(now);
@@ -385,7 +391,8 @@ impl HostedGroup {
         self.restore_deadline.is_some_and(|until| until <= now) || self.waiting_calls.is_late(ticks)
     }
 
-    /// Has the machine restore a snapshot. It may take any time, but must not stop for longer than the group's options allow.
+    /// Queues a restore. It may take any time, but must not stall for longer than the group's
+    /// options allow.
     pub(super) fn push_restore(&mut self, now: Instant, work: Work) {
         self.set_restore_deadline(now);
         self.queue.push(work);
@@ -410,8 +417,8 @@ fn replica_options(
 ) -> ReplicaOptions {
     let mut group = hosted.group.options.clone();
     if let [alone] = &mut group.initial_members[..] {
-        // No other node has a list that must agree with this one; and a listen address with port 0 would be of no use to
-        // nodes that join later.
+        // No other node has a list that must agree with this one, and a listen address with port 0
+        // would be useless to nodes that join later.
         alone.address = node.advertised_address.clone();
     }
     let advertised_address = node.advertised_address.clone();

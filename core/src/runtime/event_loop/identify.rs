@@ -1,7 +1,7 @@
-//! Asks the nodes that a membership change adds who they are.
+//! Queries the identities of the nodes that a membership change adds.
 //!
-//! A member is known by its node id and its incarnation, and only the node itself knows its incarnation. So a background
-//! thread dials each node before the change reaches the replica.
+//! A member is identified by its node id and incarnation, and only the node itself knows its
+//! incarnation. So a background thread dials each node before the change reaches the replica.
 
 use std::time::Duration;
 
@@ -12,10 +12,11 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 use crate::wire::Intent;
 
-/// A node has at least this long to answer.
+/// The minimum time that a node gets to respond.
 const TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
-/// Adds to each step that adds a node the incarnation of that node. Blocks for up to one handshake timeout per node.
+/// Fills in the incarnation of each node that a step adds. Blocks for up to one handshake timeout
+/// per node.
 pub(super) fn identify_new_members(
     node: &NodeHandle,
     mut steps: Vec<Change>,

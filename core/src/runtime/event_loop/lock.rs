@@ -1,8 +1,9 @@
-//! The lock of the event loop: which thread runs the loop.
+//! The event loop's lock, which decides which thread runs the loop.
 //!
-//! The worker thread holds the lock and runs the loop. For a barrier it releases the lock, writes and syncs, and takes the
-//! lock again. With a fast disk no other thread wakes up. If a barrier takes long, the standby thread takes the lock and
-//! runs the loop meanwhile, so heartbeats and elections never wait for a disk.
+//! The worker thread holds the lock and runs the loop. For a barrier it releases the lock, writes
+//! and syncs, and takes the lock again. With a fast disk no other thread wakes up. If a barrier
+//! takes long, the standby thread takes the lock and runs the loop meanwhile, so heartbeats and
+//! elections never wait for a disk.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -21,14 +22,15 @@ pub(in crate::runtime) struct LoopLock {
     /// The standard mutex, because a panic must poison it: after one the state may be inconsistent.
     event_loop: Mutex<EventLoop>,
     inbox: Arc<Inbox>,
-    /// Counts the beginnings and the ends of barriers: odd while one runs.
+    /// Incremented when a barrier begins and when it ends, so it is odd while one runs.
     barriers: AtomicU64,
     /// The worker has finished its barrier and waits for the lock.
     wanted: AtomicBool,
     standby: OnceLock<Thread>,
     standby_parked: AtomicBool,
     stopped: AtomicBool,
-    /// The standby thread runs the loop when a barrier takes longer than this. It notices within twice the time.
+    /// The standby thread runs the loop when a barrier takes longer than this. It notices within
+    /// twice the time.
     standby_after: Duration,
 }
 
@@ -50,9 +52,11 @@ impl LoopLock {
         }
     }
 
-    /// The body of the worker thread: runs the loop until the node closes. Then `into_loop` returns the state.
+    /// The body of the worker thread: runs the loop until the node closes. Then `into_loop` returns
+    /// the state.
     ///
-    /// **Errors**: `Panicked` if the standby thread panicked while it ran the loop. The state must not be used then.
+    /// **Errors**: `Panicked` if the standby thread panicked while it ran the loop. The state must
+    /// not be used then.
     pub(in crate::runtime) fn work(&self) -> Result<()> {
         let mut event_loop = self.lock();
         loop {
@@ -93,7 +97,7 @@ impl LoopLock {
         }
     }
 
-    /// Ends the standby thread.
+    /// Stops the standby thread.
     pub(in crate::runtime) fn stop_standby(&self) {
         self.stopped.store(true, Ordering::Release);
         if let Some(standby) = self.standby.get() {
@@ -124,8 +128,9 @@ impl LoopLock {
         }
     }
 
-    /// The node closes while the worker is in a barrier. Everything but the log and the directory ends now. If the disk does
-    /// not answer in time, `close` returns an error that says so. The worker does the rest once the disk answers.
+    /// Closes the node while the worker is in a barrier. Everything but the log and the directory
+    /// is shut down now. If the disk does not respond in time, `close` returns an error that says
+    /// so, and the worker finishes the rest once it does.
     fn close_without_disk(
         &self,
         seen: u64,
@@ -147,7 +152,7 @@ impl LoopLock {
             }
             std::thread::park_timeout(self.standby_after);
         }
-        // Only the worker has anything left to do. It ends this thread.
+        // Only the worker has work left. It stops this thread.
         while !self.stopped.load(Ordering::Acquire) {
             std::thread::park();
         }
@@ -168,7 +173,7 @@ impl LoopLock {
         if let Ok(event_loop) = self.event_loop.try_lock() {
             return event_loop;
         }
-        // The standby thread has it, and may sleep in its poll.
+        // The standby thread holds it, and may be sleeping in its poll.
         self.wanted.store(true, Ordering::SeqCst);
         self.inbox.wake_always();
         let event_loop = self.lock();

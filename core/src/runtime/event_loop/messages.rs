@@ -1,9 +1,10 @@
 //! Messages between this node and its peers.
 //!
-//! Most leave as soon as a replica has made them. *Commit updates* wait: raft-rs sends every follower an empty append as
-//! soon as it knows a new commit index. But a committed entry completes a call, and its caller often makes the next call at
-//! once, whose entries carry the same commit index. So a commit update waits until the end of the turn. With one call in
-//! flight this saves half of all messages and of their replies.
+//! Most are sent as soon as a replica produces them. *Commit updates* are deferred: raft-rs sends
+//! every follower an empty append whenever the commit index advances. But a committed entry
+//! completes a call, and the caller often makes its next call immediately, whose entries carry the
+//! same commit index. So a commit update waits until the end of the turn. With one call in flight,
+//! this saves half of all messages and their replies.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -26,22 +27,23 @@ use crate::wire::handshake::wrong_incarnation;
 pub(super) struct Peers {
     /// The members of some group have changed since the network was last told whom to connect to.
     pub(super) changed: bool,
-    /// Peers whose lost connection the log file has reported: once each.
+    /// Peers whose lost connection has been logged, so that each is logged once.
     lost: BTreeSet<NodeId>,
-    /// Connected nodes that are no members. Their connection is logged when they become one.
+    /// Connected nodes that are not members. Their connection is logged when they become members.
     strangers: BTreeSet<NodeId>,
-    /// Nodes that answer at the address of a silent member, but with another data directory.
+    /// Nodes that respond at the address of a silent member, but with a different data directory.
     emptied: Vec<EmptiedNode>,
-    /// What the replicas were last told.
+    /// The dial failures last reported to the replicas.
     pub(super) dial_failures: DialFailures,
 }
 
-/// A leader keeps a connection to such a node, even if it does not take it back. The node may have formed the group a second
-/// time, and only the leader's heartbeats tell it so.
+/// A node whose directory was emptied. A leader stays connected to it even if it does not take it
+/// back: the node may have formed the group a second time, and only the leader's heartbeats reveal
+/// that to it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct EmptiedNode {
     node_id: NodeId,
-    /// The incarnation of the member, and the one that the node has.
+    /// The member's listed incarnation, and the node's actual one.
     listed: Uuid,
     actual: Uuid,
     address: String,
@@ -53,16 +55,17 @@ impl EmptiedNode {
     }
 }
 
-/// The commit updates of one group that wait: at most one for each follower.
+/// The deferred commit updates of one group: at most one per follower.
 #[derive(Default)]
 pub(super) struct CommitUpdates {
     waiting: Vec<(NodeId, Envelope)>,
 }
 
 impl CommitUpdates {
-    /// Adds to `leaving` what must leave because of this message: everything but a commit update. A waiting update for the
-    /// same replica leaves before it, because a replica that is asked to campaign drops messages of the old term. An append
-    /// with entries replaces the update: it carries a commit index that is at least as high.
+    /// Defers a commit update, and adds any other message to `leaving`. A deferred update for the
+    /// same replica is sent first, because a replica that is asked to campaign drops messages of
+    /// the old term. An append with entries replaces the update, since its commit index is at least
+    /// as high.
     fn sort(&mut self, node_id: NodeId, envelope: Envelope, leaving: &mut Vec<(NodeId, Envelope)>) {
         let update = self.waiting.iter().position(|(_, update)| update.to == envelope.to);
         let update = update.map(|position| self.waiting.remove(position));
@@ -88,7 +91,7 @@ fn entries_appended(envelope: &Envelope) -> Option<usize> {
 }
 
 impl EventLoop {
-    /// Gives the messages that have arrived to the replicas.
+    /// Passes received messages to the replicas.
     pub(super) fn receive(&mut self) {
         let mut inbound = std::mem::take(&mut self.inbound);
         self.network.receive(self.now_ms(), &mut inbound);
@@ -113,7 +116,7 @@ impl EventLoop {
                     self.node.peer_addresses.lock().insert(peer, address.to_string());
                 }
                 match self.peers.lost.remove(&peer) {
-                    // Any node can have itself dialed, as often as it likes.
+                    // Log only at debug level: any node can get itself dialed arbitrarily often.
                     false if !self.is_member(peer) => {
                         self.peers.strangers.insert(peer);
                         tracing::debug!(node, peer, "connected");
@@ -148,11 +151,13 @@ impl EventLoop {
         }
     }
 
-    /// Tells the replicas why nodes cannot be reached, so that their health and their errors name the cause.
+    /// Tells the replicas why nodes cannot be reached, so that their health and their errors name
+    /// the cause.
     pub(super) fn tell_dial_failures(&mut self) {
         let mut failures = self.network.status().troubles;
         let why = |node: &EmptiedNode| wrong_incarnation(node.identity(), node.listed).sentence;
-        // A node that has returned to one group can be dialed, although another group still misses it.
+        // A node that has rejoined one group can be dialed, even if it is still missing from
+        // another.
         let emptied = self.peers.emptied.iter().filter(|node| !self.runs_with(node.identity()));
         failures.extend(emptied.map(|node| (node.node_id, why(node))));
         if failures[..] == self.peers.dial_failures[..] {
@@ -169,7 +174,7 @@ impl EventLoop {
         self.groups.values().flat_map(|hosted| &hosted.peers).any(|(known, _)| *known == peer)
     }
 
-    /// The same for all groups of the log. The program may not have started them yet.
+    /// Like `runs_with`, but includes groups in the log that the program has not started yet.
     fn knows_as_member(&self, peer: PeerIdentity) -> bool {
         let stopped =
             self.stopped_groups.values().filter_map(|group| HeldGroup::of(&group.held).ok());
@@ -186,7 +191,7 @@ impl EventLoop {
             .any(|(peer, _)| peer.node_id == node_id)
     }
 
-    /// Tells the leaders of groups about members that do not answer, but whose nodes do, with another data directory.
+    /// Notifies leaders of silent members whose nodes respond with a different data directory.
     pub(super) fn look_for_returned_nodes(&mut self) {
         let (mut returned, mut emptied) = (Vec::new(), Vec::new());
         for (key, hosted) in &self.groups {
@@ -240,7 +245,8 @@ impl EventLoop {
         }
     }
 
-    /// Tells a replica which messages the network dropped. Otherwise raft-rs would believe that they are on their way.
+    /// Tells a replica which messages the network dropped. Otherwise raft-rs would consider them in
+    /// flight.
     fn not_sent(&mut self, key: GroupKey, dropped: Vec<(NodeId, Envelope)>) {
         let mut unreachable = Vec::new();
         for (node_id, envelope) in dropped {
@@ -256,7 +262,8 @@ impl EventLoop {
         }
     }
 
-    /// Sends what replicas have ready, without reading the sockets first: a peer is waiting for it.
+    /// Sends the replicas' pending messages without reading the sockets first, since a peer is
+    /// waiting for them.
     pub(super) fn send_replies(&mut self) {
         let has_messages = |key| match self.groups.get(key).map(|hosted| &hosted.stage) {
             Some(Stage::Running(replica)) => replica.has_messages(),
@@ -268,10 +275,10 @@ impl EventLoop {
         }
     }
 
-    /// Ends a turn: everything leaves that waits to be sent.
+    /// Ends a turn by sending all pending messages.
     pub(super) fn send(&mut self) {
-        // This comes before the peers change: a leader that removed itself has no peers any more, but still has to send them
-        // the last commit index.
+        // Do this before the peers change: a leader that removed itself has no peers any more, but
+        // must still send them the last commit index.
         self.send_commit_updates();
         if std::mem::take(&mut self.peers.changed) {
             self.update_peers();
@@ -285,7 +292,8 @@ impl EventLoop {
         let mut seen = HashSet::new();
         let mut peers: Vec<(PeerIdentity, String)> =
             listed().filter(|listing| seen.insert(*listing)).cloned().collect();
-        // A group that is forming does not know the incarnations of its peers. Another group may know them.
+        // A group that is forming does not know the incarnations of its peers. Another group may
+        // know them.
         let known = peers.iter().filter(|(peer, _)| !peer.incarnation.is_nil());
         let known: HashSet<NodeId> = known.map(|(peer, _)| peer.node_id).collect();
         peers.retain(|(peer, _)| !peer.incarnation.is_nil() || !known.contains(&peer.node_id));
@@ -325,7 +333,7 @@ mod tests {
         envelope(MessageType::MsgAppend, to, commit, entries)
     }
 
-    /// The followers for which an update waits, each with its commit index.
+    /// The followers with a deferred update, each with its commit index.
     fn waiting(updates: &CommitUpdates) -> Vec<(NodeId, u64)> {
         let commit = |envelope: &Envelope| match &envelope.body {
             PeerMessage::Raft(message) => message.commit,
@@ -334,7 +342,7 @@ mod tests {
         updates.waiting.iter().map(|(node_id, envelope)| (*node_id, commit(envelope))).collect()
     }
 
-    /// Returns the kinds of the messages that leave because of `envelope`.
+    /// Returns the types of the messages that are sent because of `envelope`.
     fn sort(updates: &mut CommitUpdates, envelope: Envelope) -> Vec<MessageType> {
         let mut leaving = Vec::new();
         updates.sort(envelope.to, envelope, &mut leaving);
@@ -374,7 +382,8 @@ mod tests {
         assert_eq!(waiting(&updates), [(2, 6)]);
     }
 
-    /// A replica that is first asked to campaign in a new term drops a commit update of the old one.
+    /// A replica that is first asked to campaign in a new term drops a commit update of the old
+    /// one.
     #[test]
     fn no_other_message_overtakes_a_commit_update() {
         let mut updates = CommitUpdates::default();

@@ -1,6 +1,7 @@
-//! Groups that do not run on this node, although their leaders take it for a member.
+//! Groups that are not running on this node, although their leaders consider it a member.
 //!
-//! The log of an emptied node does not know them, so only the heartbeats can tell that the node is not complete.
+//! An emptied node's log has no record of them, so only their heartbeats reveal that they are
+//! missing.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +10,17 @@ use raft::eraftpb::MessageType;
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
-/// One is enough to fail the health. Others take the place of those that start.
+/// Limit on tracked groups. One is enough to fail the health check, and others take the place of
+/// those that start.
 const GROUPS_MAX: usize = 64;
-/// A group is forgotten after this many election timeouts without a heartbeat, which is longer than a change of the leader takes.
+/// A group is dropped from the list after this many election timeouts without a heartbeat, which is
+/// longer than a leader change takes.
 const LAPSE_ELECTIONS: u64 = 3;
 
 #[derive(Default)]
 pub(super) struct MissedGroups {
-    /// The members of the groups that run here, sorted. Any other node could keep this one unhealthy for as long as it likes.
+    /// The members of the groups that run here, sorted. Only they are trusted: any other node could
+    /// keep this one unhealthy indefinitely.
     members: Vec<PeerIdentity>,
     /// The leader of each group, and the tick of its last heartbeat.
     heard: BTreeMap<GroupId, (NodeId, u64)>,
@@ -28,7 +32,7 @@ impl MissedGroups {
         self.members.sort_unstable_by_key(|member| member.node_id);
     }
 
-    /// Takes note of a message for a group that does not run.
+    /// Records a message for a group that is not running.
     pub(super) fn heard(&mut self, peer: PeerIdentity, envelope: &Envelope, now: u64) {
         let PeerMessage::Raft(message) = &envelope.body else { return };
         let has_room = self.heard.len() < GROUPS_MAX || self.heard.contains_key(&envelope.group_id);

@@ -1,8 +1,9 @@
-//! The event loop of a node: it gives events to the replicas, and executes their effects.
+//! The event loop of a node: it passes events to the replicas, and executes their effects.
 //!
-//! One turn takes everything that has arrived (messages, calls, a tick), executes the effects of every replica that it
-//! touched, sends the messages, and returns the next barrier if the log needs one. Whatever arrives while the barrier runs
-//! belongs to the next turn. So one sync serves all groups.
+//! One turn takes everything that has arrived (messages, calls, a tick), executes the effects of
+//! every replica that it touched, sends the messages, and returns the next barrier if the log needs
+//! one. Whatever arrives while the barrier runs belongs to the next turn. So one sync serves all
+//! groups.
 
 pub(super) mod assembly;
 mod call_spin;
@@ -47,11 +48,12 @@ use missed_groups::MissedGroups;
 use shutdown::Shutdown;
 use ticks::Ticks;
 
-/// How often one turn takes the calls that its own completions made, before it reads the sockets again.
+/// How many times a turn picks up the calls made by its own completions before it reads the sockets
+/// again.
 const ROUNDS_PER_TURN: usize = 4;
 
 /// What the thread that runs the loop must do after a turn.
-// A turn is returned by value and looked at once: nothing is gained by a box around the barrier.
+// A turn is returned by value and matched immediately, so boxing the barrier would gain nothing.
 #[allow(clippy::large_enum_variant)]
 pub enum Turn {
     Again,
@@ -61,19 +63,20 @@ pub enum Turn {
     Closing,
 }
 
-/// Sees every record that a loop appends to its log, with the position of its first byte.
+/// Observes every record that a loop appends to its log, with the position of its first byte.
 pub type Observer = Box<dyn FnMut(GroupId, Lsn, &Record) + Send>;
 
-/// Everything here belongs to the thread that holds the loop's lock. Each file of this folder owns the types of its fields.
+/// All of this belongs to the thread that holds the loop's lock. The types of the fields are
+/// defined in the other files of this folder.
 pub(super) struct EventLoop {
     node: Arc<NodeHandle>,
     network: Box<dyn Network>,
     log: Log,
-    /// The log keeps under this id what the node itself must remember.
+    /// The id under which the log keeps the node's own records.
     own_records: LogId,
     groups: BTreeMap<GroupKey, HostedGroup>,
     keys: BTreeMap<GroupId, GroupKey>,
-    /// What the log holds of groups that do not run.
+    /// What the log holds of groups that are not running.
     stopped_groups: BTreeMap<GroupId, StoppedGroup>,
     missed_groups: MissedGroups,
     /// Groups whose replicas may have effects.
@@ -81,7 +84,7 @@ pub(super) struct EventLoop {
     disk: Disk,
     space: Space,
     peers: Peers,
-    /// Groups with commit updates that leave at the end of the turn.
+    /// Groups with commit updates to send at the end of the turn.
     with_commit_updates: Vec<GroupKey>,
     ticks: Ticks,
     call_spin: CallSpin,
@@ -91,7 +94,8 @@ pub(super) struct EventLoop {
     /// Completions and events for the program, until the end of the turn.
     deliveries: Vec<Delivered>,
     random: Random,
-    /// Greater than every sequence number that a replica has used in an id since the node was opened.
+    /// Greater than every sequence number that a replica has used in an id since the node was
+    /// opened.
     next_sequence: u64,
     observer: Option<Observer>,
     // Reused from turn to turn.
@@ -100,7 +104,7 @@ pub(super) struct EventLoop {
     taken: Taken,
 }
 
-/// What an event loop is made of.
+/// The inputs for constructing an event loop.
 struct Parts {
     node: Arc<NodeHandle>,
     network: Box<dyn Network>,
@@ -164,7 +168,8 @@ impl EventLoop {
             }
         }
         if self.may_close() {
-            // A completion may have closed the node. The other members must not wait for what this turn has to say.
+            // A completion may have closed the node. Still send this turn's messages, so that the
+            // other members do not wait for them.
             self.send();
             return Turn::Closing;
         }
@@ -199,13 +204,14 @@ impl EventLoop {
         until_tick.min(Duration::from_millis(network_wants_ms))
     }
 
-    /// Gives the calls of the program, and the commands of other threads, to the replicas.
+    /// Passes the program's calls, and the commands of other threads, to the replicas.
     fn take_calls(&mut self) {
         let mut taken = std::mem::take(&mut self.taken);
         self.node.inbox.take(&mut taken);
-        // Commands come first, since one may start the group that a proposal is for. Stops come last: calls that were made
-        // before a stop complete before it. A program that stops a group may end its archive next, and the error of the archive
-        // is not why the group ended.
+        // Commands come first, since one may start the group that a proposal is for. Stops come
+        // after proposals, so that calls made before a stop complete before it. A program may close
+        // its archive right after it stops a group, and the resulting archive error must not be
+        // reported as the reason why the group ended.
         let (mut stops, mut fetched_backups) = (Vec::new(), Vec::new());
         for command in taken.commands.drain(..) {
             match command {

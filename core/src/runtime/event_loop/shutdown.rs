@@ -1,5 +1,5 @@
-//! Closes a node, in this order: leadership is handed over, calls complete, machines are dropped, threads end, the log is
-//! sealed, the directory is released.
+//! Closes a node, in this order: leadership is handed over, calls complete, state machines are
+//! dropped, threads exit, the log is sealed, and the directory is released.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -15,11 +15,12 @@ use crate::types::error::Result;
 
 #[derive(Default)]
 pub(super) struct Shutdown {
-    /// Groups whose leadership is being handed over before they stop, and the tick at which they stop in any case.
+    /// Groups whose leadership is being handed over before they stop, and the tick at which they
+    /// stop in any case.
     handing_over: Vec<(GroupKey, u64)>,
     /// The node is to be closed.
     begun: bool,
-    /// Opens once all machines are dropped. Set when every group has stopped.
+    /// Opens once all state machines are dropped. Set when every group has stopped.
     machines: Option<Arc<Latch>>,
 }
 
@@ -29,7 +30,7 @@ impl Shutdown {
     }
 }
 
-/// Opens once everything that was added to it has happened.
+/// A countdown latch: opens once all added tasks have finished.
 #[derive(Default)]
 pub(in crate::runtime) struct Latch {
     missing: Mutex<usize>,
@@ -37,7 +38,7 @@ pub(in crate::runtime) struct Latch {
 }
 
 impl Latch {
-    /// Adds something. It has happened when the returned function is called.
+    /// Adds a task. Calling the returned function marks it as finished.
     fn add(self: &Arc<Latch>) -> Box<dyn FnOnce() + Send> {
         *self.missing.lock() += 1;
         let latch = self.clone();
@@ -60,8 +61,9 @@ impl Latch {
 }
 
 impl EventLoop {
-    /// Closes the node, on the worker thread. Waits for callbacks of the program that are running. If the loop ended with an
-    /// error, nothing more is written: the records of its last turn may be incomplete.
+    /// Closes the node, on the worker thread. Waits for the program's running callbacks. If the
+    /// loop ended with an error, nothing more is written: the records of its last turn may be
+    /// incomplete.
     pub(in crate::runtime) fn close(
         mut self,
         loop_result: Result<()>,
@@ -85,15 +87,16 @@ impl EventLoop {
         self.node.program_storages.close();
         self.node.system.join();
         self.node.machine_threads.stop();
-        // Machines and background threads make completions, so this thread ends last.
+        // State machines and background threads produce completions, so this thread stops last.
         self.node.completions.stop();
-        // Panics of the program's code are caught and logged where they happen.
+        // Panics in the program's code are caught and logged where they happen.
         let _ = completion_thread.join();
         self.close_log().and(directory.release())
     }
 
-    /// Completes every call, has every machine dropped, and cuts the blocking connections. Returns a latch that opens when
-    /// the last machine is dropped. A second call only returns the latch.
+    /// Completes every call, schedules every state machine to be dropped, and shuts down the
+    /// blocking connections. Returns a latch that opens when the last state machine is dropped. A
+    /// second call only returns the latch.
     pub(super) fn end_groups(&mut self) -> Arc<Latch> {
         if let Some(machines) = &self.shutdown.machines {
             return machines.clone();
@@ -110,8 +113,8 @@ impl EventLoop {
         machines
     }
 
-    /// Begins to close the node. Other members first take over the groups that this node leads, so that those need no
-    /// election.
+    /// Begins to close the node. Leadership of its groups is handed over first, so that they need
+    /// not wait for an election timeout.
     pub(super) fn begin_closing(&mut self) {
         self.shutdown.begun = true;
         for key in self.keys_of_running_groups() {
@@ -119,8 +122,8 @@ impl EventLoop {
         }
     }
 
-    /// Transfers the leadership of a group, if this node has it and another member is ready. Returns whether a transfer has
-    /// begun.
+    /// Transfers the leadership of a group, if this node has it and another member is ready.
+    /// Returns whether a transfer has begun.
     fn hand_over(&mut self, key: GroupKey) -> bool {
         self.step(key, Event::HandOver);
         let begun = self.is_handing_over(key);
@@ -138,15 +141,15 @@ impl EventLoop {
         }
     }
 
-    /// Stops a group, once another member leads it.
+    /// Stops a group, after handing over its leadership.
     pub(super) fn leave_group(&mut self, key: GroupKey) {
         if !self.hand_over(key) {
             self.stop_group(key);
         }
     }
 
-    /// Stops the groups whose leadership has been transferred, or whose time for that is over. Returns whether the node may
-    /// close.
+    /// Stops the groups whose leadership transfer has finished or timed out. Returns whether the
+    /// node may close.
     pub(super) fn may_close(&mut self) -> bool {
         let (ticks, has_failed) = (self.ticks.count(), self.failure.is_some());
         for (key, until) in std::mem::take(&mut self.shutdown.handing_over) {
@@ -180,7 +183,7 @@ impl EventLoop {
         self.deliver();
     }
 
-    /// Takes a command that arrived while the node was closing.
+    /// Handles a command that arrived while the node was closing.
     fn last_command(&mut self, command: Command) {
         match command {
             Command::StartGroup { group, machine } => {

@@ -1,4 +1,5 @@
-//! Starts backups, and the transfers of snapshots: each has a connection and a background thread of its own.
+//! Starts backups and snapshot transfers. Each transfer has its own connection and background
+//! thread.
 
 use std::time::Duration;
 
@@ -33,7 +34,8 @@ impl EventLoop {
     ) -> Option<SnapshotTransfer> {
         let hosted = self.groups.get(&key)?;
         let listed = hosted.peers.iter().filter(|(peer, _)| *peer == order.peer);
-        // The address that the peer advertised is newer than the one in the membership, if the peer has moved.
+        // The address that the peer advertised is newer than the one in the membership, if the peer
+        // has moved.
         let advertised = self.network.advertised_address(order.peer);
         let mut addresses: Vec<String> = advertised.map(str::to_string).into_iter().collect();
         addresses.extend(listed.map(|(_, address)| address.clone()));
@@ -53,11 +55,12 @@ impl EventLoop {
         })
     }
 
-    /// Goes on with a backup, now that it is known what the archive has.
+    /// Continues a backup after its archive has been read.
     pub(super) fn back_up(&mut self, key: GroupKey, mut call: Box<BackupCall>) {
-        // The replica counts on the work that it has made so far: the machine's queue must have it.
+        // The replica assumes that all work it has produced is already in the state machine's
+        // queue.
         self.execute_effects();
-        // If the group has stopped, the call is dropped, which ends it.
+        // If the group has stopped, the call is dropped, which fails it.
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let no_state = || {
             let message = "this replica has no state yet: wait until the group is ready";
@@ -96,7 +99,8 @@ impl EventLoop {
         }
         let newest = self.node.snapshots.newest(group_id).ok().flatten();
         match newest.filter(|newest| newest.point.index >= index) {
-            // The group has begun with this backup, and has had no leader yet. A copy would name no members, and could not be restored.
+            // The group started from this backup, and has had no leader yet. A copy would list no
+            // members, and could not be restored.
             Some(newest) if newest.point.membership.is_empty() => return call.finish(no_state()),
             Some(_) => return backups.copy_newest(call, kind),
             None => {}
@@ -112,9 +116,10 @@ impl EventLoop {
         self.step(key, Event::TakeSnapshot { completion });
     }
 
-    /// Has an on-disk machine save the state that it has, unless that is saved already.
+    /// Asks an on-disk state machine to save its current state, unless that is already saved.
     pub(super) fn save_state(&mut self, key: GroupKey, saving: SavingState) {
-        // The replica counts on the work that it has made so far: the machine's queue must have it.
+        // The replica assumes that all work it has produced is already in the state machine's
+        // queue.
         self.execute_effects();
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let Stage::Running(replica) = &mut hosted.stage else { return };
@@ -134,7 +139,7 @@ impl EventLoop {
 
     /// Receives a snapshot over a connection that a peer opened for it.
     pub(super) fn receive_snapshot(&mut self, peer: PeerIdentity, stream: Box<dyn Stream>) {
-        // A stranger that said nothing would hold one of the few threads until the timeout.
+        // A silent non-member could otherwise hold one of the few threads until the timeout.
         if !self.groups.values().any(|hosted| receive::may_send(&hosted.group, peer)) {
             return tracing::debug!(
                 peer = peer.node_id,
@@ -153,7 +158,8 @@ impl EventLoop {
         }
     }
 
-    /// Deletes a received snapshot that its replica did not install. The replica may still keep one that arrived twice.
+    /// Deletes a received snapshot that its replica did not install. The replica may still keep one
+    /// that arrived twice.
     pub(super) fn drop_unused_snapshot(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let is_unused = |snapshot: &mut Uuid| !hosted.stage.keeps_snapshot(*snapshot);
@@ -170,7 +176,7 @@ impl EventLoop {
             return;
         }
         let node = self.node.clone();
-        // At once: nothing may offer it again while it is being deleted.
+        // Forget it immediately, so that nothing offers it again while it is being deleted.
         node.snapshots.forget(hosted.queue.group_id, snapshot);
         self.node.background.snapshots_saved.run(move || {
             if let Err(error) = node.snapshots.collect() {

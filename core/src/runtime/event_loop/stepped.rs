@@ -1,4 +1,5 @@
-//! A node without threads, for a simulator: the simulator does what the threads would do, in any order that threads allow.
+//! A node without threads, for a simulator: the simulator does what the threads would do, in any
+//! order that threads allow.
 //!
 //! Everything else is the production code: this event loop, and the `Node` that the program holds.
 
@@ -22,10 +23,10 @@ use crate::snapshot::BlockSizes;
 use crate::types::error::Result;
 use crate::types::ids::{GroupId, RaftId};
 
-/// Makes the connections of a node. It gets the identity that the data directory has from now on.
+/// Creates a node's network, given the new identity of its data directory.
 pub type MakeNetwork = Box<dyn FnOnce(&Identity) -> Box<dyn Network>>;
 
-/// Everything outside of the node.
+/// Everything outside the node.
 pub struct Environment {
     pub identity: Identity,
     /// The root of the data directory, which has the identity.
@@ -34,7 +35,7 @@ pub struct Environment {
     pub snapshot_disk: Arc<dyn Disk>,
     pub block_sizes: BlockSizes,
     pub network: MakeNetwork,
-    /// Where peers connect to.
+    /// The address that peers connect to.
     pub address: String,
     pub waker: Box<dyn Wake>,
     pub system: Arc<dyn System>,
@@ -42,8 +43,11 @@ pub struct Environment {
     pub seed: u64,
 }
 
-/// See the module. **Threads**: one at a time calls it. The pieces of work that it returns may block if the given `System`
-/// blocks. They may run beside this object, and each kind beside the others.
+/// A node whose threads are driven by a simulator.
+///
+/// **Threads**: one caller at a time. The work items that it returns may block if the given
+/// `System` blocks. They may run concurrently with this object, and each kind concurrently with the
+/// others.
 pub struct SteppedNode {
     event_loop: EventLoop,
     machines: Option<Arc<Latch>>,
@@ -53,7 +57,8 @@ pub struct SteppedNode {
 pub type Work = Box<dyn FnOnce() + Send>;
 
 impl SteppedNode {
-    /// Opens log and snapshots. Does not check the limits of [`NodeOptions`], because a simulator uses smaller values.
+    /// Opens log and snapshots. Does not check the limits of [`NodeOptions`], because a simulator
+    /// uses smaller values.
     pub fn open(options: NodeOptions, environment: Environment) -> Result<SteppedNode> {
         let mut random = Random::from_seed(environment.seed);
         let Environment { mut identity, data_disk, log_disk, snapshot_disk, .. } = environment;
@@ -80,18 +85,18 @@ impl SteppedNode {
         self.event_loop.observer = Some(observer);
     }
 
-    /// The groups that the log holds and that do not run.
+    /// The groups that are in the log but not running.
     pub fn recovered(&self) -> impl Iterator<Item = &RecoveredGroup> {
         self.event_loop.stopped_groups.values().map(|stopped| &stopped.held)
     }
 
-    /// What the log holds of a group that runs.
+    /// What the log holds of a running group.
     pub fn held(&self, group_id: GroupId) -> Option<&RecoveredGroup> {
         let key = self.event_loop.keys.get(&group_id)?;
         self.event_loop.groups.get(key)?.held.as_ref()
     }
 
-    /// The raft ids that vote in a group that runs: see [`crate::replica::Replica::voters`].
+    /// The raft ids that vote in a running group: see [`crate::replica::Replica::voters`].
     pub fn voters(&self, group_id: GroupId) -> Option<[Vec<RaftId>; 2]> {
         let key = self.event_loop.keys.get(&group_id)?;
         match &self.event_loop.groups.get(key)?.stage {
@@ -100,7 +105,7 @@ impl SteppedNode {
         }
     }
 
-    /// Whether a group that runs has received a state that it cannot use yet.
+    /// Whether a running group has received a state that it cannot use yet.
     pub fn has_offered_state(&self, group_id: GroupId) -> bool {
         let hosted =
             self.event_loop.keys.get(&group_id).and_then(|key| self.event_loop.groups.get(key));
@@ -121,12 +126,14 @@ impl SteppedNode {
         self.event_loop.log.status()
     }
 
-    /// Returns how long the next turn would sleep. From now on the waker is called if it must begin sooner.
+    /// Returns how long the next turn would sleep. From now on the waker is called if it must begin
+    /// sooner.
     pub fn sleep_for(&mut self) -> Duration {
         self.event_loop.prepare_to_sleep()
     }
 
-    /// Runs one turn of the event loop, as the worker thread does, or the standby thread while a barrier runs.
+    /// Runs one turn of the event loop, as the worker thread does, or the standby thread while a
+    /// barrier runs.
     pub fn turn(&mut self) -> Turn {
         self.event_loop.turn()
     }
@@ -135,13 +142,13 @@ impl SteppedNode {
         self.event_loop.barrier_done(finished);
     }
 
-    /// What a machine thread would do now: empty the queue of a machine.
+    /// The next work of a state machine thread: draining one state machine's queue.
     pub fn next_machine_work(&self) -> Option<Work> {
         let queue = self.event_loop.node.machine_threads.try_next()?;
         Some(Box::new(move || queue.work()))
     }
 
-    /// What the completion thread would do now: call completions and listeners.
+    /// The next work of the completion thread: invoking completions and listeners.
     pub fn next_deliveries(&self) -> Option<Work> {
         let deliveries = self.event_loop.node.completions.try_take();
         if deliveries.is_empty() {
@@ -150,13 +157,13 @@ impl SteppedNode {
         Some(Box::new(move || deliveries.into_iter().for_each(|delivered| delivered.call())))
     }
 
-    /// Begins to end the node, after a turn returned `Closing`. Go on with the work of its threads until
-    /// [`SteppedNode::may_end`] returns true.
+    /// Begins to shut down the node, after a turn returned `Closing`. Keep running the work of its
+    /// threads until [`SteppedNode::may_end`] returns true.
     pub fn begin_end(&mut self) {
         self.machines = Some(self.event_loop.end_groups());
     }
 
-    /// Whether all machines are dropped and all background threads have ended.
+    /// Whether all state machines are dropped and all background threads have exited.
     pub fn may_end(&self) -> bool {
         if !self.machines.as_ref().is_some_and(|machines| machines.is_open()) {
             return false;
@@ -166,8 +173,9 @@ impl SteppedNode {
         jobs.iter().all(|jobs| jobs.is_idle())
     }
 
-    /// What the worker thread does next: it deletes old snapshots, and waits for the storages of the program. Do this once
-    /// [`SteppedNode::may_end`] returns true, and then call [`SteppedNode::end`].
+    /// The worker thread's final work: it deletes old snapshots, and waits for the program's
+    /// storages. Run it once [`SteppedNode::may_end`] returns true, and then call
+    /// [`SteppedNode::end`].
     pub fn last_work(&self) -> Work {
         let node = self.event_loop.node.clone();
         Box::new(move || {

@@ -1,4 +1,5 @@
-//! Tests of calls that arrive while the disk is at work or has failed: each turn and each barrier is run by hand.
+//! Tests of calls that arrive while the disk is busy or has failed. Each turn and each barrier is
+//! run by hand.
 
 mod restore_from;
 
@@ -32,7 +33,7 @@ const SMALL_BLOCKS: BlockSizes =
 /// Far more turns than anything here needs. None sleeps longer than a tick.
 const TURNS_MAX: usize = 10_000;
 
-/// A machine without a state.
+/// A state machine without any state.
 struct Stateless;
 
 impl StateMachine for Stateless {
@@ -106,7 +107,7 @@ impl Stepped {
         self.program.start_group(Stepped::group_options(), Stateless).unwrap()
     }
 
-    /// Runs a turn, and what other threads do after it, but not the barrier.
+    /// Runs a turn and the resulting work of other threads, but not the barrier.
     fn turn(&mut self) -> Option<Barrier> {
         let turn = self.node.turn();
         while let Some(work) = self.node.next_machine_work() {
@@ -157,7 +158,8 @@ fn callback() -> (impl FnOnce(Result<Completion>) + Send, Receiver<Result<Comple
     (move |result| drop(sender.send(result)), receiver)
 }
 
-/// A call that waits for room in a group whose last records are not durable yet, and the barrier that it waits for.
+/// A call that waits for room in a group whose last records are not durable yet, and the barrier
+/// that it waits for.
 fn wait_for_room_in_a_restarted_group(
     timeout: Duration,
 ) -> (Stepped, Barrier, Receiver<Result<Completion>>) {

@@ -27,8 +27,8 @@ impl Ticks {
         self.next.saturating_duration_since(now)
     }
 
-    /// Returns whether a tick is due, and counts it. After a pause of the process there is one tick, not many: a member must
-    /// hear from its peers again before it doubts them.
+    /// Returns whether a tick is due, and counts it. A paused process gets one tick, not a burst,
+    /// so that it can hear from its peers before it suspects them.
     fn take(&mut self, now: Instant, period: Duration) -> bool {
         if now < self.next {
             return false;
@@ -43,7 +43,7 @@ impl Ticks {
 }
 
 impl EventLoop {
-    /// Does what is due once per tick, if one is due.
+    /// Runs the per-tick work, if a tick is due.
     pub(super) fn tick(&mut self) {
         let now = self.now();
         if !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
@@ -78,7 +78,8 @@ impl EventLoop {
         self.publish_node();
     }
 
-    /// Gives every replica its tick. Most have no effects then, and cost one look at their memory: there may be thousands.
+    /// Ticks every replica. There may be thousands, but most produce no effects and cost only one
+    /// visit to their memory.
     fn tick_groups(&mut self, now: Instant) {
         let mut effects = std::mem::take(&mut self.effects);
         let mut with_effects = Vec::new();
@@ -93,7 +94,7 @@ impl EventLoop {
                 continue;
             }
             replica.drain(&mut effects);
-            // Health changes with time alone, and its sentences say for how long.
+            // Health can change without any event, and its descriptions include durations.
             let is_current = |(at, published): (u64, ConditionKey)| {
                 let is_old = self.ticks.count - at >= self.node.options.election_ticks;
                 published == replica.condition_key() && !(published.has_problems() && is_old)

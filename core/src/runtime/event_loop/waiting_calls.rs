@@ -1,5 +1,6 @@
-//! Calls that no replica has seen yet: they wait until it is open, or until the nodes that a membership change adds have
-//! said who they are. Each completes, whatever happens to the group, and none waits longer than its timeout.
+//! Calls that no replica has seen yet: they wait until it is open, or until the nodes that a
+//! membership change adds are identified. Each completes, whatever happens to the group, and none
+//! waits longer than its timeout.
 
 use super::super::calls::completions::Call;
 use super::super::calls::inbox::{stopped, Command};
@@ -19,11 +20,11 @@ pub(super) struct WaitingCalls {
     for_identities: Vec<MembershipCall>,
 }
 
-/// A membership change whose new nodes are being asked who they are.
+/// A membership change whose new nodes are being identified.
 struct MembershipCall {
     number: u64,
     deadline: u64,
-    /// The new nodes, as text for people.
+    /// A human-readable list of the new nodes.
     nodes: String,
     call: Call,
 }
@@ -48,7 +49,7 @@ impl EventLoop {
         }
     }
 
-    /// The replica is open: it gets the calls that waited for it.
+    /// Passes the waiting calls to the replica, which has just opened.
     pub(super) fn resume_waiting(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         for (deadline, mut event) in std::mem::take(&mut hosted.waiting_calls.for_replica) {
@@ -59,7 +60,7 @@ impl EventLoop {
         }
     }
 
-    /// The group will not have a replica any more: every waiting call fails with `error`.
+    /// Fails every waiting call with `error`, since the group will no longer have a replica.
     pub(super) fn refuse_waiting(&mut self, key: GroupKey, error: &Error) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let WaitingCalls { for_replica, for_identities } =
@@ -94,7 +95,8 @@ impl EventLoop {
         }
     }
 
-    /// Changes the membership. If the change adds nodes, a background thread first asks them who they are.
+    /// Changes the membership. If the change adds nodes, a background thread first queries their
+    /// identities.
     pub(super) fn change_membership(
         &mut self,
         key: GroupKey,
@@ -124,12 +126,12 @@ impl EventLoop {
         }
         self.node.background.identify.run(move || {
             let change = identify_new_members(&node, changes);
-            // After the close nobody waits for it.
+            // This fails only after close, when the result is no longer needed.
             let _ = node.command(Command::Identified { key, number, change });
         });
     }
 
-    /// The nodes to be added have said who they are, or one of them could not be asked.
+    /// The nodes to be added have been identified, or one of them could not be queried.
     pub(super) fn identified(&mut self, key: GroupKey, number: u64, change: Result<Vec<Change>>) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let waiting = &mut hosted.waiting_calls.for_identities;
@@ -177,7 +179,7 @@ impl EventLoop {
     }
 }
 
-/// The error of calls to a group that does not run on this node.
+/// The error for calls to a group that is not running on this node.
 pub(super) fn not_running(group: Option<&HostedGroup>) -> Error {
     group.and_then(|hosted| hosted.group.check_in_service().err()).unwrap_or_else(stopped)
 }

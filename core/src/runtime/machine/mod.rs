@@ -1,4 +1,4 @@
-//! The program's state machines: each has a queue, and a few threads empty the queues.
+//! The program's state machines: each has a queue, and a small thread pool drains the queues.
 
 pub(super) mod queue;
 pub(super) mod threads;

@@ -1,8 +1,10 @@
-//! The queue of a state machine: its work waits here in order, and one thread at a time does it.
+//! The work queue of a state machine, processed in order by one thread at a time.
 //!
-//! The event loop adds work. A machine thread takes it out and calls the program. The event loop itself calls a quick machine
-//! that has nothing waiting. The program may answer a request later, from any thread. Until then the machine is *busy*, and
-//! its next request waits. So callbacks of one machine never overlap, and one that blocks delays only its own group.
+//! The event loop adds work, and a pool thread takes it and calls the program. For a quick state
+//! machine with an empty queue, the event loop makes the call itself. The program may answer a
+//! request later, from any thread. Until then the state machine is *busy*, and its next request
+//! waits. So callbacks of one state machine never overlap, and one that blocks delays only its own
+//! group.
 
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -24,28 +26,28 @@ use crate::types::cancellation::Cancellation;
 use crate::types::ids::GroupId;
 use crate::types::message::AppliedEntry;
 
-/// A request to a machine.
+/// A request to a state machine.
 pub(in crate::runtime) enum Work {
     Open,
     Apply(Vec<AppliedEntry>),
     Task(Task),
-    /// Drop a prepared snapshot, which is the program's code.
+    /// Drop a prepared snapshot, which runs the program's code.
     Release(Box<dyn SnapshotSaver>),
 }
 
 type Task = Box<dyn FnOnce(&Arc<MachineQueue>) + Send>;
 
 impl Work {
-    /// Work of another part that must not overlap the machine's callbacks, such as a snapshot. The
-    /// machine is busy until the task, or a reply that it has made, calls
+    /// Work of another part that must not overlap the state machine's callbacks, such as a
+    /// snapshot. The state machine is busy until the task, or a reply that it has created, calls
     /// [`MachineQueue::answered`] or [`MachineQueue::begin_again`].
     pub(in crate::runtime) fn task(task: impl FnOnce(&Arc<MachineQueue>) + Send + 'static) -> Work {
         Work::Task(Box::new(task))
     }
 }
 
-/// A prepared snapshot. When it is dropped, the program's part of it is dropped by the machine's queue, so never beside another
-/// callback of the machine.
+/// A prepared snapshot. The program's part of it is dropped through the queue, so that its
+/// destructor never runs concurrently with another callback of the state machine.
 struct Prepared {
     saver: Option<Box<dyn SnapshotSaver>>,
     queue: Arc<MachineQueue>,
@@ -75,7 +77,8 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) quick: bool,
     /// Cancelled when the group stops.
     cancellation: Cancellation,
-    /// How many bytes of snapshots the machine has read, which shows that a restore goes on.
+    /// How many snapshot bytes the state machine has read, which shows that a restore is making
+    /// progress.
     pub(in crate::runtime) restored_bytes: Arc<AtomicU64>,
     machine: Mutex<Option<Box<dyn RequestHandler>>>,
     state: Mutex<State>,
@@ -88,18 +91,19 @@ pub(in crate::runtime) struct MachineQueue {
 #[derive(Default)]
 struct State {
     waiting: VecDeque<Work>,
-    /// A request is not answered yet.
+    /// A request is outstanding.
     busy: bool,
-    /// A thread works on the queue, or is on its way to it.
+    /// A thread is processing the queue, or is scheduled to.
     has_thread: bool,
-    /// That thread is the event loop, which takes the answer without a detour through the inbox.
+    /// That thread is the event loop, which takes the answer directly instead of through the inbox.
     inline: bool,
     inline_answer: Option<MachineAnswer>,
     /// Answers in the inbox. The event loop must take them before a later answer that came inline.
     answers_in_inbox: usize,
-    /// A request failed that the machine needed. It gets no more requests, because its state would differ from the group's.
+    /// A required request failed. The state machine gets no more requests, because its state would
+    /// diverge from the group's.
     failed: bool,
-    /// The group has stopped: no work is done any more, and answers are ignored.
+    /// The group has stopped: no more work is done, and answers are ignored.
     closed: bool,
     on_dropped: Option<Box<dyn FnOnce() + Send>>,
 }
@@ -128,7 +132,7 @@ impl MachineQueue {
         }
     }
 
-    /// Adds work at the end. The replica limits how much can wait.
+    /// Appends work to the queue. The replica limits how much can be queued.
     pub(in crate::runtime) fn push(self: &Arc<MachineQueue>, work: Work) {
         let mut state = self.state.lock();
         if state.closed || state.failed {
@@ -138,8 +142,9 @@ impl MachineQueue {
         self.call_thread(state);
     }
 
-    /// Applies entries on this thread, which is the event loop's, if the machine is quick and has nothing else to do. Returns
-    /// the answer if it came at once. Otherwise the answer comes through the inbox.
+    /// Applies entries on the calling thread, the event loop's, if the state machine is quick and
+    /// idle. Returns the answer if it was synchronous. Otherwise the answer comes through the
+    /// inbox.
     pub(in crate::runtime) fn apply_inline(
         self: &Arc<MachineQueue>,
         entries: Vec<AppliedEntry>,
@@ -164,7 +169,7 @@ impl MachineQueue {
         answer
     }
 
-    /// Returns the same snapshot, but one that may be dropped on any thread.
+    /// Wraps a prepared snapshot so that it may be dropped on any thread.
     pub(in crate::runtime) fn prepared(
         self: &Arc<MachineQueue>,
         saver: Box<dyn SnapshotSaver>,
@@ -179,11 +184,12 @@ impl MachineQueue {
             return self.call_thread(state);
         }
         drop(state);
-        // The machine is dropped, so none of its callbacks runs.
+        // The state machine has been dropped, so none of its callbacks is running.
         drop_quietly(self.group_id, saver);
     }
 
-    /// Does the waiting work, on a machine thread, until the machine is busy or nothing is left.
+    /// Processes queued work, on a pool thread, until the state machine is busy or the queue is
+    /// empty.
     pub(in crate::runtime) fn work(self: &Arc<MachineQueue>) {
         loop {
             let mut state = self.state.lock();
@@ -203,7 +209,8 @@ impl MachineQueue {
         }
     }
 
-    /// Drops the waiting work, and the machine as soon as no thread is inside it. Then calls `done`.
+    /// Drops the queued work, and the state machine as soon as no thread is using it. Then calls
+    /// `done`.
     pub(in crate::runtime) fn close(self: &Arc<MachineQueue>, done: Box<dyn FnOnce() + Send>) {
         let mut state = self.state.lock();
         state.closed = true;
@@ -213,7 +220,7 @@ impl MachineQueue {
         self.call_thread(state);
     }
 
-    /// Drops the machine, on a machine thread, since its drop is the program's code.
+    /// Drops the state machine on a pool thread, since its destructor is the program's code.
     fn drop_machine(&self, mut state: MutexGuard<'_, State>) {
         let done = state.on_dropped.take();
         let releases = std::mem::take(&mut state.waiting);
@@ -226,7 +233,8 @@ impl MachineQueue {
         }
     }
 
-    /// Does work that was put off until the storage of the snapshots answered. The machine was busy with it until now.
+    /// Resumes work that was deferred until the snapshot storage responded. The state machine
+    /// counted as busy in the meantime.
     pub(in crate::runtime) fn begin_again(self: &Arc<MachineQueue>, work: Work) {
         let mut state = self.state.lock();
         state.busy = false;
@@ -259,7 +267,7 @@ impl MachineQueue {
         self.call(Request::Apply(Apply { entries, reply }));
     }
 
-    /// Returns a reply that takes the answer to the event loop, and lets the next request begin.
+    /// Returns a reply that delivers the answer to the event loop, and lets the next request begin.
     fn reply<T: Send + 'static>(
         self: &Arc<MachineQueue>,
         answer: impl FnOnce(MachineResult<T>) -> MachineAnswer + Send + 'static,
@@ -268,7 +276,7 @@ impl MachineQueue {
         Reply::new(move |result| queue.answered(Some(answer(result))))
     }
 
-    /// Calls the program. A panic ends here: the request answers itself with an error when it is dropped.
+    /// Calls the program, and catches its panics: a dropped request answers itself with an error.
     pub(in crate::runtime) fn call(&self, request: Request) {
         let mut machine = self.machine.lock();
         let Some(machine) = machine.as_mut() else { return };
@@ -278,7 +286,8 @@ impl MachineQueue {
         }
     }
 
-    /// The current request is answered: the next one may begin. `None` if the event loop gets the answer in another way.
+    /// Completes the current request, so that the next one may begin. `answer` is `None` if the
+    /// event loop gets it another way.
     pub(in crate::runtime) fn answered(self: &Arc<MachineQueue>, answer: Option<MachineAnswer>) {
         let mut state = self.state.lock();
         state.busy = false;
@@ -294,8 +303,8 @@ impl MachineQueue {
                 state.inline_answer = Some(answer);
                 return;
             }
-            // The lock is held, so the answer to the next request cannot come first. After the node's close the inbox refuses
-            // the command, and nobody needs it.
+            // The lock is held, so the next request's answer cannot overtake this one. A closed
+            // node's inbox refuses the command, which is then no longer needed.
             Some(answer) => {
                 state.answers_in_inbox += 1;
                 let _ = self.inbox.command(Command::Answered { key: self.key, answer });
@@ -310,13 +319,13 @@ impl MachineQueue {
         self.state.lock().answers_in_inbox -= 1;
     }
 
-    /// Tells the event loop something that is not the answer to a request.
+    /// Sends the event loop a notification that is not the answer to a request.
     pub(in crate::runtime) fn tell_loop(&self, answer: MachineAnswer) {
-        // After the node's close nobody needs it.
+        // This fails only after close, when the result is no longer needed.
         let _ = self.inbox.command(Command::Machine { key: self.key, answer });
     }
 
-    /// Calls a machine thread if there is something to do.
+    /// Schedules a pool thread if there is work to do.
     fn call_thread(self: &Arc<MachineQueue>, mut state: MutexGuard<'_, State>) {
         let wanted = if state.closed {
             state.on_dropped.is_some()
@@ -333,20 +342,20 @@ impl MachineQueue {
 }
 
 impl State {
-    /// Drops all waiting work, except for that which only drops objects of the program.
+    /// Drops all queued work except the releases of the program's objects.
     fn keep_releases(&mut self) {
         self.waiting.retain(|work| matches!(work, Work::Release(_)));
     }
 }
 
-/// Drops an object of the program, whose code may panic.
+/// Drops one of the program's objects, whose destructor may panic.
 fn drop_quietly<T>(group_id: GroupId, object: T) {
     if catch_unwind(AssertUnwindSafe(|| drop(object))).is_err() {
         tracing::error!(group = group_id, "dropping the state machine or its snapshot panicked");
     }
 }
 
-/// The message of an error that a callback of the program returned.
+/// Formats an error returned by one of the program's callbacks.
 pub(in crate::runtime) fn describe(what: &str, group_id: GroupId, error: &MachineError) -> String {
     format!("{what} of group {group_id} failed: {error}")
 }

@@ -1,7 +1,7 @@
 //! The threads that call state machines.
 //!
-//! A callback may block for as long as it likes: a restore of an hour, or a defect. Only its own group waits for it, because
-//! another thread starts when a queue has waited for a whole tick.
+//! A callback may block indefinitely, because of an hour-long restore or a bug. Only its own group
+//! is delayed, because another thread starts when a queue has waited for a whole tick.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use crate::deliberate::{is_on, Bug};
 use crate::os::lock::{Condvar, Mutex};
 use crate::types::error::Result;
 
-/// The most threads of a node. If as many callbacks block at the same time, other groups do wait for them.
+/// Limit on the threads of a node. If this many callbacks block at the same time, other groups are
+/// delayed too.
 const THREADS_MAX: usize = 256;
 
 /// The queues that need a thread. Each is here at most once, so the number of groups bounds them.
@@ -40,7 +41,7 @@ impl MachineThreads {
         self.arrived.notify_one();
     }
 
-    /// The body of a machine thread.
+    /// The body of a pool thread.
     fn run(&self) {
         while let Some(queue) = self.next() {
             queue.work();
@@ -60,7 +61,8 @@ impl MachineThreads {
         Ok(())
     }
 
-    /// Called at every tick: starts one more thread if a queue waits and no thread has taken one since the last tick.
+    /// Called at every tick: starts one more thread if a queue waits and no thread has taken one
+    /// since the last tick.
     pub(in crate::runtime) fn relieve(self: &Arc<MachineThreads>) {
         let mut state = self.state.lock();
         let now = (!state.waiting.is_empty()).then_some(state.taken);
@@ -77,7 +79,7 @@ impl MachineThreads {
         }
     }
 
-    /// Lets the threads end once nothing waits, and blocks until they have.
+    /// Lets the threads exit once no queue is waiting, and blocks until they have.
     pub(in crate::runtime) fn stop(&self) {
         let mut state = self.state.lock();
         state.stopped = true;
@@ -85,7 +87,7 @@ impl MachineThreads {
         drop(state);
         self.arrived.notify_all();
         for thread in threads {
-            // Panics of the program's code are caught and logged where they happen.
+            // Panics in the program's code are caught and logged where they happen.
             let _ = thread.join();
         }
     }

@@ -1,4 +1,4 @@
-//! What a node's handles, its event loop and its other threads share.
+//! The state that a node's handles, event loop and other threads share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -45,11 +45,11 @@ use crate::wire::PeerInfo;
 pub(crate) struct NodeHandle {
     pub(crate) options: NodeOptions,
     pub(crate) identity: Identity,
-    /// Where peers connect to.
+    /// The address that peers connect to.
     pub(crate) advertised_address: String,
     pub(crate) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
-    /// `None` if connections are plain.
+    /// `None` without TLS.
     pub(crate) security: Option<Arc<Security>>,
     pub(in crate::runtime) completions: Arc<Completions>,
     pub(in crate::runtime) machine_threads: Arc<MachineThreads>,
@@ -60,28 +60,31 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) backups: Arc<Backups>,
-    /// How long writing and syncing the log takes.
+    /// Time to write and sync the log.
     pub(in crate::runtime) sync_times: Histogram,
-    /// How long messages to each peer and back take.
+    /// Round-trip time to each peer.
     pub(in crate::runtime) round_trips: Mutex<BTreeMap<NodeId, Histogram>>,
-    /// Where each connected peer was reached. If it has moved, the membership may have another address.
+    /// Where each connected peer was reached. If it has moved, the membership may have another
+    /// address.
     pub(crate) peer_addresses: Mutex<BTreeMap<NodeId, String>>,
     /// The connections of background threads.
     pub(crate) connections: Arc<BlockingConnections>,
     groups: Arc<RunningGroups>,
     /// The groups that the log held when the node was opened.
     pub(crate) recovered_groups: BTreeSet<GroupId>,
-    /// Those of them in which other members count on this node's vote, until the program has run and stopped them.
+    /// The recovered groups in which other members rely on this node's vote. Each stays here until
+    /// the program has run and stopped it.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
-    /// Groups that do not run here, each with the leader that takes this node for a member.
+    /// Groups that are not running here, each with the leader that considers this node a member.
     pub(in crate::runtime) missed_groups: Mutex<Vec<(GroupId, NodeId)>>,
     next_key: AtomicU64,
-    /// Somebody watches the free space, so the next tick has it measured.
+    /// A caller has asked for the free space, so the next tick measures it.
     pub(in crate::runtime) wants_free_space: AtomicBool,
     status: Mutex<NodeStatus>,
     /// When the event loop last gave the replicas a tick.
     ticked_at: Mutex<Instant>,
-    /// The last node that has called the data directory rolled back without marking it, and when.
+    /// The last node that claimed, without causing a mark, that the data directory was rolled back,
+    /// and when.
     doubted: Mutex<Option<(NodeId, Instant)>>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Arc<Control>,
@@ -101,7 +104,7 @@ struct End {
     worker: Option<JoinHandle<()>>,
 }
 
-/// What a node handle is made of.
+/// The inputs for constructing a node handle.
 pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) system: Arc<dyn System>,
     pub(in crate::runtime) security: Option<Arc<Security>>,
@@ -116,7 +119,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) awaited_groups: BTreeSet<GroupId>,
 }
 
-/// The longest frame body in bytes: the largest entry, and what is sent with it.
+/// The longest frame body in bytes: the largest entry plus its overhead.
 pub(in crate::runtime) const FRAME_BYTES_MAX: usize = 36 << 20;
 
 impl NodeHandle {
@@ -234,7 +237,7 @@ impl NodeHandle {
         self.groups.add(&group)?;
         let machine = NewMachine::new(machine);
         if let Err(error) = self.command(Command::StartGroup { group: group.clone(), machine }) {
-            // Another thread may have found the group meanwhile, and wait for its end.
+            // Another thread may have found the group meanwhile, and be waiting for it to stop.
             self.remove_group(&group);
             end_group(&group, error.clone());
             return Err(error);
@@ -268,7 +271,7 @@ impl NodeHandle {
         self.transfers.receive_limit.set(receive_bytes_per_second);
     }
 
-    /// All groups that run, by their ids.
+    /// All running groups, sorted by id.
     pub(crate) fn groups(&self) -> Vec<Arc<GroupHandle>> {
         self.groups.all()
     }
@@ -283,13 +286,14 @@ impl NodeHandle {
 
     fn remove_group(&self, group: &GroupHandle) {
         self.groups.remove(group);
-        // A group that has run was stopped on purpose. One that could not start is still missed.
+        // A group that has run was stopped on purpose. One that could not start is still awaited.
         if group.status().applied_index > 0 {
             self.awaited_groups.lock().remove(&group.options.group_id);
         }
     }
 
-    /// The group's machine is dropped: the group may start again, and calls of `stop` return.
+    /// Called when the group's state machine has been dropped: the group may start again, and
+    /// `stop` calls return.
     pub(in crate::runtime) fn group_ended(&self, group: &GroupHandle) {
         self.remove_group(group);
         let call = |done: Done| Delivered::Run(Box::new(move || done(Ok(()))));
@@ -354,7 +358,8 @@ impl NodeHandle {
         *self.ticked_at.lock() = now;
     }
 
-    /// Has the free space measured for the next status. Measuring may block, so this call does not wait for it.
+    /// Requests a measurement of the free space for the next status. Measuring may block, so this
+    /// call does not wait for it.
     pub(crate) fn refresh_free_space(&self) {
         self.wants_free_space.store(true, Ordering::Relaxed);
     }
@@ -375,8 +380,7 @@ impl NodeHandle {
         metrics::text(&self.status(), healthy, self.system.unix_seconds(), &times, &views)
     }
 
-    /// Begins to measure a call, if this is one of those that are measured. Call the result when the call
-    /// completes.
+    /// Starts timing a call, if it is sampled. Invoke the returned closure when the call completes.
     pub(crate) fn timer(&self, group: &GroupHandle) -> Option<impl FnOnce() + Send + 'static> {
         group.metrics.samples_call().then(|| {
             let (system, metrics) = (self.system.clone(), group.metrics.clone());
@@ -412,7 +416,8 @@ impl NodeHandle {
     pub(crate) fn begin_close(&self) {
         let begun = std::mem::replace(&mut self.end.lock().begun, true);
         if !begun {
-            // Only the event loop closes the inbox, and it does that after this command. So the command is accepted.
+            // Only the event loop closes the inbox, and it does that after this command. So the
+            // command is accepted.
             let _ = self.inbox.command(Command::Close);
         }
     }
@@ -433,7 +438,7 @@ impl NodeHandle {
         result
     }
 
-    /// Calls `done` once the node is closed; at once if it is closed already.
+    /// Calls `done` once the node is closed, which may be immediately.
     pub(crate) fn when_closed(&self, done: Done) {
         let mut end = self.end.lock();
         match end.result.clone() {
@@ -445,17 +450,18 @@ impl NodeHandle {
         }
     }
 
-    /// Ends `close` with an error, although the worker thread still waits for the disk. Nobody will join that thread.
+    /// Completes `close` with an error while the worker thread is still waiting for the disk. That
+    /// thread is detached.
     pub(in crate::runtime) fn set_closed_early(&self, error: Error) {
         tracing::error!("{error}");
         drop(self.end.lock().worker.take());
         self.set_closed(Err(error));
     }
 
-    /// The last thing that the worker thread does: nobody waits for this node any more.
+    /// The worker thread's last action: wakes everything that waits for this node.
     pub(in crate::runtime) fn set_closed(&self, result: Result<()>) {
         self.inbox.close();
-        // Groups are left only if the close of the node went wrong.
+        // Groups remain only if closing the node failed.
         for group in self.groups.take_all() {
             end_group(&group, closed());
         }
@@ -488,13 +494,13 @@ impl NodeHandle {
                 tracing::info!(node, expires_seconds, "the certificate of this node was replaced");
             }
         }
-        // Snapshots go on where they stopped, if both nodes still accept each other.
+        // Snapshot transfers resume where they stopped, if both nodes still trust each other.
         self.connections.cut_present();
         Ok(())
     }
 }
 
-/// What a node tells the nodes that it dials about itself.
+/// A node's description of itself in handshakes.
 fn peer_info(identity: &Identity, advertised_address: &str) -> PeerInfo {
     PeerInfo {
         cluster: identity.cluster.clone(),
@@ -507,7 +513,7 @@ fn peer_info(identity: &Identity, advertised_address: &str) -> PeerInfo {
     }
 }
 
-/// Calls on this thread everybody who waits for the end of a group.
+/// Puts a group out of service, and invokes the callbacks waiting for its end on this thread.
 fn end_group(group: &GroupHandle, error: Error) {
     group.put_out_of_service(error);
     group.subscriptions.end();

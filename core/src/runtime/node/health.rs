@@ -1,4 +1,5 @@
-//! The health of a node: its own problems, and those of its replicas (`replica/health/problems.rs`).
+//! The health of a node: its own problems, and those of its replicas
+//! (`replica/health/problems.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,10 +9,11 @@ use crate::options::NodeOptions;
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::status::{Health, NodeStatus};
 
-/// A call of the snapshot storage hangs if it takes this long. An object has a few megabytes at most.
+/// A snapshot storage call counts as hanging after this long. Objects are a few megabytes at most.
 const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
 
-/// A node that refuses this one as rolled back says so at every dial. That counts for so long.
+/// How long a rollback claim affects this node's health. The claiming node repeats it at every
+/// dial.
 pub(super) const DOUBT_LASTS: Duration = Duration::from_secs(10);
 
 pub(super) fn describe_doubt(by: NodeId) -> String {
@@ -26,19 +28,21 @@ pub(super) struct NodeFacts<'a> {
     pub status: NodeStatus,
     pub options: &'a NodeOptions,
     pub is_closing: bool,
-    /// Since the beginning of 1970.
+    /// Unix time in seconds.
     pub now_seconds: u64,
-    /// How long ago the replicas got their last tick. What is known of them is as old.
+    /// Time since the replicas' last tick, which is also the age of their published state.
     pub since_tick: Duration,
-    /// The last node that has called the data directory rolled back without marking it, and how long ago.
+    /// The last node that claimed, without causing a mark, that the data directory was rolled back,
+    /// and how long ago.
     pub doubted: Option<(NodeId, Duration)>,
     /// Why the snapshot store is not open.
     pub storage_problem: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
     pub oldest_storage_call: Option<(&'static str, Duration)>,
-    /// The groups in which this node is a voter, and which the program has not started since it opened the node.
+    /// The groups in which this node is a voter, and which the program has not started since it
+    /// opened the node.
     pub awaited_groups: Vec<GroupId>,
-    /// Further groups that do not run, each with the leader that takes this node for a member.
+    /// Other groups that are not running, each with the leader that considers this node a member.
     pub missed_groups: Vec<(GroupId, NodeId)>,
 }
 
@@ -66,7 +70,8 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
     if groups.is_empty() && !facts.is_closing {
         problems.push("no group runs on this node".to_string());
     }
-    // Some languages pass them on as lines, and a message of the program may have several.
+    // Some bindings pass the problems as lines, and a message from the program may contain
+    // newlines.
     let problems: Vec<String> = problems.iter().map(|problem| problem.replace('\n', " ")).collect();
     Health { healthy: problems.is_empty(), can_stop, problems }
 }

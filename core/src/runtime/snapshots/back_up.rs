@@ -1,9 +1,12 @@
 //! Backs up the state of a group while it runs.
 //!
-//! 1. A backup thread looks at what the archive has of the group.
-//! 2. The event loop asks the replica which state its machine has. If that is in the archive, the backup ends here.
-//! 3. A machine in memory takes a snapshot, unless the newest one is of that state. A backup thread copies its blocks.
-//! 4. An on-disk machine writes its state directly to the archive, so this node needs no space for a copy.
+//! 1. A backup thread lists the group's backups in the archive.
+//! 2. The event loop asks the replica for its current state. If the archive already has it, the
+//!    backup ends here.
+//! 3. An in-memory state machine takes a snapshot, unless the newest one is current. A backup
+//!    thread copies its blocks.
+//! 4. An on-disk state machine writes its state directly to the archive, so this node needs no
+//!    space for a copy.
 
 use std::sync::Arc;
 
@@ -21,7 +24,7 @@ use crate::snapshot::writer::BlockWriter;
 use crate::snapshot::{BlockReader, SnapshotPoint, SnapshotStore};
 use crate::types::error::{Code, Result};
 
-/// Moves states between a node and archives.
+/// Copies states between a node and archives.
 pub(in crate::runtime) struct Backups {
     pub(in crate::runtime) cluster: String,
     pub(in crate::runtime) store: Arc<SnapshotStore>,
@@ -36,7 +39,7 @@ impl Backups {
         let inbox = self.inbox.clone();
         self.jobs.run(move || match catch_panic("reading the archive", || call.read_archive()) {
             Ok(()) => {
-                // If the node is closed, the call is dropped, which ends it.
+                // If the node is closed, the call is dropped, which fails it.
                 let _ = inbox.command(Command::BackUp { key: call.group().key, call });
             }
             Err(error) => call.finish(Err(error)),
@@ -63,7 +66,7 @@ impl Backups {
         });
     }
 
-    /// Has an on-disk machine write its state, which is that of `point`, to the archive.
+    /// Asks an on-disk state machine to write its state, described by `point`, to the archive.
     pub(in crate::runtime) fn write_state(
         self: Arc<Self>,
         queue: &Arc<MachineQueue>,
@@ -135,7 +138,7 @@ impl Backups {
     }
 }
 
-/// A backup is wanted for as long as the group runs.
+/// Lets a backup continue for as long as its group is in service.
 struct Running {
     system: Arc<dyn System>,
     group: Arc<GroupHandle>,

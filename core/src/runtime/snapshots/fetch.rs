@@ -17,12 +17,12 @@ use crate::types::ids::{GroupId, FEATURE_LEVEL};
 use crate::types::status::Role;
 use crate::types::storage::Storage;
 
-/// How long to wait until the copy can begin.
+/// The maximum wait until the copy can begin.
 const BEGIN_WAIT_MAX: Duration = Duration::from_secs(60);
 const BEGIN_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
-/// Puts the backup that the group's options name into the snapshot store. What an interrupted call has copied is not read
-/// again. Blocks for as long as that takes, or until the group stops.
+/// Copies the backup named in the group's options into the snapshot store, skipping blocks that an
+/// interrupted call has already copied. Blocks until that is done or the group stops.
 pub(in crate::runtime) fn fetch_backup(
     backups: &Backups,
     group: &GroupHandle,
@@ -55,7 +55,7 @@ pub(in crate::runtime) fn fetch_backup(
     })
 }
 
-/// The state of an on-disk machine contains its index, and that of another does not.
+/// The state of an on-disk state machine contains its index, and that of the other kinds does not.
 fn check_kind(manifest: &BackupManifest, kind: MachineKind, group_id: GroupId) -> Result<()> {
     let was_on_disk = manifest.origin.machine_kind == MachineKind::OnDisk;
     if was_on_disk == (kind == MachineKind::OnDisk) {
@@ -70,7 +70,8 @@ fn check_kind(manifest: &BackupManifest, kind: MachineKind, group_id: GroupId) -
     Err(Error::rejected(Code::Unsupported, message))
 }
 
-/// Refuses a backup that a newer program or a newer libraft has made: this one could misread the state, or drop a part of it.
+/// Refuses a backup made by a newer program or a newer libraft: this one could misread the state,
+/// or drop part of it.
 fn check_versions(manifest: &BackupManifest, machine_version: u64) -> Result<()> {
     let membership = Membership::from_bytes(&manifest.snapshot.point.membership)?;
     membership.check_level(FEATURE_LEVEL)?;
@@ -102,7 +103,8 @@ fn begin(
             Ok(builder) => return Ok(Some(builder)),
             Err(error) => error,
         };
-        // The storage of the snapshots may not have answered yet, or the group was stopped a moment ago, and its copy goes on.
+        // The snapshot storage may not have responded yet, or the group was just stopped and its
+        // copy is still running.
         if error.code != Code::Busy || backups.system.now() >= end {
             return Err(error);
         }
@@ -122,7 +124,8 @@ fn copy(
     let (last_user_index, machine_version) =
         (membership.last_user_index, membership.machine_version());
     let initial_state = InitialState { snapshot, index, term, last_user_index, machine_version };
-    // The members of the old group mean nothing to the new one. Nor do its skipped entries: the new log begins after them.
+    // The old group's members are irrelevant to the new one. So are its skipped entries, since the
+    // new log begins after them.
     let point = SnapshotPoint { snapshot, membership: Bytes::new(), ..manifest.snapshot.point };
     let Some(mut builder) = begin(backups, group, &point)? else { return Ok(initial_state) };
     let mut content = Vec::new();

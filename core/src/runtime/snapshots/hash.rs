@@ -1,4 +1,4 @@
-//! Hashes the state of a machine, to compare it with those of other members.
+//! Hashes a state machine's state, to compare it with those of other members.
 
 use std::io::{self, Write};
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! Snapshots of state machines: taken, sent, received, restored, backed up.
 //!
-//! Each begins in the machine's queue, because it must not run beside `apply`. What may run beside `apply` and take long goes
-//! to a background thread. The machine gets its next request as soon as the program has answered.
+//! Each operation starts in the state machine's queue, because it must not run concurrently with
+//! `apply`. Slow work that may do so moves to a background thread. The state machine gets its next
+//! request as soon as the program has answered.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ mod take;
 pub(super) mod transfers;
 pub(super) mod watched_storage;
 
-/// What the machines of a node need for their snapshots.
+/// The snapshot facilities that the state machines of a node share.
 pub(super) struct MachineSnapshots {
     store: Arc<SnapshotStore>,
     saves: Arc<Jobs>,
@@ -38,7 +39,7 @@ pub(super) struct MachineSnapshots {
     system: Arc<dyn System>,
     is_storage_of_program: bool,
     opening: Mutex<Opening>,
-    /// Given once the storage has said which snapshots it has.
+    /// Signalled once the storage has listed its snapshots.
     opened: Signal,
 }
 
@@ -50,7 +51,7 @@ impl MachineSnapshots {
         system: Arc<dyn System>,
         is_storage_of_program: bool,
     ) -> MachineSnapshots {
-        // A reader or writer may end on a thread that must not wait for the storage.
+        // A reader or writer may be dropped on a thread that must not wait for the storage.
         let (jobs, waits) = (saves.clone(), Arc::new(AtomicBool::new(false)));
         store.collect_with(move |store| {
             let waits = waits.clone();
@@ -68,7 +69,8 @@ impl MachineSnapshots {
     }
 }
 
-/// Has a machine prepare a view of its state. `work` gets it on a background thread, while the machine goes on.
+/// Asks a state machine to prepare a view of its state. `work` receives it on a background thread,
+/// while the state machine continues.
 fn prepare(
     queue: &Arc<MachineQueue>,
     jobs: &Arc<Jobs>,

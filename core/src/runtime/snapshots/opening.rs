@@ -1,8 +1,8 @@
-//! Waits for a storage that does not answer, when the node opens or later.
+//! Waits for an unresponsive snapshot storage, when the node opens or later.
 //!
-//! The node opens without it, and its groups vote. A machine that needs a snapshot to start waits until the storage has said
-//! which ones it has. The others apply, but no snapshot is taken or received. A restore during which the storage fails is
-//! repeated.
+//! The node opens without it, and its groups vote. A state machine that needs a snapshot to start
+//! waits until the storage has listed its snapshots. The others apply entries, but no snapshot is
+//! taken or received. A restore that is interrupted by a storage failure is retried.
 
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -13,22 +13,24 @@ use super::restore::Restore;
 use super::MachineSnapshots;
 use crate::deliberate::{is_on, Bug};
 
-/// The storage is asked again after half the time that it has taken already, within these limits.
+/// The retry delay is half the time already spent waiting for the storage, within these limits.
 const RETRY_AFTER_MIN: Duration = Duration::from_secs(1);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 
-/// A restore is repeated so long after its snapshot could not be read.
+/// The delay before retrying a restore whose snapshot could not be read.
 const RESTORE_AGAIN_AFTER: Duration = Duration::from_secs(5);
 
-/// What could not be deleted is tried again after this time. In a quiet group, no new snapshot would do so.
+/// The delay before retrying failed deletions. An idle group takes no new snapshot that would retry
+/// them.
 const DELETE_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
-/// The opening of a node waits this long for the storage. So a program finds its snapshots there, unless something is wrong.
+/// How long opening a node waits for the storage, so that a program normally finds its snapshots
+/// available.
 const OPEN_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Opening {
-    /// Machines that wait, with the restore that they wait for.
+    /// Waiting state machines, each with its pending restore.
     waiting: Vec<(Weak<MachineQueue>, Restore)>,
     begun: Option<Instant>,
     next_attempt: Option<Instant>,
@@ -36,15 +38,15 @@ pub(super) struct Opening {
     is_running: bool,
     /// When the last restore that had to wait began.
     restore_began: Option<Instant>,
-    /// Restores to repeat, and when.
+    /// Restores to retry, and when.
     interrupted: Vec<(Instant, Weak<MachineQueue>, Restore)>,
-    /// When to look for objects that could not be deleted.
+    /// When to retry failed deletions.
     delete_at: Option<Instant>,
 }
 
 impl MachineSnapshots {
-    /// Asks the storage which snapshots it has, on a background thread, until it has said so. Then repeats the restores and
-    /// removals that have failed. Called at every tick.
+    /// Tries to list the storage's snapshots, on a background thread, until that succeeds. Then
+    /// retries failed restores and deletions. Called at every tick.
     pub(in crate::runtime) fn tick(self: &Arc<MachineSnapshots>, now: Instant) {
         if self.store.is_open() {
             self.delete_again(now);
@@ -61,7 +63,7 @@ impl MachineSnapshots {
         self.saves.run(move || snapshots.read_storage());
     }
 
-    /// Waits until the storage has said which snapshots it has, but not for long.
+    /// Waits briefly for the storage to list its snapshots.
     pub(in crate::runtime) fn wait_for_storage(&self) {
         let end = self.system.now() + OPEN_WAIT;
         while !self.store.is_open() {
@@ -102,14 +104,14 @@ impl MachineSnapshots {
         self.store.collect_quietly();
     }
 
-    /// Returns true if a restore needs the storage and that has not answered yet. The restore then
-    /// begins again when it has.
+    /// Returns true if a restore needs the storage, which has not responded yet. The restore is
+    /// then resumed once it has.
     pub(super) fn defer_until_open(&self, queue: &Arc<MachineQueue>, restore: Restore) -> bool {
         let needs_storage = match restore {
             Restore::Newest { .. } => !self.store.has_whole_log(queue.group_id),
             Restore::Installed(_) => true,
         };
-        // The lock is held, so the storage cannot answer in between.
+        // Hold the lock, so that the storage cannot finish opening between the check and the push.
         let mut opening = self.opening.lock();
         if !needs_storage || self.store.is_open() {
             return false;
@@ -119,7 +121,8 @@ impl MachineSnapshots {
         true
     }
 
-    /// The storage could not be read during a restore. The machine stays busy with it.
+    /// Schedules a retry of a restore during which the storage could not be read. The state machine
+    /// stays busy until then.
     pub(super) fn restore_later(&self, queue: &Arc<MachineQueue>, restore: Restore) {
         let at = self.system.now() + RESTORE_AGAIN_AFTER;
         self.opening.lock().interrupted.push((at, Arc::downgrade(queue), restore));
@@ -156,7 +159,8 @@ impl MachineSnapshots {
         }
     }
 
-    /// The time for a restore begins here, since machines wait for the storage until then. `None` if none had to wait.
+    /// The time from which a restore's timeout counts, since state machines were waiting for the
+    /// storage until then. `None` if none had to wait.
     pub(in crate::runtime) fn restores_began(&self, now: Instant) -> Option<Instant> {
         let opening = self.opening.lock();
         if self.store.is_open() && opening.interrupted.is_empty() {

@@ -1,7 +1,8 @@
-//! Calls a storage of the program, whose code may block, panic, or return nonsense.
+//! Calls a storage implemented by the program, which may block, panic, or return invalid results.
 //!
-//! Each call runs on a thread of its own, and the caller waits for a limited time. After that the call may go on, but its
-//! result is ignored. So a storage that hangs costs snapshots, and stops no thread of the library for long.
+//! Each call runs on a separate thread, and the caller waits with a timeout. After that the call is
+//! abandoned: it may keep running, but its result is ignored. A hanging storage therefore prevents
+//! snapshots, but blocks no library thread for long.
 
 use std::collections::BTreeMap;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -19,25 +20,29 @@ use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
 /// How long the library waits for a call.
 const WAIT_MAX: Duration = Duration::from_secs(30);
-/// How long it waits for `list`. There may be hundreds of thousands of names, and only background jobs wait for them.
+/// How long it waits for `list`. There may be hundreds of thousands of names, and only background
+/// jobs wait for them.
 const LIST_WAIT_MAX: Duration = Duration::from_secs(600);
-/// How long it waits while the storage answers no call at all. So `apply` of a machine in memory does not stop again and again.
+/// The timeout while the storage responds to no call at all. This keeps `apply` of an in-memory
+/// state machine from stalling repeatedly.
 const SILENT_WAIT_MAX: Duration = Duration::from_secs(1);
-/// How many calls may go on although nobody waits for them: of the storage of the snapshots, and of all archives together.
+/// Limit on abandoned calls that are still running: one for the snapshot storage, and one for all
+/// archives together.
 const ABANDONED_MAX: usize = 8;
-/// How many calls run at the same time. Others wait.
+/// Limit on concurrent calls. Further ones wait.
 const THREADS_MAX: usize = 16;
-/// How long the close of a node waits for calls that run.
+/// How long closing a node waits for running calls.
 const CLOSE_WAIT: Duration = Duration::from_secs(5);
-/// How often a waiting thread looks whether the node closes.
+/// How often a waiting thread checks whether the node is closing.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// The bytes of a cluster's name in the names of objects.
+/// Maximum length of the cluster name within object names.
 const CLUSTER_BYTES_MAX: usize = 48;
 
-/// Makes the system for the threads of a storage. It must not be the one that the node joins, since a call may never return.
+/// Creates the `System` for a storage's threads. It must not be the one that the node joins, since
+/// a call may never return.
 pub(in crate::runtime) type NewSystem = Box<dyn Fn() -> Arc<dyn System> + Send + Sync>;
 
-/// The storages of the program that a node uses: that of its snapshots, and archives.
+/// The program's storages that a node uses: its snapshot storage, and archives.
 pub(in crate::runtime) struct ProgramStorages {
     new_system: NewSystem,
     state: Mutex<InUse>,
@@ -60,7 +65,7 @@ impl ProgramStorages {
         (self.new_system)()
     }
 
-    /// Returns a storage that may be called from any thread that may block, but not for ever. An archive has no prefix.
+    /// Wraps a storage so that its calls block only for a bounded time. An archive has no prefix.
     pub(in crate::runtime) fn add(
         &self,
         storage: Arc<dyn Storage>,
@@ -88,7 +93,7 @@ impl ProgramStorages {
         self.in_use().iter().for_each(|storage| storage.begin_close());
     }
 
-    /// Waits for the calls that still run, but no longer than `begin_close` allowed.
+    /// Waits for the running calls, but no longer than `begin_close` allowed.
     pub(in crate::runtime) fn close(&self) {
         self.begin_close();
         self.in_use().iter().for_each(|storage| storage.close());
@@ -99,11 +104,12 @@ impl ProgramStorages {
     }
 }
 
-/// A storage of the program. What it stores, the program sees with `prefix` before the name.
+/// A storage implemented by the program, which sees every object name with `prefix` prepended.
 ///
-/// **Threads**: every call returns within the time above, except that it may wait for a free thread as long.
-/// **Errors**: `Timeout` if the storage does not answer in time; `Busy` if too many calls have never returned; `Closed`; and those
-/// of the program, as `Io` unless their code says what to do.
+/// **Threads**: every call returns within the timeouts above, plus as long again if it must wait
+/// for a free thread. **Errors**: `Timeout` if the storage does not respond in time; `Busy` if too
+/// many calls have never returned; `Closed`; and the program's errors, as `Io` unless their code is
+/// actionable.
 pub(in crate::runtime) struct ProgramStorage {
     storage: Arc<dyn Storage>,
     prefix: String,
@@ -115,13 +121,13 @@ pub(in crate::runtime) struct ProgramStorage {
 #[derive(Default)]
 struct Calls {
     next_number: u64,
-    /// The calls that nobody waits for any more, by their numbers.
+    /// The abandoned calls, by number.
     abandoned: BTreeMap<u64, Abandoned>,
-    /// How many such calls there are, with those of other archives.
+    /// The number of abandoned calls, including those of other archives.
     abandoned_count: Arc<AtomicUsize>,
     /// No call has returned since one was abandoned.
     is_silent: bool,
-    /// The node closes: from this moment on every call fails.
+    /// Set when the node is closing: every call fails from this instant on.
     closes_at: Option<Instant>,
 }
 
@@ -132,13 +138,14 @@ struct Abandoned {
     cancellation: Cancellation,
 }
 
-/// Where the thread that makes a call leaves the result.
+/// The slot in which the calling thread leaves the result.
 struct Answer<T> {
     result: Mutex<Option<Result<T>>>,
     is_there: Signal,
 }
 
-/// What the names of a node's objects begin with. Nodes may share a storage, and a person should find the objects of each.
+/// The prefix of a node's object names. Nodes may share a storage, and an operator should be able
+/// to find each node's objects.
 pub(in crate::runtime) fn prefix_of(identity: &Identity) -> String {
     let is_allowed = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
     let letters = identity.cluster.chars().map(|letter| letter.to_ascii_lowercase());
@@ -176,7 +183,7 @@ impl ProgramStorage {
         self.system.join();
     }
 
-    /// Has `body` call the storage on another thread, and waits for the result.
+    /// Runs `body` against the storage on another thread, and waits for the result.
     fn call<T: Send + 'static>(
         &self,
         action: &'static str,
@@ -193,7 +200,7 @@ impl ProgramStorage {
         let of_thread = cancellation.clone();
         self.threads.run(move || {
             if calls.lock().is_abandoned(number) {
-                // It has waited for a thread for too long.
+                // The call timed out while it waited for a thread.
                 return;
             }
             let made = catch_unwind(AssertUnwindSafe(|| {
@@ -242,7 +249,8 @@ impl Calls {
             );
             return Err(Error::rejected(Code::Busy, message));
         }
-        // Otherwise an object that was just put could be removed, or one that was removed could come back.
+        // Otherwise an object that was just put could be removed, or one that was removed could
+        // come back.
         let conflicts = |call: &&Abandoned| {
             call.name == name
                 && (call.action == "remove" || call.action == "put" && action == "remove")
@@ -260,7 +268,7 @@ impl Calls {
         Ok((self.next_number, wait_max))
     }
 
-    /// Nobody waits for the call any more.
+    /// Abandons a call that has timed out.
     fn abandon(&mut self, number: u64, call: Abandoned, now: Instant) -> Error {
         let message = format!(
             "the storage did not answer: `{}` of {} has not returned for {} ms",
@@ -275,7 +283,7 @@ impl Calls {
         Error::rejected(Code::Timeout, message)
     }
 
-    /// Returns whether nobody waits for a call any more. It has returned, so it does not count from now on.
+    /// Returns whether a call was abandoned, and stops counting it, since it has now returned.
     fn is_abandoned(&mut self, number: u64) -> bool {
         let is_abandoned = self.abandoned.remove(&number).is_some();
         if is_abandoned {
@@ -284,15 +292,15 @@ impl Calls {
         is_abandoned
     }
 
-    /// Names the calls that nobody waits for.
+    /// Lists the abandoned calls.
     fn describe(&self) -> String {
         let name = |call: &Abandoned| format!("`{}` of {}", call.action, call.name);
         self.abandoned.values().map(name).collect::<Vec<_>>().join(", ")
     }
 }
 
-/// Adds to an error of the program what failed. Other codes than these would mislead: `Corrupted` would mean that the object is
-/// lost, and `Closed` that this node is.
+/// Adds the failed operation to the program's error. Other codes than these would mislead:
+/// `Corrupted` would mean that the object is lost, and `Closed` that this node is closed.
 fn explain(action: &str, place: &str, error: Error) -> Error {
     let code = match error.code {
         Code::NoSpace | Code::PermissionDenied | Code::Timeout | Code::Busy => error.code,

@@ -1,4 +1,4 @@
-//! Says how far the transfer of a snapshot is: in events and in the status of the group.
+//! Reports the progress of a snapshot transfer, in events and in the group's status.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +12,9 @@ use crate::types::error::{Code, Error};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId};
 
-/// An event comes whenever so much has moved.
+/// An event is emitted each time this many bytes have been transferred.
 const EVENT_EVERY_BYTES: u64 = 16 << 20;
-/// A transfer of which no byte has moved for so long is reported as stalled.
+/// A transfer that makes no progress for this long is reported as stalled.
 pub(super) const STALLED_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub(in crate::runtime) struct Progress {
     inbox: Arc<Inbox>,
     peer: NodeId,
     direction: Direction,
-    /// `None` until it is known which snapshot moves.
+    /// `None` until the snapshot is identified.
     transfer: Mutex<Option<Transfer>>,
 }
 
@@ -37,7 +37,7 @@ struct Transfer {
     group: Arc<GroupHandle>,
     index: Index,
     moved: Moved,
-    /// The next event comes at this number of bytes.
+    /// The byte count at which the next event is emitted.
     next_event_bytes: u64,
 }
 
@@ -51,16 +51,17 @@ impl Progress {
         Progress { events, inbox, peer, direction, transfer: Mutex::new(None) }
     }
 
-    /// It is known now which snapshot moves. `total_bytes` is 0 if nobody knows how long it is.
+    /// Starts reporting, now that the snapshot is identified. `total_bytes` is 0 if its size is
+    /// unknown.
     pub(super) fn begin(&self, group: Arc<GroupHandle>, index: Index, total_bytes: u64) {
         let moved = Moved { bytes: 0, total_bytes };
         let transfer = Transfer { group, index, moved, next_event_bytes: 0 };
-        // On a slow link the first block takes seconds.
+        // Publish now: on a slow link the first block takes seconds.
         self.publish(&transfer, Some(moved));
         *self.transfer.lock() = Some(transfer);
     }
 
-    /// So many bytes of the snapshot are at the receiver now.
+    /// Reports that the receiver now has this many bytes of the snapshot.
     pub(super) fn moved(&self, bytes: u64) {
         let mut transfer = self.transfer.lock();
         let Some(transfer) = transfer.as_mut() else { return };
@@ -86,7 +87,7 @@ impl Progress {
         );
     }
 
-    /// Nothing has moved for [`STALLED_AFTER`].
+    /// Reports that nothing was transferred for [`STALLED_AFTER`].
     pub(super) fn stalled(&self) {
         let transfer = self.transfer.lock();
         let Some(transfer) = transfer.as_ref() else { return };
@@ -102,12 +103,13 @@ impl Progress {
         self.tell(transfer, GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes });
     }
 
-    /// The transfer has ended. Returns how far it was.
+    /// Ends the transfer, and returns its final progress.
     pub(super) fn ended(&self, failure: Option<&Error>) -> Moved {
         let Some(transfer) = self.transfer.lock().take() else { return Moved::default() };
         self.publish(&transfer, None);
         let Transfer { index, moved: Moved { bytes, total_bytes }, .. } = transfer;
-        // After an interruption the receiver takes a moment to notice it. Until then it refuses to begin again.
+        // The receiver takes a moment to notice an interruption, and refuses a new transfer with
+        // `Busy` until then.
         if let Some(error) = failure.filter(|error| error.code != Code::Busy) {
             let (node_id, code) = (self.peer, error.code);
             self.tell(
@@ -116,7 +118,7 @@ impl Progress {
             );
             if let (Direction::In, Code::NoSpace) = (&self.direction, code) {
                 let event = Event::SnapshotDoesNotFit { index, error: error.clone() };
-                // A node that closes needs no warning.
+                // A closing node needs no warning.
                 let _ = self.inbox.command(Command::Event { key: transfer.group.key, event });
             }
         }

@@ -1,4 +1,4 @@
-//! Limits how many bytes per second the snapshot transfers of a node move in one direction, all together.
+//! Limits the combined rate of a node's snapshot transfers in one direction.
 
 use std::io;
 use std::net::Shutdown;
@@ -11,16 +11,16 @@ use super::progress::{Progress, STALLED_AFTER};
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 
-/// How much time in which less moved is made up for. Otherwise each wait that took a little too long would lower the rate.
+/// How much unused time may be saved up as credit. Otherwise every oversleep would lower the rate.
 const SAVED_MAX: Duration = Duration::from_millis(100);
-/// The most bytes to move between two waits.
+/// Limit on the bytes transferred between two waits.
 const PIECE_BYTES_MAX: u64 = 64 << 10;
 
 #[derive(Default)]
 pub(crate) struct RateLimit {
     /// 0 for no limit.
     bytes_per_second: AtomicU64,
-    /// When the bytes that have moved so far are paid for.
+    /// The time at which the bytes transferred so far fit the rate.
     paid_at: Mutex<Option<Instant>>,
 }
 
@@ -33,7 +33,8 @@ impl RateLimit {
         self.bytes_per_second.store(bytes_per_second, Ordering::Relaxed);
     }
 
-    /// The most bytes to move at once, so that no wait takes much longer than a tenth of a second.
+    /// Limit on the bytes to transfer at once, so that no wait takes much longer than a tenth of a
+    /// second.
     pub(crate) fn piece_bytes(&self) -> usize {
         match self.bytes_per_second.load(Ordering::Relaxed) {
             0 => usize::MAX,
@@ -41,13 +42,13 @@ impl RateLimit {
         }
     }
 
-    /// Bytes have moved. Returns how long to wait before more may.
+    /// Accounts for transferred bytes. Returns how long to wait before transferring more.
     pub(crate) fn moved(&self, bytes: usize, now: Instant) -> Duration {
         let limit = self.bytes_per_second.load(Ordering::Relaxed);
         if limit == 0 {
             return Duration::ZERO;
         }
-        // These bytes may have begun to move before there was this limit.
+        // This transfer may have begun before the limit was set.
         let bytes = bytes.min(self.piece_bytes());
         let mut paid_at = self.paid_at.lock();
         let earliest = now.checked_sub(SAVED_MAX).unwrap_or(now);
@@ -58,8 +59,8 @@ impl RateLimit {
     }
 }
 
-/// A connection that moves no more bytes than its limit allows. TCP slows the peer down in the same way. It also notices when
-/// nothing moves.
+/// A rate-limited connection that also detects stalls. TCP flow control slows the peer down to the
+/// same rate.
 pub(super) struct LimitedStream {
     stream: Box<dyn Stream>,
     limit: Arc<RateLimit>,
@@ -85,7 +86,8 @@ impl LimitedStream {
         LimitedStream { stream, limit, system: system.clone(), progress, idle: Idle::No }
     }
 
-    /// Call this before each read and write. Returns how long that may take, so that a stall is reported in time.
+    /// Call this before each read and write. Returns how long that may take, so that a stall is
+    /// reported in time.
     fn begin_wait(&mut self, timeout: Duration) -> Duration {
         let now = self.system.now();
         let since = match self.idle {

@@ -17,7 +17,8 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::message::PeerIdentity;
 use crate::types::status::Member;
 
-/// The largest snapshot, in bytes, that is accepted from a peer. In practice the disk sets the limit.
+/// The largest snapshot, in bytes, that is accepted from a peer. In practice the disk sets the
+/// limit.
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 50;
 
 /// Receives one snapshot over `stream`, on a background thread, and offers it to its replica.
@@ -64,7 +65,7 @@ fn receive_over(
     transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
 }
 
-/// Checks whether an announced snapshot can be of use here. The sender gets the error.
+/// Checks whether an announced snapshot is usable here. The error is returned to the sender.
 fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Arc<GroupHandle>> {
     let group_id = begin.point.group_id;
     let Some(group) = transfers.groups.get(group_id) else {
@@ -77,8 +78,9 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
         let message = format!("node {} is no member of group {group_id}", peer.node_id);
         return Err(Error::rejected(Code::UnknownMember, message));
     }
-    // A machine that fails at an entry does so after every start. If the group has gone on, only a snapshot gets it past that entry.
-    // A removed replica may still be needed to commit.
+    // A state machine that fails at an entry does so after every restart. If the group has
+    // advanced, only a snapshot gets it past that entry. A removed replica may still be needed to
+    // commit.
     let is_final = |error: &Error| !matches!(error.code, Code::ApplyFailed | Code::Removed);
     if let Some(error) = group.check_in_service().err().filter(is_final) {
         return Err(error);
@@ -93,8 +95,8 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
     Ok(group)
 }
 
-/// Whether a peer may send a snapshot of a group. A replica that is new, or lags, may not know its leader as a member yet. Its status
-/// names no leader then.
+/// Whether a peer may send a snapshot of a group. A replica that is new, or lags, may not know its
+/// leader as a member yet. Its status names no leader then.
 pub(in crate::runtime) fn may_send(group: &GroupHandle, peer: PeerIdentity) -> bool {
     let is_peer =
         |member: &Member| member.node_id == peer.node_id && member.incarnation == peer.incarnation;

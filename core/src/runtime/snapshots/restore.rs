@@ -1,4 +1,4 @@
-//! Restores machines from snapshots of this node.
+//! Restores state machines from this node's snapshots.
 
 use std::io::{self, Read};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use crate::snapshot::{BlockReader, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
-/// Which snapshot a machine is restored from.
+/// Which snapshot a state machine is restored from.
 #[derive(Clone, Copy)]
 pub(in crate::runtime) enum Restore {
     /// The newest one of this node, if there is one.
@@ -37,7 +37,7 @@ impl<R: Read> Read for Counted<R> {
 }
 
 impl MachineSnapshots {
-    /// Returns the work that restores a machine, as soon as the storage of the snapshots answers.
+    /// Returns the work that restores a state machine, as soon as the snapshot storage responds.
     pub(in crate::runtime) fn restore(self: &Arc<MachineSnapshots>, restore: Restore) -> Work {
         let snapshots = self.clone();
         Work::task(move |queue| match restore {
@@ -58,10 +58,10 @@ impl MachineSnapshots {
         }
     }
 
-    /// Gives a machine in memory its state at the start of its group.
+    /// Restores an in-memory state machine when its group starts.
     ///
-    /// If the log has all entries, the state can be built from them, but not once the machine has a part of the snapshot. So
-    /// all blocks are read first.
+    /// If the log is complete, the state can be rebuilt from it, but not once the state machine has
+    /// read part of the snapshot. So all blocks are read first.
     fn restore_newest(
         self: &Arc<MachineSnapshots>,
         queue: &Arc<MachineQueue>,
@@ -89,7 +89,7 @@ impl MachineSnapshots {
         self.read_into_machine(queue, reader, restore, answer);
     }
 
-    /// Has the machine read a snapshot.
+    /// Passes a snapshot to the state machine to read.
     fn read_into_machine(
         self: &Arc<MachineSnapshots>,
         queue: &Arc<MachineQueue>,
@@ -107,7 +107,7 @@ impl MachineSnapshots {
         let reply = Reply::new(move |restored: MachineResult<()>| {
             let queue = queue_of_reply;
             let failure = reader.take_back().ok().and_then(|reader| reader.failure().cloned());
-            // Whatever the program says: it has not seen the whole state.
+            // Whatever the program reports, it has not seen the whole state.
             if let Some(error) = failure {
                 return snapshots.not_read(&queue, snapshot, restore, error, true);
             }
@@ -120,8 +120,8 @@ impl MachineSnapshots {
         queue.call(Request::RestoreSnapshot(for_program, reply));
     }
 
-    /// A block of the snapshot could not be read: the snapshot is lost, or its storage is out of order for the moment.
-    /// `is_begun` is that of [`MachineAnswer::StateLost`].
+    /// Handles an unreadable block: the snapshot is lost, or its storage is temporarily
+    /// unavailable. See [`MachineAnswer::StateLost`] for `is_begun`.
     fn not_read(
         &self,
         queue: &Arc<MachineQueue>,
@@ -132,7 +132,7 @@ impl MachineSnapshots {
     ) {
         let is_lost = match error.code {
             Code::Corrupted => true,
-            // A sector of the disk cannot be read. A storage of the program may answer again.
+            // A local I/O error means a bad sector, whereas the program's storage may recover.
             Code::Io => !self.is_storage_of_program,
             _ => false,
         };

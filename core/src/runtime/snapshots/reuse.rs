@@ -1,4 +1,5 @@
-//! Saves the old state of an on-disk machine before a snapshot arrives, so that only the difference must be sent.
+//! Saves the old state of an on-disk state machine before a snapshot arrives, so that only the
+//! difference must be sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +15,9 @@ use crate::snapshot::SnapshotPoint;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Has the group's machine save its state to the snapshot store, if the program wants that and the machine keeps its own state.
-/// Blocks until that has ended, but no longer than `wait_max`: then it goes on, and helps the next transfer.
+/// Asks an on-disk state machine to save its state to the snapshot store, if the program has
+/// enabled that. Blocks until it is done, but at most for `wait_max`; the save then continues in
+/// the background, and helps the next transfer.
 pub(super) fn save_old_state(transfers: &Transfers, group: &GroupHandle, wait_max: Duration) {
     if !group.options.snapshot_reuse_state {
         return;
@@ -25,7 +27,7 @@ pub(super) fn save_old_state(transfers: &Transfers, group: &GroupHandle, wait_ma
     loop {
         let (saving, saved) = SavingState::new();
         let command = Command::SaveState { key: group.key, saving };
-        // After the close nobody needs it.
+        // This fails only after close, when the request is no longer needed.
         let _ = transfers.inbox.command(command);
         while !saved.is_over() && may_wait() {
             transfers.system.wait(saved.ended(), LOOK_EVERY);
@@ -38,7 +40,7 @@ pub(super) fn save_old_state(transfers: &Transfers, group: &GroupHandle, wait_ma
 }
 
 impl MachineSnapshots {
-    /// Saves the state of an on-disk machine, which is that of `point`, to the store.
+    /// Saves the state of an on-disk state machine, described by `point`, to the store.
     pub(in crate::runtime) fn save_state(
         &self,
         queue: &Arc<MachineQueue>,

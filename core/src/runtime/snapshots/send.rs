@@ -22,7 +22,7 @@ use crate::types::ids::{GroupId, Uuid};
 use crate::wire::Intent;
 
 impl MachineSnapshots {
-    /// Sends the machine's state, which is that of `point`, to a peer without a local copy.
+    /// Streams the state described by `point` to a peer, without a local copy.
     pub(in crate::runtime) fn stream(
         &self,
         queue: &Arc<MachineQueue>,
@@ -37,7 +37,8 @@ impl MachineSnapshots {
     }
 }
 
-/// The transfer of one snapshot to one peer. It runs on a background thread and has all that it needs from the event loop.
+/// The transfer of one snapshot to one peer. It runs on a background thread, with a copy of
+/// everything that it needs from the event loop.
 pub(in crate::runtime) struct SnapshotTransfer {
     pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) key: GroupKey,
@@ -45,7 +46,7 @@ pub(in crate::runtime) struct SnapshotTransfer {
     pub(in crate::runtime) formation: Uuid,
     /// The raft id of this replica.
     pub(in crate::runtime) from: u64,
-    /// The transfer is given up if it makes no progress for this long.
+    /// The transfer is aborted if it makes no progress for this long.
     pub(in crate::runtime) stall_max: Duration,
     /// Addresses at which to try the peer, best first.
     pub(in crate::runtime) addresses: Vec<String>,
@@ -54,7 +55,7 @@ pub(in crate::runtime) struct SnapshotTransfer {
 }
 
 impl SnapshotTransfer {
-    /// Sends a snapshot of the store.
+    /// Sends a stored snapshot.
     pub(in crate::runtime) fn send_stored(self) {
         let reader = self.transfers.store.open_reader(self.group_id, self.order.snapshot);
         let mut names_members = true;
@@ -73,22 +74,23 @@ impl SnapshotTransfer {
         let is_damaged = || self.transfers.store.has_damaged_block(group_id, snapshot);
         if !names_members || result.is_err() && is_damaged() {
             let answer = MachineAnswer::SnapshotDamaged { snapshot };
-            // After the close nobody needs it.
+            // This fails only after close, when the result is no longer needed.
             let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
         }
         self.report(result);
     }
 
-    /// Sends what an on-disk machine prepared, as the callback writes it.
+    /// Streams what an on-disk state machine has prepared, as its callback writes it.
     fn send_live(self, point: SnapshotPoint, source: Result<Source>) {
         let begin = self.begin(point, 0);
         let result = source.and_then(|source| self.send(&begin, source));
-        // If the connection or the receiver makes a write of the callback fail, the error is theirs.
+        // A write that fails because of the connection or the receiver is not blamed on the state
+        // machine.
         let is_of_machine =
             |error: &&Error| matches!(error.code, Code::SaveFailed | Code::Panicked);
         if let Some(error) = result.as_ref().err().filter(is_of_machine) {
             let answer = MachineAnswer::StreamFailed(error.clone());
-            // After the close nobody needs it.
+            // This fails only after close, when the result is no longer needed.
             let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
         }
         self.report(result);
@@ -114,7 +116,7 @@ impl SnapshotTransfer {
         let stream =
             LimitedStream::new(stream, limit, &self.transfers.system, self.progress.clone());
         let progress = self.progress.clone();
-        // The source may be a callback of the program.
+        // The source may be one of the program's callbacks.
         catch_panic("sending a snapshot", || {
             let moved = move |bytes| progress.moved(bytes);
             send_snapshot(Box::new(stream) as Box<dyn Stream>, begin, source, self.stall_max, moved)
@@ -150,7 +152,7 @@ impl SnapshotTransfer {
             }
         }
         let answer = MachineAnswer::SnapshotSent { to, succeeded: result.is_ok() };
-        // After the close nobody needs it.
+        // This fails only after close, when the result is no longer needed.
         let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
     }
 }

@@ -1,4 +1,4 @@
-//! Takes snapshots. How depends on the kind of the machine.
+//! Takes snapshots, with a method for each kind of state machine.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::snapshot::{Manifest, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 
 impl MachineSnapshots {
-    /// Takes a snapshot of the machine's state, which is that of `point`.
+    /// Takes a snapshot of the state described by `point`.
     pub(in crate::runtime) fn take(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         match queue.kind {
             MachineKind::InMemory => self.take_exclusively(queue, point),
@@ -24,7 +24,7 @@ impl MachineSnapshots {
         }
     }
 
-    /// The machine writes its state itself, and applies nothing meanwhile.
+    /// The state machine writes its state itself, and applies nothing meanwhile.
     fn take_exclusively(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         let writer = match self.store.begin(point) {
             Ok(writer) => Lent::new(writer),
@@ -47,7 +47,8 @@ impl MachineSnapshots {
         queue.call(Request::SaveSnapshot(for_program, reply));
     }
 
-    /// The machine returns a view of its state, which a background thread saves while the machine goes on applying.
+    /// The state machine returns a view of its state, which a background thread saves while it
+    /// keeps applying entries.
     fn take_beside_apply(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         let store = self.store.clone();
         prepare(queue, &self.saves, move |queue, prepared| {
@@ -58,7 +59,8 @@ impl MachineSnapshots {
         });
     }
 
-    /// The machine makes its own state durable, so nothing is stored here. The log records what it has, and is compacted.
+    /// The state machine makes its own state durable, so nothing is stored here. The log records
+    /// the synced index, and is compacted.
     fn take_metadata(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         let (store, jobs, queue_of_reply) = (self.store.clone(), self.saves.clone(), queue.clone());
         let reply = Reply::new(move |synced: MachineResult<()>| {
@@ -80,7 +82,7 @@ impl MachineSnapshots {
     }
 }
 
-/// Has a prepared snapshot saved to `writer`. Returns what became of that with the writer.
+/// Saves a prepared snapshot to `writer`. Returns the writer and the result of the save.
 pub(super) fn save<W: SnapshotWriter + 'static>(
     writer: W,
     queue: &MachineQueue,

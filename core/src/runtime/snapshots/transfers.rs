@@ -1,4 +1,4 @@
-//! What the transfers of snapshots to and from peers share.
+//! The state that snapshot transfers to and from peers share.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::rate_limit::RateLimit;
 use crate::snapshot::SnapshotStore;
 use crate::types::ids::NodeId;
 
-/// The lower limit on the time for a connection and its handshake.
+/// The minimum timeout for connecting and the handshake.
 pub(in crate::runtime) const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
 pub(in crate::runtime) struct Transfers {

@@ -1,4 +1,4 @@
-//! Notes which calls of the snapshot storage are running, so that the health of the node can tell when one hangs.
+//! Tracks running snapshot storage calls, so that the node's health can report one that hangs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ impl StorageCalls {
     }
 }
 
-/// Ends a call, also if the storage panics.
+/// Unregisters a call, even if the storage panics.
 struct Running<'a>(&'a StorageCalls, u64);
 
 impl Drop for Running<'_> {
@@ -62,7 +62,8 @@ impl Storage for WatchedStorage {
         self.storage.remove(name)
     }
 
-    /// It may take minutes. The store is not open until it has returned, which health tells too.
+    /// Not tracked, since it may take minutes. Health reports separately that the store is not open
+    /// until it returns.
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
         self.storage.list(prefix)
     }

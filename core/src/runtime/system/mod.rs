@@ -1,7 +1,7 @@
-//! What a node needs of the operating system, apart from disks: time, threads, connections.
+//! What a node needs from the operating system, apart from disks: time, threads and connections.
 //!
-//! These are three small traits. Production uses [`OperatingSystem`], [`sockets`] and mio's waker. The simulator has its own,
-//! and so runs whole nodes in one thread, reproducibly.
+//! These are three small traits. Production uses [`OperatingSystem`], [`sockets`] and mio's waker.
+//! The simulator has its own, and so runs whole nodes in one thread, reproducibly.
 
 pub(crate) mod random;
 pub(crate) mod sockets;
@@ -28,7 +28,7 @@ use crate::wire::{Intent, PeerInfo};
 pub trait System: Send + Sync {
     fn now(&self) -> Instant;
 
-    /// Seconds since the beginning of 1970, for people to read; 0 if that is not known.
+    /// Unix time in seconds, for display only; 0 if unknown.
     fn unix_seconds(&self) -> u64 {
         0
     }
@@ -38,7 +38,7 @@ pub trait System: Send + Sync {
 
     fn sleep(&self, length: Duration);
 
-    /// Blocks until the signal is given, or for `most`. It may return earlier.
+    /// Blocks until the signal is given, for at most `most`. It may wake spuriously.
     fn wait(&self, signal: &Signal, most: Duration) {
         signal.wait(most);
     }
@@ -49,8 +49,8 @@ pub trait System: Send + Sync {
     /// Joins the threads that were started. Their bodies must have returned, or be about to.
     fn join(&self) {}
 
-    /// Dials another node and makes the handshake. Calls `connected` with the connection before the handshake; an error from it
-    /// ends the attempt. See [`dial_blocking`].
+    /// Dials another node and performs the handshake. Calls `connected` with the connection before
+    /// the handshake; an error from it aborts the attempt. See [`dial_blocking`].
     fn dial(
         &self,
         own: &PeerInfo,
@@ -70,7 +70,8 @@ pub struct Dial<'a> {
 
 /// The connections of an event loop. Only `wait` blocks.
 pub trait Network: Send {
-    /// Blocks until something arrives, the [`Wake`] of this event loop is called, or the time is over.
+    /// Blocks until something arrives, this event loop's [`Wake`] is called, or the timeout
+    /// expires.
     fn wait(&mut self, timeout: Duration);
     /// Adds what has arrived to `inbound`. `now_ms` counts from the start of the loop.
     fn receive(&mut self, now_ms: u64, inbound: &mut Vec<Inbound>);
@@ -82,11 +83,11 @@ pub trait Network: Send {
     fn flush(&mut self);
     /// Sets the peers to be connected to, with their addresses.
     fn set_peers(&mut self, peers: &[(PeerIdentity, String)]);
-    /// The address that a connected peer gave as its own.
+    /// The address that a connected peer advertised.
     fn advertised_address(&self, peer: PeerIdentity) -> Option<&str>;
-    /// The incarnation that a node last had, and the address where it was, if it has proved to be that node.
+    /// A node's last seen incarnation and address, if it was authenticated.
     fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)>;
-    /// The same, also if connections are plain.
+    /// Like `proven`, but also without TLS.
     fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         self.proven(node_id)
     }
@@ -103,13 +104,13 @@ pub trait Network: Send {
     fn dialed_address(&self, _node_id: NodeId) -> Option<&str> {
         None
     }
-    /// How long a message to each connected peer and its acknowledgement take at present, as far as that is known.
+    /// The current round-trip time to each connected peer, where known.
     fn round_trips(&self) -> Vec<(NodeId, Duration)> {
         Vec::new()
     }
 }
 
-/// Ends the `wait` of an event loop. May be called from any thread.
+/// Interrupts the `wait` of an event loop. May be called from any thread.
 pub trait Wake: Send + Sync {
     fn wake(&self);
 }
@@ -117,7 +118,7 @@ pub trait Wake: Send + Sync {
 /// The real operating system.
 #[derive(Default)]
 pub(crate) struct OperatingSystem {
-    /// For the connections that are dialed.
+    /// Used for dialed connections.
     security: Option<Arc<Security>>,
     /// Threads that are not joined yet.
     threads: Mutex<Vec<JoinHandle<()>>>,

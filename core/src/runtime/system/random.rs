@@ -7,8 +7,8 @@ use crate::directory::Secret;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
-/// The first sequence number of a boot has at most 40 bits, so that it takes few bytes. With that, the numbers of two boots with
-/// a million calls each overlap about once in a million.
+/// The first sequence number of a boot has at most 40 bits, so that it takes few bytes. With that,
+/// the numbers of two boots with a million calls each overlap about once in a million.
 const FIRST_SEQUENCE_SHIFT: u32 = 24;
 
 pub(crate) struct Random(u64);
@@ -24,9 +24,10 @@ impl Random {
         Random(seed)
     }
 
-    /// The first sequence number of this boot, for the ids of proposals, reads and snapshots. It is random, because a data
-    /// directory that was restored from an old copy uses the same boot counter again. Otherwise a new proposal could get the id
-    /// of an old one that is still in the log.
+    /// The first sequence number of this boot, for the ids of proposals, reads and snapshots. It is
+    /// random, because a data directory that was restored from an old copy uses the same boot
+    /// counter again. Otherwise a new proposal could get the id of an old one that is still in the
+    /// log.
     pub(crate) fn first_sequence(&self) -> u64 {
         if is_on(Bug::ReuseProposalIds) {
             return 1;
@@ -34,7 +35,8 @@ impl Random {
         1 + (Random(!self.0).next() >> FIRST_SEQUENCE_SHIFT)
     }
 
-    /// The next number (Steele, Lea and Flood 2014, "Fast splittable pseudorandom number generators").
+    /// The next number (Steele, Lea and Flood 2014, "Fast splittable pseudorandom number
+    /// generators").
     pub(crate) fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -44,8 +46,8 @@ impl Random {
     }
 }
 
-/// The incarnation of a data directory that is made now: a UUID of version 7, which begins with the time. So the incarnations of a
-/// node can be ordered, as far as its clock is right.
+/// The incarnation for a new data directory: a version 7 UUID, which begins with a timestamp. A
+/// node's incarnations can therefore be ordered, provided that its clock is right.
 pub(crate) fn new_incarnation() -> Result<Uuid> {
     let mut bytes = [0; 10];
     fill(&mut bytes)?;

@@ -16,10 +16,11 @@ const WAKER: mio::Token = mio::Token(0);
 pub(crate) const FIRST_TRANSPORT_TOKEN: usize = 1;
 const EVENTS_PER_POLL: usize = 256;
 
-/// The loop spins for this long at most. By then a peer answers whose disk is as fast as ours.
+/// The maximum spin time. A peer whose disk is as fast as ours responds within it.
 const MOST: Duration = Duration::from_micros(200);
 const STREAK: u32 = 4;
-/// After a turn this long the loop does not spin: a sleep costs little in comparison, and more messages gather meanwhile.
+/// After a turn this long the loop does not spin: sleeping costs little in comparison, and lets
+/// more messages accumulate.
 const BUSY: Duration = Duration::from_millis(1);
 /// If yielding took this long, other threads need the processor: stop spinning.
 const CROWDED: Duration = Duration::from_micros(20);
@@ -59,7 +60,8 @@ impl Sockets {
         !self.events.is_empty()
     }
 
-    /// Polls without sleeping until there are events, but no longer than `most`, and not while other threads need the processor.
+    /// Polls without sleeping until there are events, but no longer than `most`, and not while
+    /// other threads need the processor.
     #[allow(clippy::disallowed_methods)]
     fn spin(&mut self, most: Duration) -> bool {
         let begun = Instant::now();
@@ -187,7 +189,7 @@ mod tests {
         (Sockets::new(poll, transport), waker)
     }
 
-    /// As after a few short waits.
+    /// Sockets in the state that follows a few short waits.
     fn expecting() -> (Sockets, mio::Waker) {
         let (mut sockets, waker) = sockets();
         (0..STREAK).for_each(|_| sockets.spin.waited(Duration::ZERO));

@@ -1,4 +1,5 @@
-//! How the library starts its threads: with a name, with all signals blocked, and marked as the library's own.
+//! How the library starts its threads: with a name, with all signals blocked, and marked as the
+//! library's own.
 
 use std::cell::Cell;
 use std::io;
@@ -14,12 +15,13 @@ thread_local! {
     static OURS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether this thread belongs to the library. A blocking call on it could wait for itself.
+/// Whether this thread belongs to the library. A blocking call on it could deadlock.
 pub fn is_library_thread() -> bool {
     OURS.with(Cell::get)
 }
 
-/// Starts a thread that receives no signals, so that the program's signal handlers run on the program's threads.
+/// Starts a thread that receives no signals, so that the program's signal handlers run on the
+/// program's threads.
 pub(in crate::runtime) fn spawn(
     name: &str,
     body: impl FnOnce() + Send + 'static,
@@ -37,7 +39,8 @@ pub(in crate::runtime) fn spawn(
     })
 }
 
-/// Runs `body` with all signals blocked. Threads that start meanwhile inherit that, including those of other libraries.
+/// Runs `body` with all signals blocked. Threads that start meanwhile inherit that, including those
+/// of other libraries.
 pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
     let previous = block_signals();
     let result = body();
@@ -49,8 +52,8 @@ pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
 fn block_signals() -> libc::sigset_t {
     let mut all = MaybeUninit::<libc::sigset_t>::uninit();
     let mut previous = MaybeUninit::<libc::sigset_t>::uninit();
-    // SAFETY: both sets are valid for writing; `sigfillset` initialises the first, and `pthread_sigmask`, which cannot fail
-    // with SIG_SETMASK, the second.
+    // SAFETY: both sets are valid for writing; `sigfillset` initialises the first, and
+    // `pthread_sigmask`, which cannot fail with SIG_SETMASK, the second.
     unsafe {
         libc::sigfillset(all.as_mut_ptr());
         libc::pthread_sigmask(libc::SIG_SETMASK, all.as_ptr(), previous.as_mut_ptr());
@@ -65,8 +68,8 @@ fn restore_signals(previous: &libc::sigset_t) {
     }
 }
 
-/// Refuses to open a node in a forked child of a process that has opened one. sled keeps threads and locks for the whole
-/// process. The child has copies of the locks, but not the threads.
+/// Refuses to open a node in a forked child of a process that has opened one. sled keeps threads
+/// and locks for the whole process. The child has copies of the locks, but not the threads.
 pub(in crate::runtime) fn refuse_in_forked_child() -> Result<()> {
     if fork_generation() == 0 {
         return Ok(());
@@ -83,8 +86,8 @@ extern "C" fn count_fork() {
     FORKS.fetch_add(1, Ordering::Relaxed);
 }
 
-/// How many forks lie between the process that opened the first node and this one. A node only works in the process that opened
-/// it, since a forked child has none of its threads.
+/// How many forks lie between the process that opened the first node and this one. A node only
+/// works in the process that opened it, since a forked child has none of its threads.
 pub(in crate::runtime) fn fork_generation() -> u64 {
     static REGISTER: Once = Once::new();
     REGISTER.call_once(|| {

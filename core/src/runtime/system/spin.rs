@@ -1,8 +1,9 @@
-//! Adaptive spinning: waits for a moment without sleeping, where sleeping would take longer.
+//! Adaptive spinning: busy-waits briefly where sleeping would take longer.
 //!
-//! A thread that sleeps and is woken loses several microseconds, and some tens more if its processor went idle, above all in
-//! a virtual machine. So a thread that has seen a few short waits in a row spins for a bounded time before it sleeps. The
-//! first long wait ends that. An idle node sleeps at once, and so does a node whose work comes at long intervals.
+//! Sleeping and being woken costs a thread several microseconds, and tens more if its processor
+//! went idle, especially in a virtual machine. So a thread that has seen a few short waits in a row
+//! spins for a bounded time before it sleeps. The first long wait resets that. An idle node sleeps
+//! immediately, and so does a node whose work comes at long intervals.
 
 use std::time::Duration;
 
@@ -24,12 +25,12 @@ impl AdaptiveSpin {
         self.streak >= self.streak_min
     }
 
-    /// A wait has ended, after this time.
+    /// Records the duration of a finished wait.
     pub(in crate::runtime) fn waited(&mut self, waited: Duration) {
         self.streak = if waited <= self.short { self.streak.saturating_add(1) } else { 0 };
     }
 
-    /// A wait was in vain, or the next one will be long.
+    /// Resets the streak, after a spin that timed out or before a long wait.
     pub(in crate::runtime) fn reset(&mut self) {
         self.streak = 0;
     }

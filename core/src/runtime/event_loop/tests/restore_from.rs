@@ -1,4 +1,4 @@
-//! A new group that begins with a backup, while the power is cut after every single change of its disk.
+//! A new group that starts from a backup, with a power cut after every single change to its disk.
 
 use std::io::Read;
 use std::sync::mpsc;
@@ -19,7 +19,7 @@ use crate::snapshot::DirectoryStorage;
 use crate::types::ids::Index;
 use crate::types::storage::Storage;
 
-/// Runs each background job at once, so that every run changes the disk in the same order.
+/// Runs each background job synchronously, so that every run changes the disk in the same order.
 #[derive(Default)]
 struct OneThread(OperatingSystem);
 
@@ -51,7 +51,7 @@ impl System for OneThread {
     }
 }
 
-/// Its state is everything that it has applied, one after the other.
+/// Its state is the concatenation of everything that it has applied.
 struct Text(Arc<Mutex<Vec<u8>>>);
 
 impl StateMachine for Text {
@@ -74,7 +74,7 @@ impl StateMachine for Text {
     }
 }
 
-/// What an on-disk machine has made durable.
+/// The durable state of an on-disk state machine.
 #[derive(Clone, Default)]
 struct State {
     index: Index,
@@ -88,7 +88,8 @@ impl PreparedSnapshot for State {
     }
 }
 
-/// [`Text`] as an on-disk machine. A power cut takes what it has applied since its last sync or restore.
+/// [`Text`] as an on-disk state machine. A power cut loses what it has applied since its last sync
+/// or restore.
 struct TextOnDisk {
     text: Text,
     index: Index,
@@ -136,11 +137,11 @@ impl OnDiskStateMachine for TextOnDisk {
 /// The disks of a node, which lose their power together.
 #[derive(Default)]
 struct Disks {
-    /// Has the log and the snapshots.
+    /// Holds the log and the snapshots.
     disk: MemoryDisk,
-    /// Has the identity of the node.
+    /// Holds the node's identity.
     data: MemoryDisk,
-    /// Has the state of the machine, if that is on disk.
+    /// Holds the state of an on-disk state machine.
     state: Option<Arc<Mutex<State>>>,
 }
 

@@ -1,4 +1,4 @@
-//! Tests with a clock that runs faster, so that nobody waits for half a minute.
+//! Tests with an accelerated clock, so that timeouts do not take half a minute.
 
 use std::sync::mpsc;
 
@@ -45,7 +45,7 @@ impl System for FastSystem {
     }
 }
 
-/// A storage of a program with defects.
+/// A faulty storage implementation.
 #[derive(Default)]
 struct Defective {
     objects: Mutex<BTreeMap<String, Vec<u8>>>,
@@ -95,7 +95,7 @@ impl Storage for Defective {
         Ok(())
     }
 
-    /// Does not look at the prefix.
+    /// Ignores the prefix.
     fn list(&self, _: &str) -> Result<Vec<String>> {
         Ok(self.objects.lock().keys().cloned().collect())
     }
