@@ -280,7 +280,7 @@ impl Current {
         let mut client = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&versions)
             .map_err(failed)?
-            .dangerous() // rustls calls every verifier so that is not its own.
+            .dangerous() // rustls requires this for any custom verifier.
             .with_custom_certificate_verifier(verifier.clone())
             .with_client_cert_resolver(own.clone());
         client.resumption = Resumption::disabled();
@@ -299,7 +299,7 @@ impl Current {
 }
 
 /// The algorithms of `ring`, fastest first.
-#[allow(deprecated)] // It has no algorithms against quantum computers: docs/security.md says so.
+#[allow(deprecated)] // It has no post-quantum algorithms: see docs/security.md.
 fn crypto() -> CryptoProvider {
     use provider::cipher_suite::{
         TLS13_AES_128_GCM_SHA256, TLS13_AES_256_GCM_SHA384, TLS13_CHACHA20_POLY1305_SHA256,

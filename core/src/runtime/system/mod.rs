@@ -130,7 +130,7 @@ impl OperatingSystem {
     }
 }
 
-#[allow(clippy::disallowed_methods)] // Here, and only here, the runtime looks at the clock.
+#[allow(clippy::disallowed_methods)] // Here, and only here, the runtime reads the clock.
 impl System for OperatingSystem {
     fn now(&self) -> Instant {
         Instant::now()

@@ -43,7 +43,7 @@ impl Sockets {
     }
 
     /// `transport` is registered with `poll`.
-    #[allow(clippy::disallowed_methods)] // This is part of the operating system: a simulator does not use it.
+    #[allow(clippy::disallowed_methods)] // The simulator does not use real sockets.
     pub(crate) fn new(poll: mio::Poll, transport: Transport) -> Sockets {
         let events = mio::Events::with_capacity(EVENTS_PER_POLL);
         let spin = AdaptiveSpin::new(MOST, STREAK);
