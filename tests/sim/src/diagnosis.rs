@@ -57,7 +57,14 @@ impl World {
                 let group = self.group_on(node.index, group_id)?;
                 let (status, members) = (group.status().ok()?, group.members().ok()?);
                 let warns = status.warning.as_ref().is_some_and(|w| w.code == Code::WrongIdentity);
-                if warns && status.leader.is_none() && status.failure.is_none() {
+                // A replica that has not received the membership yet cannot name its leader.
+                let names_one = |other: GroupStatus| {
+                    other.leader.is_some() && other.formation == status.formation
+                };
+                let mut statuses = (0..self.nodes.len()).flat_map(|n| self.status_on(n, group_id));
+                let has_leader =
+                    status.leader.is_some() || members.is_empty() && statuses.any(names_one);
+                if warns && !has_leader && status.failure.is_none() {
                     return Some(format!(
                         "{} takes its formation for alive: {status:?}",
                         node.place()
