@@ -25,6 +25,16 @@ pub(super) struct Catalog {
     pub(super) running_calls: RunningCalls,
 }
 
+/// The condition of a snapshot that is in the storage at startup.
+pub(super) enum Found {
+    /// `is_consistent` is whether it is consistent with the log.
+    Intact { manifest: Manifest, is_consistent: bool },
+    /// Some of its blocks are missing. `blocks` are the others.
+    Incomplete { blocks: Arc<[BlockHash]>, error: Error },
+    /// Its manifest cannot be read, so it is not known which blocks it has.
+    Unreadable(Error),
+}
+
 struct Slot {
     state: State,
     /// The blocks that it references. A writer has its own list.
@@ -132,38 +142,37 @@ impl Catalog {
         true
     }
 
-    /// Adds a snapshot found in the storage at startup. The flag is whether it is consistent
-    /// with the log.
-    pub(super) fn found(
-        &mut self,
-        group_id: GroupId,
-        snapshot: Uuid,
-        found: Result<(Manifest, bool)>,
-    ) {
+    /// Adds a snapshot found in the storage at startup.
+    pub(super) fn found(&mut self, group_id: GroupId, snapshot: Uuid, found: Found) {
         let (state, blocks) = match found {
-            Ok((manifest, is_consistent)) => {
+            Found::Intact { manifest, is_consistent } => {
                 let blocks = manifest.block_hashes();
-                blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
                 let state = if is_consistent { State::Ready } else { State::Unconfirmed };
                 (state(Arc::new(manifest)), blocks)
             }
-            Err(error) => (State::Damaged(error), Arc::from([])),
+            Found::Incomplete { blocks, error } => (State::Damaged(error), blocks),
+            Found::Unreadable(error) => (State::Damaged(error), Arc::from([])),
         };
+        blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
         let slot = Slot { state, blocks, pins: 0, has_manifest: true };
         self.groups.entry(group_id).or_default().insert(snapshot, slot);
     }
 
     /// Called at startup, after all snapshots were found. `marks` are the groups that were
-    /// receiving a snapshot. Unreferenced blocks may belong to one of those transfers or to a
-    /// damaged snapshot. If there is neither, they are garbage.
-    pub(super) fn found_marks(&mut self, marks: Vec<(GroupId, Index)>) {
+    /// receiving a snapshot. Unreferenced blocks may belong to one of those transfers or to one of
+    /// the `unreadable` snapshots. If there is neither, they are garbage.
+    pub(super) fn assign_unreferenced(
+        &mut self,
+        unreadable: &[(GroupId, Uuid)],
+        marks: Vec<(GroupId, Index)>,
+    ) {
         let blocks = self.blocks.unused();
-        let slots = self.groups.values_mut().flat_map(|group| group.values_mut());
-        let damaged = slots.filter(|slot| matches!(slot.state, State::Damaged(_)));
         let mut uses = 0;
-        for slot in damaged {
-            slot.blocks = blocks.clone();
-            uses += 1;
+        for (group_id, snapshot) in unreadable {
+            if let Some(slot) = self.slot(*group_id, *snapshot) {
+                slot.blocks = blocks.clone();
+                uses += 1;
+            }
         }
         for (group_id, index) in marks {
             self.marks.insert(group_id);

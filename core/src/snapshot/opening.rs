@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::block::{BlockHash, BlockSizes};
-use super::catalog::Catalog;
+use super::catalog::{Catalog, Found};
 use super::manifest::{Manifest, SnapshotPoint};
 use super::store::{
     block_name, mark_name, parse_group_id, parse_manifest_name, SnapshotStore, BLOCKS, MANIFESTS,
@@ -89,8 +89,9 @@ impl SnapshotStore {
                 self.catalog().blocks.found(hash);
             }
         }
-        self.find_manifests(&recovered)?;
-        self.find_marks(&recovered)?;
+        let unreadable = self.find_manifests(&recovered)?;
+        let marks = self.find_marks(&recovered)?;
+        self.catalog().assign_unreferenced(&unreadable, marks);
         *self.unread() = None;
         Ok(())
     }
@@ -115,8 +116,9 @@ impl SnapshotStore {
         of_group.all(RecoveredGroup::has_whole_log)
     }
 
-    fn find_manifests(&self, recovered: &[RecoveredGroup]) -> Result<()> {
-        let mut groups = BTreeSet::new();
+    /// Adds the snapshots to the catalog. Returns those whose manifests cannot be read.
+    fn find_manifests(&self, recovered: &[RecoveredGroup]) -> Result<Vec<(GroupId, Uuid)>> {
+        let (mut groups, mut unreadable) = (BTreeSet::new(), Vec::new());
         for name in self.storage().list(MANIFESTS).inspect_err(|_| self.set_failed_reads(0))? {
             let Some((group_id, snapshot)) = parse_manifest_name(&name) else { continue };
             if is_orphaned(group_id, recovered) {
@@ -133,22 +135,23 @@ impl SnapshotStore {
                 continue;
             }
             let found = match self.load(&name, group_id, snapshot) {
-                Ok(manifest) => {
-                    let fits = held.is_some_and(|held| fits(held, &manifest));
-                    Ok((manifest, fits))
-                }
+                Ok(manifest) => self.examine(&name, manifest, held),
                 Err(error) if self.is_damage(&error) => {
-                    tracing::error!(%error, "a snapshot cannot be read");
-                    Err(error)
+                    unreadable.push((group_id, snapshot));
+                    Found::Unreadable(error)
                 }
                 Err(error) => return Err(error),
             };
+            if let Found::Incomplete { error, .. } | Found::Unreadable(error) = &found {
+                tracing::error!(%error, "a snapshot cannot be read");
+            }
             self.catalog().found(group_id, snapshot, found);
             groups.insert(group_id);
         }
         groups.iter().for_each(|group_id| self.catalog().mark_older_obsolete(*group_id, None));
         // Make the removal of manifests durable before their blocks are removed.
-        self.sync()
+        self.sync()?;
+        Ok(unreadable)
     }
 
     /// Whether an error means that the manifest is lost, as opposed to a transient storage failure.
@@ -171,7 +174,7 @@ impl SnapshotStore {
         }
     }
 
-    fn find_marks(&self, recovered: &[RecoveredGroup]) -> Result<()> {
+    fn find_marks(&self, recovered: &[RecoveredGroup]) -> Result<Vec<(GroupId, Index)>> {
         let (mut marks, mut content) = (Vec::new(), Vec::new());
         for name in self.storage().list(PARTIAL)? {
             let Some(group_id) = name.strip_prefix(PARTIAL).and_then(parse_group_id) else {
@@ -187,8 +190,7 @@ impl SnapshotStore {
                 marks.push((group_id, index.map_or(0, Index::from_le_bytes)));
             }
         }
-        self.catalog().found_marks(marks);
-        Ok(())
+        Ok(marks)
     }
 
     fn load(&self, name: &str, group_id: GroupId, snapshot: Uuid) -> Result<Manifest> {
@@ -204,18 +206,25 @@ impl SnapshotStore {
         if (manifest.point.group_id, manifest.point.snapshot) != (group_id, snapshot) {
             return damaged("it belongs to another snapshot");
         }
+        Ok(manifest)
+    }
+
+    /// Checks the manifest `name` against the blocks in the storage, and against the log.
+    fn examine(&self, name: &str, manifest: Manifest, held: Option<&RecoveredGroup>) -> Found {
         let catalog = self.catalog();
-        let missing = manifest.blocks.iter().find(|block| !catalog.blocks.contains(&block.hash));
-        let missing = missing.copied();
+        let hashes = manifest.blocks.iter().map(|block| block.hash);
+        let (present, missing): (Vec<_>, Vec<_>) =
+            hashes.partition(|hash| catalog.blocks.contains(hash));
         drop(catalog);
-        match missing {
-            None => Ok(manifest),
-            Some(block) => {
-                let block = self.storage().display(&block_name(&block.hash));
-                let message = format!("{block} is missing, which {place} names");
-                Err(Error::rejected(Code::Corrupted, message))
-            }
-        }
+        let Some(missing) = missing.first() else {
+            let is_consistent = held.is_some_and(|held| fits(held, &manifest));
+            return Found::Intact { manifest, is_consistent };
+        };
+        let storage = self.storage();
+        let (block, place) = (storage.display(&block_name(missing)), storage.display(name));
+        let message = format!("{block} is missing, which {place} names");
+        let error = Error::rejected(Code::Corrupted, message);
+        Found::Incomplete { blocks: present.into(), error }
     }
 }
 

@@ -439,6 +439,18 @@ fn a_block_that_is_missing_is_found_when_the_store_opens() {
 }
 
 #[test]
+fn an_incomplete_snapshot_keeps_its_own_blocks_and_no_others() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    put(&store, 1, 10, &content(2000)).unwrap();
+    let mut own = blocks(&disk);
+    disk.delete(&own.remove(1)).unwrap();
+    store.storage().put(&block_name(&BlockHash::of(b"garbage")), b"garbage").unwrap();
+    open(&disk);
+    assert_eq!(blocks(&disk), own);
+}
+
+#[test]
 fn what_has_arrived_of_a_snapshot_is_there_after_a_restart_until_it_is_not_needed() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
