@@ -1,12 +1,17 @@
-"""A cluster member that serves its metrics over HTTP: member.py NUMBER DIRECTORY HOST KEY."""
+"""A cluster member that serves its metrics over HTTP.
 
+    member.py NUMBER DIRECTORY METRICS_ADDRESS ADDRESS_OF_NODE_1 ADDRESS_OF_NODE_2...
+"""
+
+import os
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import libraft
 
-number, directory, host, key = int(sys.argv[1]), sys.argv[2], sys.argv[3], sys.argv[4]
-members = {node_id: f"{host}:{7000 + node_id}" for node_id in (1, 2, 3)}
+number, directory, key = int(sys.argv[1]), sys.argv[2], os.environ["LIBRAFT_CLUSTER_KEY"]
+host, port = sys.argv[3].split(":")
+members = dict(enumerate(sys.argv[4:], start=1))
 
 
 class Count(libraft.StateMachine):
@@ -44,4 +49,4 @@ with libraft.Node.open(
         def log_message(self, *_: object) -> None:
             """Suppresses request logging."""
 
-    ThreadingHTTPServer((host, 9000 + number), Metrics).serve_forever()
+    ThreadingHTTPServer((host, int(port)), Metrics).serve_forever()

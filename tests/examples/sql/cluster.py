@@ -1,28 +1,16 @@
-"""Processes of the SQL example, and a client for them. They exit with the program that
-started them."""
+"""A cluster of the SQL example, and a client for it."""
 
 import copy
-import ctypes
 import hashlib
 import json
-import os
-import signal
 import socket
 import sqlite3
-import subprocess
 import sys
-import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[3]
-WAIT_S = 60
-PAUSE_S = 0.02
-
-sys.path.append(str(ROOT / "tests/examples"))
-from cluster_key import new_cluster_key  # noqa: E402
-
-# All members have the same key, and processes inherit it.
-os.environ.setdefault("LIBRAFT_CLUSTER_KEY", new_cluster_key())
+sys.path.append(str(Path(__file__).resolve().parents[2]))
+import rig  # noqa: E402
+from rig import TIMEOUT_S, wait_for  # noqa: E402
 
 
 class RefusedError(Exception):
@@ -34,32 +22,13 @@ class RefusedError(Exception):
         self.may_repeat = " retriable " in line
 
 
-def wait_for(what: str, condition):
-    """Returns the first result that is true."""
-    deadline = time.monotonic() + WAIT_S
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited {WAIT_S} s for {what}")
-        time.sleep(PAUSE_S)
-    return result
+class Member(rig.Member):
+    """A process of the example, and a connection to it."""
 
-
-def end_with_parent() -> None:
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
-
-
-class Member:
-    """A process of the example. `command` is the program with its first arguments."""
-
-    def __init__(self, command: list[str], folder: Path, number: int) -> None:
-        self.command, self.number = command, number
-        self.directory = folder / f"member-{number}"
-        self.log = folder / f"member-{number}.log"
-        # No other process uses these addresses, because they contain this process's id.
-        pid = os.getpid()
-        self.host = f"127.{1 + (pid >> 16)}.{pid >> 8 & 255}.{pid & 255}"
-        self.address = f"{self.host}:{7000 + number}"
-        self.process: subprocess.Popen | None = None
+    def __init__(self, cluster: "Cluster", number: int) -> None:
+        super().__init__(cluster, number)
+        self.clients_address = cluster.reserve_address()
+        self.command = [*cluster.command, *self.node_options(), "--clients", self.clients_address]
         self.connection = None
 
     def for_another_thread(self) -> "Member":
@@ -69,41 +38,24 @@ class Member:
         other.connection = None
         return other
 
-    def start(self, *options: str) -> None:
-        arguments = ["--node", str(self.number), "--directory", str(self.directory), "--listen", self.address]
-        arguments += ["--clients", f"{self.host}:{8000 + self.number}", *options]
-        with open(self.log, "a") as log:
-            self.process = subprocess.Popen(
-                [*self.command, *arguments],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                preexec_fn=end_with_parent,
-            )
-        wait_for(f"member {self.number} to serve clients; see {self.log}", self.answers)
+    def serve(self, *options: str) -> None:
+        """Starts the process, and waits until it serves clients."""
+        self.connection = None
+        self.start(*self.command, *options)
+        self.wait_for("it serves clients", self.answers)
 
     def answers(self) -> bool:
-        if self.process.poll() is not None:
-            raise RuntimeError(f"member {self.number} ended: {self.log.read_text()[-2000:]}")
         try:
             return bool(self.status())
         except OSError:
             return False
-
-    def kill(self) -> None:
-        self.end(signal.SIGKILL)
-
-    def end(self, signal_number: int = signal.SIGTERM) -> None:
-        self.process.send_signal(signal_number)
-        self.process.wait(WAIT_S)
-        self.process = self.connection = None
 
     def ask(self, request: str | list) -> list:
         """Returns the rows. Raises OSError if the member is gone."""
         line = request if isinstance(request, str) else json.dumps(request)
         try:
             if not self.connection:
-                connected = socket.create_connection((self.host, 8000 + self.number), WAIT_S)
+                connected = socket.create_connection(rig.split_address(self.clients_address), TIMEOUT_S)
                 self.connection = connected.makefile("rwb")
             self.connection.write(line.encode() + b"\n")
             self.connection.flush()
@@ -127,7 +79,7 @@ class Member:
 
     def database(self) -> sqlite3.Connection:
         """Opens the database file while the program runs, as `sqlite3 -readonly` does."""
-        return sqlite3.connect(f"file:{self.directory}/sql.db?mode=ro", uri=True, timeout=WAIT_S)
+        return sqlite3.connect(f"file:{self.directory}/sql.db?mode=ro", uri=True, timeout=TIMEOUT_S)
 
     def content(self) -> tuple[int, str]:
         """The index of the last entry, and a hash of all tables."""
@@ -143,22 +95,34 @@ class Member:
         return applied, digest.hexdigest()
 
     def written_bytes(self) -> int:
-        lines = Path(f"/proc/{self.process.pid}/io").read_text().splitlines()
+        lines = Path(f"/proc/{self.pid}/io").read_text().splitlines()
         return int(dict(line.split(": ") for line in lines)["write_bytes"])
 
 
-class Cluster:
-    """Three members, and any number that join."""
+class Cluster(rig.Cluster):
+    """Three members, and any number that join. `command` is the program with its first
+    arguments."""
 
-    def __init__(self, command: list[str], folder: Path, *options: str) -> None:
-        self.command, self.folder, self.options = command, folder, options
-        self.members = [Member(command, folder, number) for number in (1, 2, 3)]
-        self.initial = [word for member in self.members for word in ("--member", f"{member.number}={member.address}")]
+    def __init__(self, command: list[str], folder: Path) -> None:
+        super().__init__(folder)
+        self.command, self.options = command, ()
+        self.members = [Member(self, number) for number in (1, 2, 3)]
+        self.initial = rig.member_options(*self.members)
+
+    def start(self, *options: str) -> None:
+        """Starts the first three members. Members that join get the same options."""
+        self.options = options
         for member in self.members:
-            member.start(*self.initial, *options)
+            member.serve(*self.initial, *options)
+
+    def for_another_thread(self) -> "Cluster":
+        """The same processes, with separate connections."""
+        other = copy.copy(self)
+        other.members = [member.for_another_thread() for member in self.members]
+        return other
 
     def running(self) -> list[Member]:
-        return [member for member in self.members if member.process]
+        return [member for member in self.members if member.is_started]
 
     def leader(self) -> Member:
         def find() -> Member | None:
@@ -174,7 +138,7 @@ class Cluster:
         def attempt() -> list | None:
             nonlocal member
             try:
-                member = member if member and member.process else self.running()[0]
+                member = member if member and member.is_started else self.running()[0]
                 return [member.ask(request)]
             except OSError:
                 return None
@@ -199,8 +163,8 @@ class Cluster:
 
     def join(self) -> Member:
         """Adds a new member as a voter."""
-        member = Member(self.command, self.folder, len(self.members) + 1)
-        member.start(*self.options)
+        member = Member(self, len(self.members) + 1)
+        member.serve(*self.options)
         self.order(f".add {member.number} {member.address}")
         self.order(f".promote {member.number}")
         self.members.append(member)
@@ -218,6 +182,6 @@ class Cluster:
         self.ask("CREATE TABLE IF NOT EXISTS the_end(a)")
         return wait_for("all members to apply the same entries", hashes)
 
-    def end(self) -> None:
+    def terminate(self) -> None:
         for member in self.running():
-            member.end()
+            member.terminate()
