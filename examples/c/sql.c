@@ -34,7 +34,7 @@
  * An error is: error CODE OUTCOME retriable|final MESSAGE. After the outcome `unknown` the change
  * may still take effect.
  *
- * You may read the file beside the program: sqlite3 -readonly data-1/sql.db. Never write to it.
+ * You may read the file while the program runs: sqlite3 -readonly data-1/sql.db. Never write to it.
  *
  * WHAT KEEPS THE DATABASES EQUAL. All processes run the same statements, so these must do the same
  * everywhere. `now` is the time at which the client sent the request, in UTC; random() depends only
@@ -188,7 +188,7 @@ static int get_entry_time(sqlite3_vfs *vfs, sqlite3_int64 *julian_ms)
     return SQLITE_OK;
 }
 
-/* SplitMix64, seeded with the index of the entry. Anybody can guess the numbers. */
+/* SplitMix64, seeded with the index of the entry. The numbers are predictable. */
 static uint64_t next_random(void)
 {
     uint64_t z = entry_random += 0x9e3779b97f4a7c15;
@@ -264,7 +264,8 @@ static int run_own(const char *sql)
     return code;
 }
 
-/* Other errors are results, since every process gets the same. These may happen to one alone. */
+/* Other errors are results, since every process gets the same. These may affect a single
+ * process. */
 static int is_failure(int code)
 {
     if (code == SQLITE_CORRUPT_VTAB) /* the answer of a full-text index to its integrity check */
@@ -440,7 +441,7 @@ static int32_t prepare_snapshot(void *context, libraft_request *request)
     uint64_t index;
     sqlite3_stmt *page_size = NULL;
     int code = sqlite3_open_v2(database, &view->db, SQLITE_OPEN_READONLY, NULL);
-    /* The transaction comes first, so that nobody begins the log anew once it was measured. */
+    /* The transaction comes first, so that the log cannot be reset after it was measured. */
     if (code == SQLITE_OK)
         code = sqlite3_exec(view->db, "BEGIN", NULL, NULL, NULL);
     if (code == SQLITE_OK && read_index(view->db, &index))
@@ -519,7 +520,7 @@ static int receive(FILE *in, const char *path, long long bytes)
 }
 
 /* Replaces the whole database in one transaction. So a crash leaves the old state or the new one,
- * and whoever reads the database meanwhile is not disturbed. */
+ * and concurrent readers are not disturbed. */
 static int replace_database(const char *received, uint64_t index)
 {
     sqlite3 *source = NULL;

@@ -58,7 +58,7 @@ constexpr int clients_max = 256;
 class Store : public libraft::StateMachine {
  public:
   // An entry is 'P' or 'D', the key, a zero byte, and for 'P' the value. An invalid entry throws:
-  // it is better to stop than to differ from the others.
+  // it is better to stop than to diverge from the others.
   Result<void> apply(libraft::ApplyRequest &request) override {
     const std::lock_guard lock(mutex_);
     for (const libraft::Entry entry : request.entries()) {

@@ -167,7 +167,7 @@ class Requests {
 
 // ---------------------------------------------------------------- connections
 
-// Serves a client until it is gone, or until nobody can tell where its next request starts.
+// Serves a client until it disconnects, or until the start of its next request is unknown.
 void serve(int socket, Requests &requests) {
   const int on = 1;
   setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -195,12 +195,12 @@ void serve(int socket, Requests &requests) {
     answer = requests.serve(name, arguments, value, batch);
     fwrite(answer.data(), 1, answer.size(), out.get());
     if (fflush(out.get()) != 0) return;
-    // The rest of a batch must not pass for requests of their own.
+    // The rest of a batch must not be mistaken for separate requests.
     if (batch && answer.rfind("error", 0) == 0) return;
   }
 }
 
-// Listens on a port of this machine. With port 0, the system chooses one, and `port` becomes it.
+// Listens on a port of this host. With port 0, the system chooses one, and `port` becomes it.
 int listen_for_clients(std::uint16_t &port) {
   const int on = 1, listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in here{};

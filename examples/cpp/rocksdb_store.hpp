@@ -45,7 +45,7 @@ inline std::string to_bytes(char kind, const std::string &key, const std::string
   return std::string(reinterpret_cast<const char *>(&head), sizeof head) + key + value;
 }
 
-// An invalid entry throws: it is better to stop than to differ from the others.
+// An invalid entry throws: it is better to stop than to diverge from the others.
 inline std::vector<Operation> to_operations(std::string_view entry) {
   std::vector<Operation> operations;
   while (!entry.empty()) {
@@ -124,7 +124,8 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<Folders>> {
   }
 
   // Writes the effect of all entries and the index of the last one at once. RocksDB does not sync
-  // its log here: what a power cut takes is still in the log of libraft, which applies it again.
+  // its log here: writes lost in a power failure are still in the log of libraft, which reapplies
+  // them.
   Result<void> apply(libraft::ApplyRequest &request) override {
     rocksdb::WriteBatchWithIndex batch(rocksdb::BytewiseComparator(), 0, true);
     std::uint64_t applied = 0;

@@ -124,7 +124,7 @@ public final class Kv implements StateMachine, GroupListener {
                 zero++;
             }
             if (zero == data.length || data[0] != 'P' && data[0] != 'D') {
-                // Better to stop than to differ from the others.
+                // Better to stop than to diverge from the others.
                 throw new IllegalArgumentException("an entry is not kv's: who else is here?");
             }
             String key = new String(data, 1, zero - 1, BYTES);

@@ -123,7 +123,7 @@ impl StateMachine for Store {
 /// An entry is 'P' or 'D', the key, a zero byte, and for 'P' the value. For 'D', returns whether
 /// the key was there.
 fn apply_entry(items: &mut Items, data: &[u8]) -> MachineResult<bool> {
-    // Better to stop than to differ from the others.
+    // Better to stop than to diverge from the others.
     let invalid = || MachineError::new("an entry is not kv's: who else is here?");
     let (kind, rest) = data.split_first().ok_or_else(invalid)?;
     let zero = rest.iter().position(|byte| *byte == 0).ok_or_else(invalid)?;
@@ -424,7 +424,7 @@ struct Options {
 
 fn read_options(arguments: &[String]) -> Option<Options> {
     let mut node = NodeOptions::new("kv", 0, "");
-    // The same secret for all processes: `raftctl cluster-key` makes it.
+    // The same secret for all processes: `raftctl cluster-key` generates it.
     if let Some(key) = std::env::var("LIBRAFT_CLUSTER_KEY").ok().filter(|key| !key.is_empty()) {
         node = node.with_credentials(Credentials::ClusterKey(key));
     }

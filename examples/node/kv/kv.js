@@ -70,7 +70,7 @@ class Store {
       const zero = data.indexOf(0);
       const kind = data.toString('latin1', 0, 1);
       if (zero < 0 || (kind !== 'P' && kind !== 'D')) {
-        // Better to stop than to differ from the others.
+        // Better to stop than to diverge from the others.
         throw new Error("an entry is not kv's: who else is here?");
       }
       const key = data.toString('latin1', 1, zero);

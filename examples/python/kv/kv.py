@@ -74,7 +74,7 @@ class Store(libraft.StateMachine):
         for entry in entries:
             kind, (key, zero, value) = entry.data[:1], entry.data[1:].partition(b"\0")
             if not zero or kind not in (b"P", b"D"):
-                # Better to stop than to differ from the others.
+                # Better to stop than to diverge from the others.
                 raise ValueError("an entry is not kv's: who else is here?")
             found = True
             if kind == b"P":

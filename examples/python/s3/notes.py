@@ -8,7 +8,7 @@ credentials and region from where boto3 finds them, such as AWS_ACCESS_KEY_ID.
 
 Each run adds a note, takes a snapshot, and prints all notes. The next run gets the earlier notes
 back from the bucket. With --endpoint, the bucket is on another server than that of AWS.
-LIBRAFT_CLUSTER_KEY in the environment protects the node's port (raftctl cluster-key makes one).
+LIBRAFT_CLUSTER_KEY in the environment protects the node's port (raftctl cluster-key generates one).
 """
 
 import argparse
@@ -43,7 +43,7 @@ class S3Storage(libraft.Storage):
 
     def get(self, name: str) -> bytes | None:
         data = io.BytesIO()
-        # Unlike get_object, this also repeats a download that breaks off.
+        # Unlike get_object, this also retries an interrupted download.
         transfer = TransferConfig(use_threads=False)
         try:
             self.client.download_fileobj(self.bucket, self.prefix + name, data, Config=transfer)

@@ -48,7 +48,7 @@ ROWS_BYTES_MAX = 64 << 20  # of a SELECT
 COPY_BYTES = 1 << 20
 SIZES = "%20d %20d\n"  # the beginning of a snapshot
 
-# These errors may happen to one process alone. Others are results, since every process gets them.
+# These errors may affect a single process. Others are results, since every process gets them.
 FAILURES = {
     sqlite3.SQLITE_BUSY,
     sqlite3.SQLITE_CANTOPEN,
@@ -192,8 +192,8 @@ class Database(libraft.OnDiskStateMachine[View]):
         """An entry is the time in milliseconds, a space, and the request.
 
         Each entry has a transaction of its own. With this module, only the end of a transaction
-        tells whether deferred foreign keys are resolved, and that must not depend on the entries
-        beside it. It costs little, since nothing is synced.
+        tells whether deferred foreign keys are resolved, and that must not depend on the other
+        entries in the batch. It costs little, since nothing is synced.
         """
         milliseconds, _, request = entry.data.decode().partition(" ")
         self.entry_ms = int(milliseconds)
@@ -240,7 +240,7 @@ class Database(libraft.OnDiskStateMachine[View]):
 
     def prepare_snapshot(self) -> View:
         db = connect(self.path, "ro")
-        # The transaction comes first, so that nobody begins the log anew once it was measured.
+        # The transaction comes first, so that the log cannot be reset after it was measured.
         db.execute("BEGIN")
         db.execute("SELECT entry FROM libraft_applied").fetchone()
         _, frames, moved = self.writer.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
@@ -265,7 +265,8 @@ class Database(libraft.OnDiskStateMachine[View]):
 
     def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
         """Replaces the whole database in one transaction. So a crash leaves the old state or the
-        new one, and whoever reads the database meanwhile is not disturbed."""
+        new one, and concurrent readers are not disturbed.
+        """
         received_log = self.received.with_name("received.db-wal")
         sizes = reader.read(len(SIZES % (0, 0))).split()
         for path, length in zip((self.received, received_log), map(int, sizes), strict=True):
