@@ -14,7 +14,7 @@ use crate::types::event::GroupEvent;
 /// The events of a group, in order: see [`Group::events`](crate::Group::events).
 ///
 /// `next` blocks until there is an event, and returns `None` once the group has stopped. On a
-/// thread of the library, which would wait for itself, it returns `None` instead of blocking.
+/// thread of the library, where blocking would deadlock, it returns `None` instead of blocking.
 pub struct Events(pub(super) Arc<Subscription>);
 
 impl Events {

@@ -65,7 +65,7 @@ impl Group {
     /// results. `raftctl skip` repairs such a group.
     ///
     /// **Errors**: `EmptyProposal`, `TooLarge`, `NoSpace`. After `Busy`, see
-    /// [`Group::wait_for_room`]. A change of leadership delays the call, but is no error. After
+    /// [`Group::wait_for_room`]. A change of leadership delays the call, but is not an error. After
     /// `Unreachable`, the proposal had no effect: propose it again. After `Timeout` and
     /// `OutcomeLost`, check the outcome: if it is unknown, the entry may have been applied.
     pub fn propose<'a>(&'a self, data: &'a (impl AsRef<[u8]> + ?Sized)) -> Pending<'a, Completion> {
@@ -76,8 +76,8 @@ impl Group {
 
     /// Proposes several entries at once. Completes when all are done, with their results in order.
     ///
-    /// Either all entries are accepted, or none. After that, each entry succeeds or fails by
-    /// itself: when the leader is overloaded, some may fail with `Busy`.
+    /// Either all entries are accepted, or none. After that, each entry succeeds or fails
+    /// independently: when the leader is overloaded, some may fail with `Busy`.
     ///
     /// **Errors**: as [`Group::propose`]; `EmptyProposal` if there are no entries.
     pub fn propose_batch<'a, E: AsRef<[u8]> + Send + 'a>(
@@ -94,7 +94,7 @@ impl Group {
 
     /// Like [`Group::propose_batch`], for bindings: entry i is `data[offsets[i]..offsets[i + 1]]`.
     ///
-    /// **Errors**: also `InvalidArgument`, if the offsets descend or lie outside `data`.
+    /// **Errors**: also `InvalidArgument`, if the offsets decrease or lie outside `data`.
     #[cfg(feature = "internals")]
     #[doc(hidden)]
     pub fn propose_packed<'a>(
@@ -146,11 +146,11 @@ impl Group {
     }
 
     /// Changes the membership. All steps take effect together, and the call completes when the new
-    /// membership is in force. Before a node can be added, it must be running, and the group must
-    /// be started on it without `initial_members`.
+    /// membership has taken effect. Before a node can be added, it must be running, and the group
+    /// must be started on it without `initial_members`.
     ///
     /// The leader makes the change only when it is safe: the new voters must have caught up, and a
-    /// majority of the future voters must answer. The timeout does not run while a new voter makes
+    /// majority of the future voters must respond. The timeout is paused while a new voter makes
     /// progress.
     ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`; `NotLeader`; `InitialMembersConflict` if a
@@ -185,15 +185,15 @@ impl Group {
         })
     }
 
-    /// Ends a change that still waits. One that the leader has appended to its log goes on.
+    /// Cancels a pending change, unless the leader has already appended it to its log.
     pub(crate) fn cancel_change(&self, cancellation: &Cancellation) {
         cancellation.cancel();
         let event = Event::CancelChanges { is_cancelled: Call::is_cancelled };
-        // A node that closes ends all calls.
+        // A closing node fails all calls anyway.
         let _ = self.node.command(Command::Event { key: self.handle.key, event });
     }
 
-    /// Hands leadership to another voter. Completes when another member leads the group.
+    /// Transfers leadership to another voter. Completes when another member leads the group.
     ///
     /// **Errors**: `NotLeader`; `Timeout` if the voter does not take over within an election
     /// timeout, or cannot lead for two. The message then says why.
@@ -273,7 +273,7 @@ impl Group {
     }
 
     /// Stops the group on this node, and completes when the state machine is dropped. A leader
-    /// first hands leadership to another member, if one is ready. Pending calls fail with
+    /// first transfers leadership to another member, if one is ready. Pending calls fail with
     /// `Stopped`. The data stays, so the group can be started again. Stopping a stopped group does
     /// nothing.
     ///
@@ -343,8 +343,8 @@ impl Group {
         }
     }
 
-    /// Sends a command that carries a call, for which room was reserved. If the event loop does not take it,
-    /// the room is released.
+    /// Sends a command that carries a call, for which room was reserved. If the event loop does not
+    /// take it, the room is released.
     fn command(&self, command: Command) -> Result<()> {
         self.node.command(command).inspect_err(|_| self.handle.release(1, 0))
     }

@@ -12,8 +12,8 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::status::{Health, NodeStatus};
 
-/// An open node. All clones refer to the same node. When the last clone is dropped, the node begins to close;
-/// the drop does not block.
+/// An open node. All clones refer to the same node. When the last clone is dropped, the node begins
+/// to close; the drop does not block.
 ///
 /// **Threads**: every method may be called from any thread.
 #[derive(Clone)]
@@ -22,12 +22,12 @@ pub struct Node {
 }
 
 impl Node {
-    /// Opens a node: opens its data directory, recovers the log, listens for connections, and starts the
-    /// node's threads. Blocks until this is done. No group runs yet.
+    /// Opens a node: opens its data directory, recovers the log, listens for connections, and
+    /// starts the node's threads. Blocks until this is done. No group runs yet.
     ///
-    /// **Errors**: `InvalidArgument`; `DirectoryInUse`, `WrongIdentity`, `NewerFormat`, `Corrupted`,
-    /// `PermissionDenied`, `NoSpace`, `Io`; `AddressInUse`, `AddressInvalid`, `InsecureAddress`; `Forked` if
-    /// this process was forked from one that had opened a node.
+    /// **Errors**: `InvalidArgument`; `DirectoryInUse`, `WrongIdentity`, `NewerFormat`,
+    /// `Corrupted`, `PermissionDenied`, `NoSpace`, `Io`; `AddressInUse`, `AddressInvalid`,
+    /// `InsecureAddress`; `Forked` if this process was forked from one that had opened a node.
     pub fn open(options: NodeOptions) -> Result<Node> {
         let handle = crate::runtime::open(options, crate::api::control::serve)?;
         Ok(Node::of_handle(handle))
@@ -37,23 +37,23 @@ impl Node {
         Node { inner: Arc::new(Inner { handle }) }
     }
 
-    /// What a program holds whose node a simulator runs. Do not make blocking calls on it: no thread would do what they wait
-    /// for.
+    /// The handle of a node that a simulator runs. Do not make blocking calls on it: no thread
+    /// would complete them.
     #[cfg(feature = "internals")]
     #[doc(hidden)]
     pub fn of_stepped(node: &SteppedNode) -> Node {
         Node::of_handle(node.handle().clone())
     }
 
-    /// Starts a group on this node, or continues with the group that the data directory holds. Returns at
-    /// once. If something goes wrong later, [`Group::wait_ready`] and every other call to the group return
-    /// that error: for example if `open` of the machine fails, or if the members contradict the data
-    /// directory.
+    /// Starts a group on this node, or resumes the group stored in the data directory. Returns at
+    /// once. If something goes wrong later, [`Group::wait_ready`] and every other call to the group
+    /// return that error: for example if `open` of the state machine fails, or if the members
+    /// contradict the data directory.
     ///
     /// `machine` is a [`StateMachine`](crate::StateMachine), or a [`Machine`] of another kind.
     ///
-    /// **Errors**: `InvalidArgument`, `AddressInvalid`, `InitialMembersConflict` if the only initial member is
-    /// another node, `GroupExists`, `Closed`, `Forked`.
+    /// **Errors**: `InvalidArgument`, `AddressInvalid`, `InitialMembersConflict` if the only
+    /// initial member is another node, `GroupExists`, `Closed`, `Forked`.
     pub fn start_group(&self, options: GroupOptions, machine: impl Into<Machine>) -> Result<Group> {
         options.check()?;
         let handle = &self.inner.handle;
@@ -70,24 +70,25 @@ impl Node {
         handle.group(group_id).map(|group| Group::new(handle.clone(), group))
     }
 
-    /// Changes `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` while the node runs.
-    /// Transfers that have begun follow at once. 0 means no limit.
+    /// Changes `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` while the
+    /// node runs. The limits apply immediately to transfers in progress. 0 means no limit.
     pub fn limit_snapshots(&self, send_bytes_per_second: u64, receive_bytes_per_second: u64) {
         let handle = &self.inner.handle;
         handle.limit_transfers(send_bytes_per_second, receive_bytes_per_second);
     }
 
-    /// Replaces the cluster key, or the certificate, while the node runs. Nodes that are no longer accepted are
-    /// disconnected. The connections to all others are renewed one after another, without an election.
+    /// Replaces the cluster key, or the certificate, while the node runs. Nodes that are no longer
+    /// accepted are disconnected. The connections to all others are renewed one after another,
+    /// without an election.
     ///
-    /// **Errors**: `InvalidArgument`, with the reason, if the credentials cannot work, or if the node was opened
-    /// without any. Then nothing changes.
+    /// **Errors**: `InvalidArgument`, with the reason, if the credentials are invalid, or if the
+    /// node was opened without any. Then nothing changes.
     pub fn set_credentials(&self, credentials: &Credentials) -> Result<()> {
         self.inner.handle.set_credentials(credentials)
     }
 
-    /// What the node counts and measures, as text in the format of Prometheus: leaders, calls by outcome and how
-    /// long they take, the disk, and how far each member is. Answer HTTP requests for `/metrics` with it, with the
+    /// The node's metrics in the Prometheus text format: leaders, call outcomes and latencies, the
+    /// disk, and the progress of each member. Answer HTTP requests for `/metrics` with it, with the
     /// content type `text/plain; version=0.0.4`.
     ///
     /// **Threads**: any thread; never blocks.
@@ -96,11 +97,13 @@ impl Node {
         Ok(self.inner.handle.metrics())
     }
 
-    /// Whether the node serves, why not, and whether its groups go on without it. Answer a readiness probe with it.
+    /// Whether the node is healthy, why not, and whether its groups remain available without it.
+    /// Use it for a readiness probe.
     ///
-    /// A node is not healthy while no group runs on it, or while one of its replicas waits to be added, has no
-    /// working leader, restores, lags, has not got its vote back after the node was emptied, has a warning, or has
-    /// failed. Nor is it if its disk is full or hangs, its snapshot storage hangs, or its certificate has expired.
+    /// A node is not healthy while no group runs on it, or while one of its replicas waits to be
+    /// added, has no working leader, is restoring, lags, has not become a voter again after the
+    /// node was emptied, has a warning, or has failed. Nor is it if its disk is full or hangs, its
+    /// snapshot storage hangs, or its certificate has expired.
     ///
     /// **Threads**: any thread; never blocks. Also works after the node was closed.
     pub fn health(&self) -> Result<Health> {
@@ -128,8 +131,8 @@ impl Node {
     /// opened again; `wait` also joins the node's threads. Closing a closed node does nothing.
     ///
     /// **Errors**: `Forked`; `StorageFailed` or `Io` if the log could not be closed properly. If
-    /// the disk does not answer for five seconds, the call fails with `StorageFailed`, and the
-    /// directory stays in use until the disk answers or the process ends.
+    /// the disk does not respond for five seconds, the call fails with `StorageFailed`, and the
+    /// directory stays in use until the disk responds or the process ends.
     pub fn close(&self) -> Pending<'_, ()> {
         let handle = &*self.inner.handle;
         let closing = Pending::new(|callback| {
@@ -142,8 +145,8 @@ impl Node {
     }
 }
 
-/// Refuses a list of one other node. A node that a longer list does not name waits to be added, so that it can be started with the
-/// same options as the initial members.
+/// Refuses a list of one other node. A node that a longer list does not name waits to be added, so
+/// that it can be started with the same options as the initial members.
 fn check_named(node_id: NodeId, options: &GroupOptions) -> Result<()> {
     let [only] = &options.initial_members[..] else { return Ok(()) };
     if only.node_id == node_id {

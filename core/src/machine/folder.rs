@@ -1,6 +1,8 @@
-//! Folders in snapshots: for machines that keep their state in files, such as the checkpoint of a database.
+//! Folders in snapshots: for machines that keep their state in files, such as the checkpoint of a
+//! database.
 //!
-//! `docs/format.md` describes the bytes. They say where they end, so a snapshot may have other data before and after them.
+//! `docs/format.md` describes the bytes. They are self-delimiting, so a snapshot may have other
+//! data before and after them.
 
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -16,15 +18,16 @@ const MAGIC: &[u8; 8] = b"lrfold\0\x01";
 const END: u8 = 0;
 const FOLDER: u8 = 1;
 const FILE: u8 = 2;
-/// The longest name, with the folders that it is in. Linux has no longer paths.
+/// The maximum length of a name, including its parent folders. Linux allows no longer paths.
 const NAME_BYTES_MAX: usize = 4096;
 const COPY_BYTES: usize = 256 << 10;
 
-/// Writes the names and contents of all files and folders in `folder`, sorted by name, so that equal folders give
-/// equal bytes. Owners, permissions and times are not written. Nothing in the folder may change meanwhile.
+/// Writes the names and contents of all files and folders in `folder`, sorted by name, so that
+/// equal folders give equal bytes. Owners, permissions and times are not written. Nothing in the
+/// folder may change meanwhile.
 ///
-/// **Errors**: those of the disk and of `writer`; `Unsupported` for what is neither a file nor a folder, such as a
-/// symbolic link.
+/// **Errors**: those of the disk and of `writer`; `Unsupported` for what is neither a file nor a
+/// folder, such as a symbolic link.
 pub fn write_folder(writer: &mut (impl Write + ?Sized), folder: &Path) -> io::Result<()> {
     writer.write_all(MAGIC)?;
     write_entries(writer, folder, Path::new(""), &mut vec![0; COPY_BYTES])?;
@@ -95,11 +98,12 @@ fn write_content(
     Ok(())
 }
 
-/// Creates `folder` with what [`write_folder`] wrote. All of it is durable on return. The folder must be empty, or not
-/// exist yet. After an error, delete what is in it and begin anew. Only the user may read what is created.
+/// Creates `folder` with what [`write_folder`] wrote. All of it is durable on return. The folder
+/// must be empty, or not exist yet. After an error, delete what is in it and start again. Only the
+/// user may read what is created.
 ///
-/// **Errors**: those of the disk and of `reader`; `InvalidData` if these are not the bytes of a folder, or if a name
-/// would leave it.
+/// **Errors**: those of the disk and of `reader`; `InvalidData` if these are not the bytes of a
+/// folder, or if a name would escape it.
 pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Result<()> {
     let created = missing_folders(folder);
     at(folder, "create", DirBuilder::new().recursive(true).mode(0o700).create(folder))?;
@@ -131,7 +135,7 @@ pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Resu
             other => return Err(invalid(format!("a folder cannot hold anything of kind {other}"))),
         }
     }
-    // The names of folders are in their parents.
+    // A folder's directory entry is in its parent.
     let parents = created.iter().filter_map(|folder| folder.parent()).chain(folder.parent());
     for folder in folders.iter().rev().map(PathBuf::as_path).chain(parents) {
         // The parent of a relative path of one name.
@@ -141,12 +145,12 @@ pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Resu
     Ok(())
 }
 
-/// The folder and those that it is in, as far as they do not exist yet.
+/// The folder and those of its ancestors that do not exist yet.
 fn missing_folders(folder: &Path) -> Vec<&Path> {
     folder.ancestors().take_while(|path| !path.as_os_str().is_empty() && !path.exists()).collect()
 }
 
-/// Reads a name, and refuses one that would lead out of the folder.
+/// Reads a name, and refuses one that would escape the folder.
 fn read_name(reader: &mut (impl Read + ?Sized)) -> io::Result<PathBuf> {
     let mut length = [0; 2];
     reader.read_exact(&mut length)?;

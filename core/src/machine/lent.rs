@@ -62,7 +62,8 @@ impl<R: Read> Read for Lent<R> {
     }
 }
 
-/// Has a prepared snapshot saved to `writer`. Blocks until that is answered, and returns the writer too.
+/// Saves a prepared snapshot to `writer`. Blocks until that is answered, and returns the writer
+/// too.
 pub(crate) fn save_to<W: SnapshotWriter + 'static>(
     writer: W,
     mut snapshot: Box<dyn SnapshotSaver>,

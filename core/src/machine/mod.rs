@@ -47,8 +47,8 @@ pub enum MachineKind {
     OnDisk = 2,
 }
 
-/// Why a callback failed. The group then stops on this node, and its error contains the message. If a
-/// snapshot could not be prepared or saved, only the snapshot fails.
+/// Why a callback failed. The group then stops on this node, and its error contains the message. If
+/// a snapshot could not be prepared or saved, only the snapshot fails.
 #[derive(Clone, Debug)]
 pub struct MachineError {
     pub message: String,
@@ -87,14 +87,14 @@ impl<T> Reply<T> {
         Reply { deliver: Some(Box::new(deliver)), cancellation: Cancellation::default() }
     }
 
-    /// Whether nobody wants the answer any more, because the group has stopped or the node closes. Long work should end
-    /// then.
+    /// Whether the request was cancelled, because the group has stopped or the node is closing.
+    /// Long-running work should then return early.
     pub fn is_cancelled(&self) -> bool {
         self.cancellation.is_cancelled()
     }
 
     pub(crate) fn cancelled_by(self, cancellation: &Cancellation) -> Reply<T> {
-        // A field cannot be moved out of what has a drop.
+        // A field cannot be moved out of a type that implements `Drop`.
         let mut reply = self;
         reply.cancellation = cancellation.clone();
         reply
@@ -119,12 +119,12 @@ impl<T> Drop for Reply<T> {
     }
 }
 
-/// How far an on-disk machine had applied the log when it was opened.
+/// How far an on-disk state machine had applied the log when it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Opened {
-    /// The index of the last entry whose effect is in the machine's durable state; 0 for a new machine. After
-    /// a restore, it is the index that was saved with the restored state: a machine only knows the indexes of
-    /// entries that it was given.
+    /// The index of the last entry whose effect is in the state machine's durable state; 0 for a
+    /// new state machine. After a restore, it is the index that was saved with the restored state:
+    /// a state machine only knows the indexes of entries that it was given.
     pub applied_index: Index,
 }
 
@@ -136,11 +136,11 @@ pub struct Apply {
     pub reply: Reply<Vec<Bytes>>,
 }
 
-/// Takes the state of a state machine, in one stream.
+/// The stream to which a state machine writes its state.
 pub trait SnapshotWriter: Write + Send {
-    /// Whether the state is not kept, but only compared with those of other members. A state machine that always has
-    /// a hash of its state may then write that in place of the state. Members whose states are equal must write the
-    /// same.
+    /// Whether the state is not kept, but only compared with those of other members. A state
+    /// machine that always has a hash of its state may then write that in place of the state.
+    /// Members whose states are equal must write the same.
     fn is_comparison(&self) -> bool {
         false
     }

@@ -94,7 +94,7 @@ pub enum AnyReply {
 }
 
 impl Request {
-    /// Lets the program see when the answer is not wanted any more.
+    /// Lets the program see when the request is cancelled.
     pub(crate) fn cancelled_by(mut self, cancellation: &Cancellation) -> Request {
         let cancellation = cancellation.clone();
         match &mut self {

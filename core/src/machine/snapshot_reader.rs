@@ -5,17 +5,18 @@ use std::io::{self, Read};
 
 use crate::types::ids::{Index, Term};
 
-/// Yields the state that `restore_snapshot` reads, and says what it is.
+/// Yields the state that `restore_snapshot` reads, and its metadata.
 pub struct SnapshotReader {
     info: SnapshotInfo,
     stream: Box<dyn Read + Send>,
 }
 
-/// What is known of a snapshot before it is read.
+/// Metadata of a snapshot, available before it is read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct SnapshotInfo {
-    /// The state is that after the entry with this index. An on-disk machine may store it as its applied index.
+    /// The index of the last entry that the snapshot includes. An on-disk state machine may store
+    /// it as its applied index.
     pub index: Index,
     pub term: Term,
     /// The length of the state in bytes.

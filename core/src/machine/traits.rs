@@ -40,7 +40,8 @@ pub trait StateMachine: Send + 'static {
 /// A state machine in memory that continues to apply entries while a snapshot is saved. At each
 /// start, the library rebuilds it from a snapshot and the log.
 ///
-/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs beside other calls.
+/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs concurrently with other
+/// calls.
 pub trait ConcurrentStateMachine: Send + 'static {
     /// An immutable view of the state.
     type Snapshot: PreparedSnapshot;
@@ -64,7 +65,8 @@ pub trait ConcurrentStateMachine: Send + 'static {
 /// A state machine that stores its own state, with the index of the last entry that it applied.
 /// The library saves its state only when another member or a backup needs it.
 ///
-/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs beside other calls.
+/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs concurrently with other
+/// calls.
 ///
 /// The library deletes log entries once `sync` has returned, so `sync` has no default:
 ///
@@ -89,7 +91,7 @@ pub trait OnDiskStateMachine: Send + 'static {
     fn open(&mut self) -> MachineResult<Index>;
 
     /// See [`StateMachine::apply`]. Store the index of an entry in the same transaction as its
-    /// effect. It need not be durable yet: after a power cut, the library applies it again.
+    /// effect. It need not be durable yet: after a power failure, the library applies it again.
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>>;
 
     /// Makes everything applied so far durable. The library calls this before it deletes applied

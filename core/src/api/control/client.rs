@@ -1,4 +1,4 @@
-//! The end that asks.
+//! The client side of the control protocol.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
@@ -9,15 +9,16 @@ use super::encode;
 use crate::directory::control_socket;
 use crate::types::error::{Code, Error, Result};
 
-/// A node says something every second. This much later it hangs.
+/// A node sends a line every second. After this much silence it is considered hung.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
-/// The lines of an answer, without the empty ones. [`super`] says what they are.
+/// The lines of an answer, without the empty ones. See [`super`] for their format.
 pub struct Answer {
     lines: BufReader<UnixStream>,
 }
 
-/// Asks the node that has this data directory open. **Errors**: `NotFound` if no node has; `PermissionDenied`; `Io`.
+/// Sends a request to the node that has this data directory open.
+/// **Errors**: `NotFound` if no node has; `PermissionDenied`; `Io`.
 pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
     let mut stream =
         control_socket::connect(directory).map_err(|error| unconnected(directory, &error))?;

@@ -19,7 +19,8 @@ pub trait ToJson {
     }
 }
 
-/// Writes an object with these fields. Takes the value apart, so that a new field of its type cannot be forgotten.
+/// Writes an object with these fields. Destructures the value, so that a new field of its type
+/// cannot be forgotten.
 macro_rules! objects {
     ($($type:ident { $($field:ident),* $(,)? })*) => {
         $(impl ToJson for $type {
@@ -66,7 +67,8 @@ pub fn object(out: &mut String, fields: &[(&str, &dyn ToJson)]) {
     out.push('}');
 }
 
-/// As `objects`, for the variants of an event. Each becomes an object whose field `event` has the variant's name.
+/// As `objects`, for the variants of an event. Each becomes an object whose field `event` has the
+/// variant's name.
 macro_rules! events {
     ($($variant:ident { $($field:ident),* })*) => {
         impl ToJson for GroupEvent {

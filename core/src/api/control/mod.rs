@@ -1,29 +1,32 @@
-//! What `raftctl` asks a running node, and the answers.
+//! The control protocol between `raftctl` and a running node.
 //!
 //! ```text
 //! request  =  word NUL  word NUL  ...  NUL
 //! answer   =  line  line  ...          until the connection ends
 //! ```
 //!
-//! A line is one JSON value. Empty lines only say that the node still works on the answer. An error is an object with the only
-//! field `error`. To try it without `raftctl`: `printf 'status\0\0' | nc -NU DIRECTORY/control`.
+//! A line is one JSON value. Empty lines are keepalives. An error is an object whose only field is
+//! `error`. To try it without `raftctl`: `printf 'status\0\0' | nc -NU DIRECTORY/control`.
 //!
-//! | request | answer |
-//! |---|---|
-//! | `status` | the node, its health, and all its groups with their members |
-//! | `group` GROUP | one group, as its leader sees it, if that can be reached |
-//! | `change` GROUP, then five words for each step: kind, node, address, incarnation, `force` | the index of the change |
-//! | `transfer` GROUP NODE | `{}` once that node leads |
-//! | `skip` GROUP INDEX | the index since which the group skips the entry |
-//! | `snapshot` GROUP | its index |
-//! | `backup` GROUP DIRECTORY | the backup |
-//! | `metrics` | their text |
-//! | `events` NUMBER | the newest events after this one; with the word `follow` also those to come, one in a line |
+//! The requests, and their answers:
 //!
-//! A node that does not lead the group passes `group`, `change`, `transfer` and `skip` on to the leader. The leader takes them only
-//! from members of the group, and takes no other request from another node. Both log who asked for a change.
+//! - `status`: the node, its health, and all its groups with their members.
+//! - `group` GROUP: one group, as its leader sees it if the leader is reachable.
+//! - `change` GROUP, then five words for each step (kind, node, address, incarnation, `force`): the
+//!   index of the change.
+//! - `transfer` GROUP NODE: `{}` once that node is the leader.
+//! - `skip` GROUP INDEX: the index from which the group skips the entry.
+//! - `snapshot` GROUP: the index of the snapshot.
+//! - `backup` GROUP DIRECTORY: the backup.
+//! - `metrics`: the metrics as text.
+//! - `events` NUMBER: the newest events after this one; with the word `follow` also future events,
+//!   one per line.
 //!
-//! A `change` that still waits ends when its client is gone.
+//! A node that does not lead the group forwards `group`, `change`, `transfer` and `skip` to the
+//! leader. The leader accepts them only from members of the group, and accepts no other request
+//! from another node. Both log who requested a change.
+//!
+//! A pending `change` is cancelled when its client disconnects.
 
 use std::io;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -55,22 +58,23 @@ use json::{object, snake_case, ToJson};
 
 /// The longest request in bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
-/// The longest answer of a leader that is passed on, in bytes.
+/// The maximum size of a leader's answer that is relayed, in bytes.
 const PASSED_BYTES_MAX: usize = 4 << 20;
 /// How much of a request is repeated in the log or in an error.
 const SHOWN_BYTES_MAX: usize = 512;
-/// How long a request, or a part of an answer, may be on its way.
+/// The timeout for transferring a request, or a part of an answer.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a node says that it still works on the answer. This also tells it whether somebody waits.
+/// How often a node sends a keepalive. A failed write also reveals that the client has
+/// disconnected.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
-/// How often a node that waits looks whether its client is still there.
+/// How often a waiting node checks whether its client is still connected.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long a node waits for its leader's view of a group, before it shows its own.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Answers one request. Blocks for as long as that takes.
 pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Origin) {
-    // A closing node cuts the connection.
+    // A closing node shuts down the connection.
     let Ok(_guard) = node.connections.hold(&*stream) else { return };
     let mut client = Client { stream, has_answer: false };
     let answered = client.request().and_then(|words| {
@@ -81,7 +85,7 @@ pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Ori
     if let Err(error) = answered {
         let mut line = String::new();
         object(&mut line, &[("error", &error)]);
-        // If nobody waits any more, nobody needs it.
+        // A client that has disconnected does not need the line.
         let _ = client.line(&line);
     }
 }
@@ -97,7 +101,7 @@ fn encode(words: &[&str]) -> Vec<u8> {
     bytes
 }
 
-/// Who waits for the answer.
+/// The client that waits for the answer.
 struct Client {
     stream: Box<dyn Stream>,
     /// Whether a part of the answer was sent.
@@ -108,7 +112,8 @@ impl Client {
     fn request(&mut self) -> Result<Vec<String>> {
         let mut bytes = Vec::new();
         let mut buffer = [0; 4096];
-        // For the whole request: a client that sends a byte now and then must not keep its thread.
+        // One deadline for the whole request, so that a client that trickles bytes cannot hold its
+        // thread.
         let deadline = self.stream.now() + IO_TIMEOUT;
         while !bytes.ends_with(&[0, 0]) {
             let left = deadline.saturating_duration_since(self.stream.now());
@@ -126,7 +131,7 @@ impl Client {
         Ok(text.split('\0').map(str::to_string).collect())
     }
 
-    /// Sends a line of the answer, or an empty one, as a sign of life.
+    /// Sends a line of the answer, or an empty one as a keepalive.
     fn line(&mut self, line: &str) -> Result<()> {
         self.send(format!("{line}\n").as_bytes())
     }
@@ -136,7 +141,8 @@ impl Client {
         send(&mut *self.stream, bytes).map_err(|error| lost(&error))
     }
 
-    /// Fails if the client is gone. One that has only ended its own direction, as `nc -N` does, still takes a line.
+    /// Fails if the client has disconnected. One that has only half-closed the connection, as
+    /// `nc -N` does, still accepts a line.
     fn check_present(&mut self) -> Result<()> {
         match self.stream.has_input() && !self.has_answer {
             true => self.line(""),
@@ -144,7 +150,7 @@ impl Client {
         }
     }
 
-    /// Waits for the result of a call. Gives up if the client is gone; the call goes on.
+    /// Waits for the result of a call. Gives up if the client disconnects; the call continues.
     fn wait_for<T>(&mut self, result: &Receiver<Result<T>>) -> Result<T> {
         let mut said_at = self.stream.now();
         loop {
@@ -164,7 +170,8 @@ impl Client {
         }
     }
 
-    /// Reads from the leader. Gives up as soon as this client is gone, so that the leader learns of it.
+    /// Reads from the leader. Gives up as soon as this client disconnects, so that the leader
+    /// notices.
     fn read_for(
         &mut self,
         leader: &mut dyn Stream,
@@ -210,7 +217,7 @@ impl Request<'_> {
             self.authorize(&group)?;
             if let Some(leader) = self.leader_elsewhere(&group)? {
                 let passed = self.pass_on(&leader, client);
-                // What this node knows is better than nothing.
+                // Fall back to this node's own view.
                 if passed.is_ok() || self.words[0] != "group" || client.has_answer {
                     return passed;
                 }
@@ -257,7 +264,7 @@ impl Request<'_> {
         Ok(Group::new(self.node.clone(), handle))
     }
 
-    /// Refuses a node that is no member of the group, and logs who asks for a change of it.
+    /// Refuses a node that is not a member of the group, and logs who requests a change.
     fn authorize(&self, group: &Group) -> Result<()> {
         let (group_id, asked_by) = (group.status()?.group_id, self.origin);
         let request = printable(&self.words.join(" "), SHOWN_BYTES_MAX);
@@ -278,14 +285,15 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// The leader of the group, if this node knows one that is another node. A request that was passed on goes no further.
+    /// The leader of the group, if it is known and is another node. A forwarded request is not
+    /// forwarded again.
     fn leader_elsewhere(&self, group: &Group) -> Result<Option<Leader>> {
         let status = group.status()?;
         let is_final = status.role == Role::Leader || self.origin.is_peer();
         Ok(status.leader.filter(|leader| !is_final && leader.node_id != self.node.identity.node_id))
     }
 
-    /// Has the leader answer, over a connection of its own.
+    /// Forwards the request to the leader, over a dedicated connection.
     fn pass_on(&self, leader: &Leader, client: &mut Client) -> Result<()> {
         let Leader { node_id, address } = leader;
         let reached_at = self.node.peer_addresses.lock().get(node_id).cloned();
