@@ -111,8 +111,8 @@
  * The OUTCOME of a failed call says whether the call had an effect:
  *
  *   LIBRAFT_OUTCOME_REJECTED   It had no effect, and never will have one.
- *   LIBRAFT_OUTCOME_UNKNOWN    It may take effect, now or later. Ask the state machine before you
- *                              make the call again.
+ *   LIBRAFT_OUTCOME_UNKNOWN    It may take effect, now or later. Check the state machine before you
+ *                              retry the call.
  *
  *
  * HANDLES AND OWNERSHIP
@@ -135,8 +135,8 @@
  * STRUCTS
  *
  * Options, statuses, completers, state machines and storages begin with their size. Initialize them
- * with libraft_..._init, which sets the size and the defaults. This is how these structs can grow: a
- * program that was compiled with this header runs with every later libraft.so.1.
+ * with libraft_..._init, which sets the size and the defaults. This is how these structs can grow:
+ * a program that was compiled with this header runs with every later libraft.so.1.
  *
  * Structs that are used in arrays (entries, completions, members, changes) never change their size.
  * They have reserved fields, which are zero. Where the program fills in such a struct, it must set
@@ -149,9 +149,10 @@
  * object. The comment of each function says whether it blocks. Functions that never block may also
  * be called in callbacks. A function that blocks returns LIBRAFT_ERR_WOULD_DEADLOCK there.
  *
- * Callbacks run on the library's threads, which block all signals. Only the log callback, `destroy`,
- * `release_snapshot` and the callbacks of a storage may also run inside a call that the program makes
- * to the library. A callback must not unwind: no C++ exception and no longjmp may leave it.
+ * Callbacks run on the library's threads, which block all signals. Only the log callback,
+ * `destroy`, `release_snapshot` and the callbacks of a storage may also run inside a call that the
+ * program makes to the library. A callback must not unwind: no C++ exception and no longjmp may
+ * leave it.
  *
  * Under ThreadSanitizer, use the suppressions that are installed with the library:
  *
@@ -163,7 +164,7 @@
  * LIFE CYCLE
  *
  *   libraft_node_open     recovers the log and listens for connections
- *   libraft_group_start   forms the group, or continues with what the data directory holds
+ *   libraft_group_start   forms the group, or resumes it from the data directory
  *   ...
  *   libraft_node_close    stops the groups, completes pending calls, releases the data directory
  *   libraft_node_free     frees the handle; begins to close the node if it is still open
@@ -236,8 +237,8 @@
 #define LIBRAFT_ERR_TOO_LARGE 106
 
 /**
- * A call that blocks was made in a callback, or on another thread of the library. It would wait
- * for itself.
+ * A blocking call was made in a callback, or on another thread of the library, where it would
+ * deadlock.
  */
 #define LIBRAFT_ERR_WOULD_DEADLOCK 107
 
@@ -271,7 +272,8 @@
 #define LIBRAFT_ERR_NO_LEADER 202
 
 /**
- * Too much is pending, uncommitted or not applied yet. Wait for completions, then try again.
+ * Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then try
+ * again.
  */
 #define LIBRAFT_ERR_BUSY 203
 
@@ -283,13 +285,13 @@
 
 /**
  * A new leader took over before the membership change was committed, so the change was not made.
- * Ask the new leader to make it.
+ * Retry it on the new leader.
  */
 #define LIBRAFT_ERR_OVERWRITTEN 205
 
 /**
- * This replica cannot know what became of the proposal, because it received a snapshot instead of
- * the entries. The proposal may have been applied.
+ * This replica cannot determine the outcome of the proposal, because it received a snapshot
+ * instead of the entries. The proposal may have been applied.
  */
 #define LIBRAFT_ERR_OUTCOME_LOST 206
 
@@ -325,14 +327,14 @@
 #define LIBRAFT_ERR_UNKNOWN_MEMBER 305
 
 /**
- * The initial members do not include this node, or they contradict what the data directory holds.
+ * The only initial member is another node, or the initial members contradict the data directory.
  * Or they name only this node, and the group has other members, or is asked to add one.
  */
 #define LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT 306
 
 /**
- * This replica was removed from the group. If its node is added again, the replica resumes by
- * itself.
+ * This replica was removed from the group. If its node is added again, the replica resumes
+ * automatically.
  */
 #define LIBRAFT_ERR_REMOVED 307
 
@@ -342,12 +344,12 @@
 #define LIBRAFT_ERR_IO 401
 
 /**
- * The disk is full. Service resumes by itself when there is space again.
+ * The disk is full. Service resumes automatically when space is available.
  */
 #define LIBRAFT_ERR_NO_SPACE 402
 
 /**
- * A file is damaged. The message names the file and the place.
+ * A file is damaged. The message names the file and the position.
  */
 #define LIBRAFT_ERR_CORRUPTED 403
 
@@ -378,7 +380,7 @@
 #define LIBRAFT_ERR_STORAGE_FAILED 408
 
 /**
- * The storage has no object of this name, or the archive no such backup.
+ * The storage has no object with this name, or the archive has no such backup.
  */
 #define LIBRAFT_ERR_NOT_FOUND 409
 
@@ -430,7 +432,8 @@
 #define LIBRAFT_ERR_UNREACHABLE 603
 
 /**
- * A connection was refused because the nodes do not belong together. The message says why.
+ * A connection was refused during the handshake, because the nodes do not belong together. The
+ * message says why.
  */
 #define LIBRAFT_ERR_HANDSHAKE_REFUSED 604
 
@@ -461,13 +464,12 @@
 #define LIBRAFT_OUTCOME_APPLIED 0
 
 /**
- * The call had no effect, and never will have one. It is safe to make it again.
+ * The call had no effect, and never will have one. It is safe to retry.
  */
 #define LIBRAFT_OUTCOME_REJECTED 1
 
 /**
- * The call may have taken effect, or may still do so. Ask the state machine before you make it
- * again.
+ * The call may have taken effect, or may still do so. Check the state machine before you retry.
  */
 #define LIBRAFT_OUTCOME_UNKNOWN 2
 
@@ -482,7 +484,7 @@
 #define LIBRAFT_EVENT_LEADER 2
 
 /**
- * A new membership is in force. See `index`.
+ * A new membership has taken effect. See `index`.
  */
 #define LIBRAFT_EVENT_MEMBERSHIP 3
 
@@ -502,13 +504,14 @@
 #define LIBRAFT_EVENT_FAILED 6
 
 /**
- * This node sends a snapshot to another node. The event comes at the beginning of the transfer,
- * then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and `total_bytes`.
+ * This node is sending a snapshot to another node. The event is emitted at the start of the
+ * transfer, then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and
+ * `total_bytes`.
  */
 #define LIBRAFT_EVENT_SNAPSHOT_SENDING 7
 
 /**
- * This node receives a snapshot from another node. The event comes at the beginning of the
+ * This node is receiving a snapshot from another node. The event is emitted at the start of the
  * transfer, then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and
  * `total_bytes`.
  */
@@ -521,23 +524,22 @@
 #define LIBRAFT_EVENT_WARNING 9
 
 /**
- * No byte of a snapshot that this node sends or receives has moved for 10 seconds. The transfer
- * goes on if the other node answers within `snapshot_transfer_timeout_ms`. See `node_id`, `index`,
- * `bytes` and `total_bytes`.
+ * A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if
+ * the other node responds within `snapshot_transfer_timeout_ms`. See `node_id`, `index`, `bytes`
+ * and `total_bytes`.
  */
 #define LIBRAFT_EVENT_SNAPSHOT_STALLED 10
 
 /**
- * A snapshot did not reach the other node, or did not arrive here. The leader tries again, and the
- * transfer goes on from what has arrived. See `node_id`, `index`, `bytes`, `total_bytes` and
- * `code`.
+ * A snapshot transfer to or from this node failed. The leader retries, and the transfer resumes
+ * from the data already received. See `node_id`, `index`, `bytes`, `total_bytes` and `code`.
  */
 #define LIBRAFT_EVENT_SNAPSHOT_INTERRUPTED 11
 
 /**
- * The state machine of this member has another state than those of other members, after it has
- * applied the same entries. Without a majority of equal states, the event comes for each member.
- * See `state_comparison_interval_ms`. See `node_id` and `index`.
+ * This member's state differs from that of other members after applying the same entries. If no
+ * majority has equal states, the event is emitted for each member. See
+ * `state_comparison_interval_ms`. See `node_id` and `index`.
  */
 #define LIBRAFT_EVENT_STATE_DIFFERS 12
 
@@ -644,20 +646,21 @@
 #define LIBRAFT_MACHINE_IN_MEMORY 0
 
 /**
- * Like LIBRAFT_MACHINE_IN_MEMORY, but the machine prepares a snapshot quickly, and entries are
- * applied while the snapshot is saved.
+ * Like LIBRAFT_MACHINE_IN_MEMORY, but the state machine prepares a snapshot quickly, and entries
+ * are applied while the snapshot is saved.
  */
 #define LIBRAFT_MACHINE_CONCURRENT 1
 
 /**
- * The machine keeps its own state on disk. At `open`, it tells the library up to which entry it
- * has applied the log.
+ * The state machine keeps its own state on disk. At `open`, it reports the index of the last entry
+ * that it has applied.
  *
  * - Store the index of the last entry in the same transaction as its effect. Save it with each
  *   snapshot, too: after a restore, `open` must report the index of the restored state.
  * - Automatic snapshots hold no state. They only let the log be compacted. `prepare_snapshot` and
  *   `save_snapshot` are called when another member needs the state.
- * - A power cut may take what was applied since the last `sync`. The library then applies it again.
+ * - A power failure may lose the entries applied since the last `sync`. The library then reapplies
+ *   them.
  */
 #define LIBRAFT_MACHINE_ON_DISK 2
 
@@ -760,8 +763,8 @@ typedef struct libraft_group libraft_group;
 typedef struct libraft_members libraft_members;
 
 /**
- * Takes the names of the objects that a storage has: see libraft_names_add. Valid during the call
- * of the callback `list`.
+ * Collects the names of the objects in a storage: see libraft_names_add. Valid during the call of
+ * the callback `list`.
  */
 typedef struct libraft_names libraft_names;
 
@@ -857,19 +860,19 @@ typedef struct {
    */
   uint64_t heartbeat_ticks;
   /**
-   * How many threads call the state machines that are not quick. While callbacks block all of
+   * The number of threads that call state machines that are not quick. If callbacks block all of
    * these threads, the library starts more. By default 2; from 1 to 1,024.
    */
   uint64_t apply_threads;
   /**
-   * The largest size of a journal segment. The journal holds the log of all groups, and a
+   * The maximum size of a journal segment. The journal holds the log of all groups, and a
    * segment is one of its files. Segments are smaller while the log is small, and on a small
    * disk. By default 64 MiB; from 1 MiB to 1 GiB.
    */
   uint64_t segment_bytes;
   /**
    * How many journal segments may be in use. Above that, the library moves the entries that are
-   * still needed from the oldest segment to the checkpoint store, and uses the segment again. By
+   * still needed from the oldest segment to the checkpoint store, and reuses the segment. By
    * default 8; from 2 to 4,096.
    */
   uint64_t segments_max;
@@ -881,7 +884,7 @@ typedef struct {
   uint64_t free_bytes_min;
   /**
    * Allows the node to listen on an address that is not loopback without `cluster_key` or
-   * `certificate`. Then connections are neither encrypted nor authenticated: anybody who can
+   * `certificate`. Then connections are neither encrypted nor authenticated: anyone who can
    * reach the port can read and change the data. 1 for yes, 0 for no, which is the default.
    */
   int32_t insecure_transport;
@@ -890,9 +893,9 @@ typedef struct {
    */
   int32_t reserved0;
   /**
-   * Where snapshots are kept, in place of `snapshot_directory`: a database, a bucket, or
-   * whatever you write a storage for. Nodes may share a storage, since each has names of its own
-   * in it. NULL by default. You may free the handle after the call.
+   * The storage for snapshots, instead of `snapshot_directory`: a database, a bucket, or any
+   * other storage that you implement. Nodes may share a storage, since each uses its own object
+   * names. NULL by default. You may free the handle after the call.
    */
   libraft_storage *snapshot_storage;
   /**
@@ -913,15 +916,15 @@ typedef struct {
   const char *log_directory;
   /**
    * The secret that all nodes of the cluster share. With it, connections between nodes are
-   * encrypted, and only nodes that have it can connect. `raftctl cluster-key` makes one. To
-   * change the key while the cluster runs, see `cluster_keys`. This text may list several keys
-   * too, separated by spaces. NULL by default.
+   * encrypted, and only nodes that have it can connect. `raftctl cluster-key` generates one. To
+   * change the key while the cluster runs, see `cluster_keys`. The value may also list several
+   * keys, separated by spaces. NULL by default.
    */
   const char *cluster_key;
   /**
-   * In place of `cluster_key`: the certificate of this node, from an authority of your own. This
-   * is the path of a PEM file, or its content. Set `private_key` and `authorities` too. NULL by
-   * default.
+   * An alternative to `cluster_key`: this node's certificate, issued by your own certificate
+   * authority. This is the path of a PEM file, or its content. Set `private_key` and
+   * `authorities` too. NULL by default.
    */
   const char *certificate;
   /**
@@ -929,19 +932,19 @@ typedef struct {
    */
   const char *private_key;
   /**
-   * The authorities whose certificates this node accepts: the path of a PEM file, or its
-   * content. NULL by default.
+   * The certificate authorities whose certificates this node accepts: the path of a PEM file, or
+   * its content. NULL by default.
    */
   const char *authorities;
   /**
-   * How certificates name the nodes of this cluster: a URI with `{node_id}` in the place of the
-   * node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
+   * How certificates name the nodes of this cluster: a URI with `{node_id}` as a placeholder for
+   * the node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
    * `libraft://{cluster}/node/{node_id}`. NULL by default.
    */
   const char *certificate_name;
   /**
-   * In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves
-   * itself with the first, and accepts nodes that have any of them.
+   * Replaces `cluster_key` during key rotation: up to 16 keys. The node authenticates with the
+   * first, and accepts nodes that have any of them.
    */
   const char *const *cluster_keys;
   /**
@@ -974,7 +977,7 @@ typedef struct {
    */
   uint64_t node_id;
   /**
-   * Identifies this data directory. After the directory was emptied, the node has another
+   * Identifies this data directory. If the directory is emptied, the node gets a new
    * incarnation.
    */
   uint8_t incarnation[16];
@@ -1043,8 +1046,8 @@ typedef struct {
    */
   uint64_t disk_wait_ms;
   /**
-   * When the certificate of this node expires, in seconds since the beginning of 1970. 0 if it
-   * never does, as with `cluster_key`.
+   * When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
+   * does, as with `cluster_key`.
    */
   uint64_t certificate_expires_seconds;
 } libraft_node_status;
@@ -1083,13 +1086,13 @@ typedef struct {
   uint64_t group_id;
   /**
    * The members that form the group. Give each of them the same full list, in any order, at
-   * every start. The group serves no calls until all of them have started. A list of one is for
-   * a group that stays on one node: it refuses further members, and a group that has other
-   * members does not start with it. To grow such a group, start it without a list. With an empty
-   * list, the group continues with what the data directory holds, or waits until another member
-   * adds this node. Once the group has formed, the data directory says who its members are, and
-   * this list only helps to find them: this way, all nodes can move to new addresses at the same
-   * time.
+   * every start. The group serves no calls until all of them have started. A single-member list
+   * is for a group that stays on one node: it refuses further members, and a group that has
+   * other members does not start with it. To grow such a group, start it without a list. With an
+   * empty list, the group resumes from the data directory, or waits until another member adds
+   * this node. Once the group has formed, its membership comes from the data directory, and this
+   * list only helps to locate the members. This way, all nodes can move to new addresses at the
+   * same time.
    */
   const libraft_initial_member *initial_members;
   /**
@@ -1097,7 +1100,7 @@ typedef struct {
    */
   size_t initial_members_count;
   /**
-   * The largest size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
+   * The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
    */
   uint64_t proposal_bytes_max;
   /**
@@ -1111,8 +1114,8 @@ typedef struct {
    */
   uint64_t pending_count_max;
   /**
-   * How many bytes of committed entries the leader's state machine may still have to apply.
-   * Above that, the leader refuses proposals with LIBRAFT_ERR_BUSY. By default 256 MiB.
+   * How many bytes of committed entries may wait to be applied on the leader. Above that, the
+   * leader refuses proposals with LIBRAFT_ERR_BUSY. By default 256 MiB.
    */
   uint64_t unapplied_bytes_max;
   /**
@@ -1126,48 +1129,49 @@ typedef struct {
    */
   uint64_t entry_cache_bytes;
   /**
-   * An automatic snapshot is taken after this many entries. 0 means that the number of entries
-   * never starts one. By default 100,000.
+   * An automatic snapshot is taken after this many entries. 0 means that the entry count never
+   * triggers one. By default 100,000.
    */
   uint64_t snapshot_entries;
   /**
    * An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter
    * of the journal (`segment_bytes` times `segments_max`), and less on a small disk. 0 means
-   * that the size of the log never starts one. By default 128 MiB.
+   * that the size of the log never triggers one. By default 128 MiB.
    */
   uint64_t snapshot_log_bytes;
   /**
-   * How many entries stay in the log after a snapshot covers them, so that a follower that lags
-   * a little needs no snapshot. They take no more than `snapshot_log_bytes`. By default 10,000.
+   * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
+   * follower needs no snapshot. Their size is limited to `snapshot_log_bytes`. By default
+   * 10,000.
    */
   uint64_t retained_entries;
   /**
    * How long a proposal or a read may be pending before it fails with LIBRAFT_ERR_TIMEOUT. A
-   * membership change has as much time, which does not run while new voters catch up. By default
-   * 10 s; from 1 ms to 1 day.
+   * membership change has the same timeout, which is paused while new voters catch up. By
+   * default 10 s; from 1 ms to 1 day.
    */
   uint64_t proposal_timeout_ms;
   /**
-   * How long the transfer of a snapshot to another member may go without progress. After that,
-   * it is begun again, and goes on where it stopped. A transfer that makes progress may take any
-   * time. By default 10 min; from 1 ms to 365 days.
+   * How long a snapshot transfer to another member may make no progress. After that, the
+   * transfer is retried, and resumes where it stopped. A transfer that makes progress has no
+   * time limit. By default 10 min; from 1 ms to 365 days.
    */
   uint64_t snapshot_transfer_timeout_ms;
   /**
-   * How long `restore_snapshot` may go on without reading from the snapshot. After that, the
-   * group stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore that goes on reading may
-   * take any time. By default 10 min; from 1 ms to 365 days.
+   * How long `restore_snapshot` may run without reading from the snapshot. After that, the group
+   * stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore that keeps reading has no time
+   * limit. By default 10 min; from 1 ms to 365 days.
    */
   uint64_t snapshot_restore_timeout_ms;
   /**
-   * The leader hands leadership to the member with the highest priority, as soon as that member
-   * is healthy and has caught up. By default 0.
+   * The leader transfers leadership to the member with the highest priority, as soon as that
+   * member is healthy and has caught up. By default 0.
    */
   int64_t priority;
   /**
-   * A new group begins with the state of a backup in this archive. Give all initial members the
-   * same backup: one that was given another, or none, is refused. Members that are added later
-   * get the state from the group. Ignored if the data directory holds the group already. NULL by
+   * A new group starts from a backup in this archive. Give all initial members the same backup:
+   * a member with a different backup, or none, is refused. Members that are added later receive
+   * the state from the group. Ignored if the data directory already holds the group. NULL by
    * default. You may free the handle after the call.
    */
   libraft_storage *restore_from;
@@ -1176,52 +1180,51 @@ typedef struct {
    */
   uint64_t restore_index;
   /**
-   * An automatic snapshot is taken when the last one is this old and entries were applied since.
-   * 0 means that time never starts one. Whatever starts them: automatic snapshots of a state
-   * machine that applies nothing while it is saved take at most a tenth of the time, as long as
-   * the log has room. By default 0.
+   * An automatic snapshot is taken when the last one is this old and entries have been applied
+   * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
+   * block `apply` take at most a tenth of the time, as long as the log has room. By default 0.
    */
   uint64_t snapshot_interval_ms;
   /**
-   * How often the members compare their states, if entries were applied since. 0 means never.
-   * Use it only if state machines with equal states write equal snapshots: a map without an
-   * order does not. Each member writes its state as for a snapshot, and only its hash is kept. A
-   * state machine that applies nothing meanwhile stands still for at most a tenth of the time.
-   * Set the same value on all members. By default 0.
+   * How often the members compare their states, if entries have been applied since the last
+   * comparison. 0 means never. Use it only if equal states produce identical snapshots, which is
+   * not true of an unordered map. Each member writes its state as for a snapshot, and only the
+   * hash is kept. If saving blocks `apply`, comparisons take at most a tenth of the time. Set
+   * the same value on all members. By default 0.
    */
   uint64_t state_comparison_interval_ms;
   /**
-   * Only for an on-disk state machine: before this member receives a snapshot, it saves the
-   * state that it has, and then gets only what differs. This pays where the network is slower
-   * than the disk, and needs space for the old state in the snapshot directory. 1 for yes, 0 for
-   * no, which is the default.
+   * For on-disk state machines only: before this member receives a snapshot, it saves its
+   * current state, so that only the differences are transferred. This pays off if the network is
+   * slower than the disk, and needs space for the old state in the snapshot directory. 1 for
+   * yes, 0 for no, which is the default.
    */
   int32_t snapshot_reuse_state;
   /**
-   * Leaves it to a person to replace a member whose data directory was emptied. Otherwise the
-   * group takes its node back, if connections are protected (`cluster_key` or `certificate`): as
-   * a new member, which gets the state, and then the vote of the old one. 1 for yes, 0 for no,
-   * which is the default.
+   * Requires an operator to replace a member whose data directory was emptied. Otherwise, if
+   * connections are authenticated (`cluster_key` or `certificate`), the group readmits the node
+   * as a new member, which receives the state and then replaces the old member as a voter. 1 for
+   * yes, 0 for no, which is the default.
    */
   int32_t refuse_emptied_nodes;
   /**
-   * A learner that has caught up takes the vote of a member that the leader has not heard of for
-   * this long. That one is a learner then, and stands by in turn when it returns. 0 means never.
-   * By default 0.
+   * If the leader has not heard from a voter for this long, a learner that has caught up
+   * replaces it. The voter is demoted to a learner, and serves as a standby when it returns. 0
+   * means never. By default 0.
    */
   uint64_t standby_after_ms;
   /**
-   * A text of the application that all members of the group can read, such as the address of its
-   * HTTP server: then a follower can send clients to the leader. At most 256 bytes. NULL by
-   * default.
+   * Application-defined text that all members of the group can read, such as the address of an
+   * HTTP server, so that a follower can redirect clients to the leader. At most 256 bytes. NULL
+   * by default.
    */
   const char *member_text;
   /**
-   * The newest version of itself that the state machine understands. The version in force rises
-   * once all members understand it, at one index on all of them, and `apply` finds it at each
-   * entry. So a new program can be installed on one member after the other, and do new things
-   * only when all can. A member that is too old for the version in force is refused. By default
-   * 0; from 0 to 4,294,967,295.
+   * The newest version that this state machine supports. The active version rises once all
+   * members support it, at the same index on all of them, and `apply` sees it with each entry.
+   * This allows a rolling upgrade that enables new behaviour only when all members are ready. A
+   * member that does not support the active version is refused. By default 0; from 0 to
+   * 4,294,967,295.
    */
   uint64_t machine_version;
 } libraft_group_options;
@@ -1233,8 +1236,9 @@ typedef struct {
 typedef void (*libraft_destroy_callback)(void *user_data);
 
 /**
- * Opens the machine. Called once at each start of the group, before any other callback. An on-disk
- * machine calls libraft_request_set_opened to say up to which entry it has applied the log.
+ * Opens the state machine. Called once at each start of the group, before any other callback. An
+ * on-disk state machine calls libraft_request_set_opened to report the index of the last entry
+ * that it has applied.
  */
 typedef int32_t (*libraft_open_callback)(void *user_data, libraft_request *request);
 
@@ -1260,8 +1264,8 @@ typedef struct {
    */
   size_t data_len;
   /**
-   * The version of the state machine that is in force, the same on all members: see
-   * `machine_version` in libraft_group_options.
+   * The active version of the state machine, the same on all members: see `machine_version` in
+   * libraft_group_options.
    */
   uint64_t machine_version;
   /**
@@ -1271,8 +1275,8 @@ typedef struct {
 } libraft_entry;
 
 /**
- * Applies entries, in order, and sets a result for each with libraft_results_set. It must do the
- * same on every member: the time, random numbers and the like must come from the entry.
+ * Applies entries, in order, and sets a result for each with libraft_results_set. It must be
+ * deterministic: the time, random numbers and the like must come from the entry.
  *
  * A failure stops the group on this node, and sooner or later on all others, since they apply the
  * same entries. If a command may fail, return the error as its result.
@@ -1284,10 +1288,10 @@ typedef int32_t (*libraft_apply_callback)(void *user_data,
                                           libraft_results *results);
 
 /**
- * Makes everything that was applied durable. The library calls this only for on-disk machines,
- * before it deletes log entries that the machine has applied: when a snapshot is due or was asked
- * for. It does not call this when the group stops. After a crash, the library applies the entries
- * again that follow the index that `open` tells it.
+ * Makes everything that was applied durable. The library calls this only for on-disk state
+ * machines, before it deletes log entries that the state machine has applied: when a snapshot is
+ * due or was asked for. It does not call this when the group stops. After a crash, the library
+ * reapplies the entries after the index that `open` reports.
  */
 typedef int32_t (*libraft_sync_callback)(void *user_data, libraft_request *request);
 
@@ -1300,8 +1304,8 @@ typedef int32_t (*libraft_prepare_snapshot_callback)(void *user_data, libraft_re
 
 /**
  * Writes the state with libraft_snapshot_writer_write. `snapshot` is the view that
- * prepare_snapshot made; write that one. It is NULL for an in-memory machine, which writes its
- * current state.
+ * prepare_snapshot made; write that one. It is NULL for an in-memory state machine, which writes
+ * its current state.
  */
 typedef int32_t (*libraft_save_snapshot_callback)(void *user_data,
                                                   libraft_request *request,
@@ -1310,8 +1314,8 @@ typedef int32_t (*libraft_save_snapshot_callback)(void *user_data,
 
 /**
  * Replaces the state by the one that libraft_snapshot_reader_read yields. After a crash, the
- * library may call this again with the same snapshot. An on-disk machine must make the new state
- * durable before it answers, because the library may then delete its own copy.
+ * library may call this again with the same snapshot. An on-disk state machine must make the new
+ * state durable before it answers, because the library may then delete its own copy.
  */
 typedef int32_t (*libraft_restore_snapshot_callback)(void *user_data,
                                                      libraft_request *request,
@@ -1336,10 +1340,10 @@ typedef void (*libraft_release_snapshot_callback)(void *user_data, void *snapsho
  * - Any other number: the request failed. The group then stops on this node; if the request was to
  *   prepare or save a snapshot, only the snapshot fails.
  *
- * Callbacks may block for as long as they like, unless the machine is quick. Callbacks of one
+ * Callbacks may block indefinitely, unless the state machine is quick. Callbacks of one state
  * machine never run at the same time, and the next request comes only after the last one was
- * answered. The only exception is save_snapshot with a prepared snapshot, which runs beside the
- * others.
+ * answered. The only exception is save_snapshot with a prepared snapshot, which runs concurrently
+ * with the others.
  */
 typedef struct {
   /**
@@ -1372,7 +1376,7 @@ typedef struct {
    */
   libraft_queue *queue;
   /**
-   * Required for on-disk machines. May be NULL for others.
+   * Required for on-disk state machines. May be NULL for others.
    */
   libraft_open_callback open;
   /**
@@ -1380,11 +1384,11 @@ typedef struct {
    */
   libraft_apply_callback apply;
   /**
-   * Required for on-disk machines.
+   * Required for on-disk state machines.
    */
   libraft_sync_callback sync;
   /**
-   * Required for concurrent and on-disk machines.
+   * Required for concurrent and on-disk state machines.
    */
   libraft_prepare_snapshot_callback prepare_snapshot;
   /**
@@ -1419,7 +1423,7 @@ typedef struct {
    */
   uint64_t raft_id;
   /**
-   * Identifies this formation of the group. A group that was formed anew has another one. Zero
+   * Identifies this formation of the group. A group that is formed again gets a new one. Zero
    * while the group forms.
    */
   uint8_t formation[16];
@@ -1473,8 +1477,8 @@ typedef struct {
    */
   int32_t failure_code;
   /**
-   * A problem that keeps this replica from working normally, if there is one. The replica goes
-   * on, and the warning disappears when the problem is over. One of LIBRAFT_ERR_..., or
+   * A problem that keeps this replica from working normally, if there is one. The replica keeps
+   * running, and the warning clears when the problem is resolved. One of LIBRAFT_ERR_..., or
    * LIBRAFT_OK. libraft_group_warning has it in full.
    */
   int32_t warning_code;
@@ -1483,47 +1487,48 @@ typedef struct {
    */
   int32_t reserved0;
   /**
-   * How many bytes of a snapshot this node has received from another member so far. 0 if it
-   * receives none.
+   * How many bytes of a snapshot this node has received from another member so far. 0 if no
+   * transfer is in progress.
    */
   uint64_t received_snapshot_bytes;
   /**
-   * The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
+   * The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
    * writes it while it is sent.
    */
   uint64_t received_snapshot_total_bytes;
   /**
-   * The last index at which the states of all members were compared and found equal. 0 if they
-   * were not.
+   * The last index at which the states of all members were compared and found equal. 0 if there
+   * is none.
    */
   uint64_t compared_index;
   /**
-   * The version of the state machine that is in force: see `machine_version`.
+   * The active version of the state machine: see `machine_version`.
    */
   uint64_t machine_version;
   /**
-   * Which additions to the log and to the messages between members the group uses. It rises when
-   * the group first needs a newer one, and the libraft of every member understands it.
+   * The feature level of the group: which extensions of the log and message formats it uses. It
+   * rises when the group first needs a newer one, and every member's libraft supports it.
    */
   uint64_t feature_level;
   /**
-   * How many more voters may fail before the group stops, as the leader last said. 0 if there is
-   * no leader.
+   * How many more voters may fail before the group becomes unavailable, as last reported by the
+   * leader. 0 if there is no leader.
    */
   uint64_t failures_tolerated;
   /**
-   * Whether this replica serves: it is a member, has a working leader, has caught up, and has no
-   * warning. The health of the node says why not. 1 for yes, 0 for no.
+   * Whether this replica is in service: it is a member, has a working leader, has caught up, and
+   * has no warning. If not, the node's health gives the reason. 1 for yes, 0 for no.
    */
   int32_t healthy;
   /**
-   * Whether the group goes on if this replica stops now. Not for a voter that knows no leader. 1
-   * for yes, 0 for no.
+   * Whether the group remains available if this replica stops now. False for a voter that knows
+   * no leader. 1 for yes, 0 for no.
    */
   int32_t can_stop;
   /**
-   * The membership changes that this node was asked for or has decided on, and what they wait
-   * for, as text for people. Empty if there are none. Only a leader has any. Ends with a NUL.
+   * A human-readable description of the membership changes that were requested on this node or
+   * initiated by it, and of what they are waiting for. Empty if there are none. Only a leader
+   * has any. Ends with a NUL.
    */
   char pending_change[264];
 } libraft_group_status;
@@ -1636,7 +1641,7 @@ typedef struct {
    */
   uint64_t node_id;
   /**
-   * Identifies the node's data directory. After the directory was emptied, the node has another
+   * Identifies the node's data directory. If the directory is emptied, the node gets a new
    * incarnation.
    */
   uint8_t incarnation[16];
@@ -1668,36 +1673,38 @@ typedef struct {
    */
   uint64_t last_contact_ms;
   /**
-   * How many bytes of a snapshot this node has sent to the member so far. 0 if it sends none.
+   * How many bytes of a snapshot this node has sent to the member so far. 0 if no transfer is in
+   * progress.
    */
   uint64_t sent_snapshot_bytes;
   /**
-   * The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
+   * The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
    * writes it while it is sent.
    */
   uint64_t sent_snapshot_total_bytes;
   /**
-   * The index at which the member's state machine was last found to have another state than
-   * those of other members. 0 if it was not.
+   * The index at which the member's state was last found to differ from that of other members. 0
+   * if there is none.
    */
   uint64_t different_at_index;
   /**
-   * What the application of the member says about itself: its `member_text`. Ends with a NUL.
+   * The application-defined text of the member: its `member_text`. Ends with a NUL.
    */
   const char *text;
   /**
-   * The newest version of the state machine that the member understands, as it last told: its
+   * The newest version of the state machine that the member supports, as it last reported: its
    * `machine_version`.
    */
   uint64_t machine_version;
   /**
-   * The highest feature level that the member's libraft understands, as the member last
-   * reported. Only the leader knows it; on other members it is 0.
+   * The highest feature level that the member's libraft supports, as the member last reported.
+   * Only the leader knows it; on other members it is 0.
    */
   uint64_t feature_level;
   /**
-   * What is wrong with the member, as words for people that follow its name: "has a full disk".
-   * Empty if nothing is. Only the leader knows it; on other members it is empty. Ends with a NUL.
+   * The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+   * Empty if there is none. Only the leader knows it; on other members it is empty. Ends with a
+   * NUL.
    */
   const char *problem;
 } libraft_member;
@@ -1711,9 +1718,9 @@ typedef struct {
    */
   int32_t kind;
   /**
-   * 1 to make the change even if fewer than a majority of the new voters answer and have caught
-   * up. Such a change can stop the group: force it only if the missing members are lost for
-   * good. Otherwise 0.
+   * 1 to make the change even if fewer than a majority of the new voters respond and have caught
+   * up. Such a change can stop the group: force it only if the missing members are permanently
+   * lost. Otherwise 0.
    */
   int32_t force;
   /**
@@ -1726,9 +1733,9 @@ typedef struct {
    */
   const char *address;
   /**
-   * Which data directory of the node is meant, as in libraft_member; zeros if only one of them
-   * is a member. A node whose directory was emptied is two members until the old one is removed.
-   * A step must then name one of the two.
+   * Selects the incarnation (data directory) of the node, as in libraft_member; zeros if only
+   * one is a member. A node whose directory was emptied appears as two members until the old one
+   * is removed. A step must then name one of the two.
    */
   uint8_t incarnation[16];
   /**
@@ -1738,7 +1745,7 @@ typedef struct {
 } libraft_change;
 
 /**
- * What is known of a snapshot before it is read. Begin with libraft_snapshot_info_init.
+ * Metadata of a snapshot, available before it is read. Begin with libraft_snapshot_info_init.
  */
 typedef struct {
   /**
@@ -1746,8 +1753,8 @@ typedef struct {
    */
   size_t size;
   /**
-   * The state is that after the entry with this index. An on-disk machine may store it as its
-   * applied index.
+   * The index of the last entry that the snapshot includes. An on-disk state machine may store
+   * it as its applied index.
    */
   uint64_t index;
   /**
@@ -1761,8 +1768,8 @@ typedef struct {
 } libraft_snapshot_info;
 
 /**
- * Stores an object. After a crash it must be there as a whole or not at all. The same object may
- * be put again.
+ * Stores an object atomically: after a crash it must be either complete or absent. The same object
+ * may be put again.
  */
 typedef int32_t (*libraft_storage_put_callback)(void *user_data,
                                                 libraft_request *request,
@@ -1782,7 +1789,7 @@ typedef int32_t (*libraft_storage_get_callback)(void *user_data,
                                                 size_t *length);
 
 /**
- * Removes an object. It is no error if there is none.
+ * Removes an object. It is not an error if there is none.
  */
 typedef int32_t (*libraft_storage_remove_callback)(void *user_data,
                                                    libraft_request *request,
@@ -1797,7 +1804,7 @@ typedef int32_t (*libraft_storage_list_callback)(void *user_data,
                                                  libraft_names *names);
 
 /**
- * Makes durable what was put and removed.
+ * Makes all earlier puts and removals durable.
  */
 typedef int32_t (*libraft_storage_sync_callback)(void *user_data, libraft_request *request);
 
@@ -1810,16 +1817,16 @@ typedef int32_t (*libraft_storage_sync_callback)(void *user_data, libraft_reques
  * have at most 16 MiB.
  *
  * Each callback returns LIBRAFT_OK, or one of LIBRAFT_ERR_... for the cause of a failure. Any
- * other number counts as LIBRAFT_ERR_IO. LIBRAFT_ERR_NO_SPACE lets the library remove what it can
- * do without, and put the object again. Say why with libraft_request_set_message.
+ * other number counts as LIBRAFT_ERR_IO. LIBRAFT_ERR_NO_SPACE lets the library remove expendable
+ * objects, and put the object again. Say why with libraft_request_set_message.
  *
- * The callbacks run on several threads at once, and may block. A node waits for a call for 30 s, and
- * for `list` for 10 minutes. After that the call may go on, but its result is ignored. The callbacks
- * cannot answer later: LIBRAFT_PENDING is a failure. libraft_backup_find and libraft_backup_remove
- * call them on the thread of their caller, and wait without limit.
+ * The callbacks run on several threads at once, and may block. A node waits for a call for 30 s,
+ * and for `list` for 10 minutes. After that the call may keep running, but its result is ignored.
+ * The callbacks cannot answer later: LIBRAFT_PENDING is a failure. libraft_backup_find and
+ * libraft_backup_remove call them on the thread of their caller, and wait without limit.
  *
- * A storage that fails, blocks or loses objects costs snapshots, but nothing else. The library
- * checks every object that it reads, and tries again later or asks another member.
+ * A storage that fails, blocks or loses objects affects only snapshots. The library checks every
+ * object that it reads, and tries again later or asks another member.
  */
 typedef struct {
   /**
@@ -1953,7 +1960,7 @@ typedef struct {
   libraft_results *results;
   /**
    * For LIBRAFT_REQUEST_SAVE_SNAPSHOT, the snapshot that the program prepared; NULL for an
-   * in-memory machine.
+   * in-memory state machine.
    */
   void *snapshot;
   /**
@@ -2111,7 +2118,7 @@ const char *libraft_version(void);
  * was compiled with.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: none.
  */
 int32_t libraft_abi_version(void);
@@ -2120,7 +2127,7 @@ int32_t libraft_abi_version(void);
  * The code of the error, one of LIBRAFT_ERR_... The failed function returned the same code.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_INVALID_HANDLE if `error` is NULL or not a valid handle.
  */
 int32_t libraft_error_code(const libraft_error *error);
@@ -2129,14 +2136,14 @@ int32_t libraft_error_code(const libraft_error *error);
  * Whether the failed call had an effect: LIBRAFT_OUTCOME_REJECTED or LIBRAFT_OUTCOME_UNKNOWN.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: none; LIBRAFT_OUTCOME_UNKNOWN if `error` is NULL or not a valid handle.
  */
 int32_t libraft_error_outcome(const libraft_error *error);
 
 /**
- * A message for people, in UTF-8: what happened, to what, and what to do about it. The wording may
- * change between versions, so do not parse it.
+ * A human-readable message, in UTF-8: what happened, to what, and what to do about it. The wording
+ * may change between versions, so do not parse it.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the string belongs to the error object, and is valid until libraft_error_free.
@@ -2145,11 +2152,11 @@ int32_t libraft_error_outcome(const libraft_error *error);
 const char *libraft_error_message(const libraft_error *error);
 
 /**
- * 1 if the same call may succeed if it is made again, without the risk of applying anything twice;
+ * 1 if the same call may succeed if it is retried, without the risk of applying anything twice;
  * otherwise 0.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: none; 0 if `error` is NULL or not a valid handle.
  */
 int32_t libraft_error_retriable(const libraft_error *error);
@@ -2197,7 +2204,7 @@ const uint8_t *libraft_bytes_data(const libraft_bytes *bytes);
  * The number of bytes; 0 if `bytes` is NULL or not a valid handle.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: none.
  */
 size_t libraft_bytes_len(const libraft_bytes *bytes);
@@ -2240,12 +2247,11 @@ int32_t libraft_node_open(const libraft_node_options *options,
                           libraft_error **error);
 
 /**
- * Deletes what this node holds of a group that could not form, so that the group can be formed
- * again, with other initial members. Stop the group first. The deletion is durable when this
- * returns.
+ * Deletes this node's data of a group that could not form, so that the group can be formed again,
+ * with other initial members. Stop the group first. The deletion is durable when this returns.
  *
  * **Threads**: any thread, but not in a callback. Blocks for as long as a write to the disk takes.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
  * LIBRAFT_ERR_MEMBERSHIP_INVALID if the group has formed, since its other members may then rely on
  * the data of this node; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
@@ -2256,11 +2262,11 @@ int32_t libraft_node_forget_group(libraft_node *node, uint64_t group_id, libraft
 
 /**
  * Changes `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` of
- * libraft_node_options while the node runs. Transfers that have begun follow at once. 0 means no
- * limit.
+ * libraft_node_options while the node runs. The limits apply immediately to transfers in progress.
+ * 0 means no limit.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
  */
 int32_t libraft_node_limit_snapshots(libraft_node *node,
@@ -2269,33 +2275,32 @@ int32_t libraft_node_limit_snapshots(libraft_node *node,
                                      libraft_error **error);
 
 /**
- * What the node counts and measures, as text in the format of Prometheus: leaders, calls by outcome and how
- * long they take, the disk, and how far each member is. Answer HTTP requests for `/metrics` with it,
- * with the content type `text/plain; version=0.0.4`.
+ * The node's metrics in the Prometheus text format: leaders, call outcomes and latencies, the
+ * disk, and the progress of each member. Answer HTTP requests for `/metrics` with it, with the
+ * content type `text/plain; version=0.0.4`.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the caller frees `*text` with libraft_bytes_free. It does not end with a NUL.
  * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
  */
-int32_t libraft_node_metrics(libraft_node *node,
-                             libraft_bytes **text,
-                             libraft_error **error);
+int32_t libraft_node_metrics(libraft_node *node, libraft_bytes **text, libraft_error **error);
 
 /**
- * Whether the node serves, why not, and whether its groups go on without it. `raftctl health` gives
- * the same answer. Each output may be NULL.
+ * Whether the node is healthy, why not, and whether its groups remain available without it.
+ * `raftctl health` reports the same. Each output may be NULL.
  *
- * `*healthy` is 1 if the node and all of its groups serve: answer a readiness probe with it. It is 0
- * while no group runs, or while a replica waits to be added, has no working leader, restores, lags,
- * has not got its vote back after the node was emptied, has a warning, or has failed. It is also 0
- * if the disk is full or hangs, the snapshot storage hangs, or the certificate has expired.
- * `*problems` has one line of text for each cause, and is empty if the node is healthy.
- * `*can_stop` is 1 if every group of the node goes on if the node stops now.
+ * `*healthy` is 1 if the node and all of its groups are in service: use it for a readiness probe.
+ * It is 0 while no group runs, or while a replica waits to be added, has no working leader, is
+ * restoring, lags, has not become a voter again after the node was emptied, has a warning, or has
+ * failed. It is also 0 if the disk is full or hangs, the snapshot storage hangs, or the
+ * certificate has expired. `*problems` has one line of text for each cause, and is empty if the
+ * node is healthy. `*can_stop` is 1 if every group of the node remains available if the node stops
+ * now.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the caller frees `*problems` with libraft_bytes_free. It does not end with a NUL.
- * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. That the
- * node is not healthy is no error.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. An
+ * unhealthy node is not an error.
  */
 int32_t libraft_node_health(libraft_node *node,
                             int32_t *healthy,
@@ -2304,16 +2309,16 @@ int32_t libraft_node_health(libraft_node *node,
                             libraft_error **error);
 
 /**
- * Replaces the cluster key, or the certificate, while the node runs. Give either `cluster_key` or the
- * other three; those that are not given are NULL. They mean the same as in libraft_node_options.
- * Nodes that are no longer accepted are disconnected. The connections to all others are renewed one
- * after another, without an election.
+ * Replaces the cluster key, or the certificate, while the node runs. Give either `cluster_key` or
+ * the other three; those that are not given are NULL. They mean the same as in
+ * libraft_node_options. Nodes that are no longer accepted are disconnected. The connections to all
+ * others are renewed one after another, without an election.
  *
  * **Threads**: any thread. Blocks while files are read.
  * **Ownership**: the strings are copied.
- * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT if the credentials cannot work, or if the node was opened
- * without any; LIBRAFT_ERR_INVALID_UTF8, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. Then
- * nothing changes.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT if the credentials are invalid, or if the node was
+ * opened without any; LIBRAFT_ERR_INVALID_UTF8, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ * Then nothing changes.
  */
 int32_t libraft_node_set_credentials(libraft_node *node,
                                      const char *cluster_key,
@@ -2323,8 +2328,8 @@ int32_t libraft_node_set_credentials(libraft_node *node,
                                      libraft_error **error);
 
 /**
- * Makes a new cluster key, and writes it to `buffer` with a NUL at its end. Give the same key to all
- * nodes of a cluster, in the option `cluster_key`, and keep it secret.
+ * Generates a new cluster key, and writes it to `buffer` with a NUL at its end. Give the same key
+ * to all nodes of a cluster, in the option `cluster_key`, and keep it secret.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the caller owns the buffer.
@@ -2332,27 +2337,25 @@ int32_t libraft_node_set_credentials(libraft_node *node,
  * `capacity` is less than LIBRAFT_CLUSTER_KEY_BYTES; LIBRAFT_ERR_IO if the system has no random
  * numbers.
  */
-int32_t libraft_generate_cluster_key(char *buffer,
-                                     size_t capacity,
-                                     libraft_error **error);
+int32_t libraft_generate_cluster_key(char *buffer, size_t capacity, libraft_error **error);
 
 /**
- * Closes a node: hands the groups that it leads to other members that are ready, stops all of its
- * groups, completes pending calls with LIBRAFT_ERR_CLOSED, ends the node's threads and releases
- * the data directory. When this returns, the directory can be opened again. Closing a closed node
- * is no error. The handle stays valid.
+ * Closes a node: transfers the leadership of its groups to other members that are ready, stops all
+ * of its groups, completes pending calls with LIBRAFT_ERR_CLOSED, ends the node's threads and
+ * releases the data directory. When this returns, the directory can be opened again. Closing a
+ * closed node is not an error. The handle stays valid.
  *
  * **Threads**: any thread. Blocks until the node is closed. In a callback it begins to close the
  * node and returns LIBRAFT_ERR_WOULD_DEADLOCK. It waits for callbacks that are running, and for a
  * prepared snapshot that is being saved. It does not wait for other pending requests to a state
  * machine: the program may still answer them, and the library destroys the state machine after the
  * last answer.
- * **Ownership**: nothing is handed over; the handle must still be freed with libraft_node_free.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_node_free.
  * **Errors**: LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_INVALID_ARGUMENT,
  * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. LIBRAFT_ERR_STORAGE_FAILED or LIBRAFT_ERR_IO if
- * the end of the log could not be written: the node is closed all the same. If the disk does not
- * answer for five seconds, the code is LIBRAFT_ERR_STORAGE_FAILED, and the directory stays in use
- * until the disk answers or the process ends.
+ * the end of the log could not be written: the node is closed anyway. If the disk does not respond
+ * for five seconds, the code is LIBRAFT_ERR_STORAGE_FAILED, and the directory stays in use until
+ * the disk responds or the process ends.
  */
 int32_t libraft_node_close(libraft_node *node, libraft_error **error);
 
@@ -2361,7 +2364,7 @@ int32_t libraft_node_close(libraft_node *node, libraft_error **error);
  * the data directory can be opened again; it may be NULL.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over; the handle must still be freed with libraft_node_free.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_node_free.
  * **Errors**: if this fails, `done` is not called. LIBRAFT_ERR_CLOSED if the node is already
  * closed, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
  */
@@ -2437,16 +2440,16 @@ int32_t libraft_node_group(libraft_node *node,
 int32_t libraft_group_options_init_sized(libraft_group_options *options, size_t size);
 
 /**
- * Starts a group on a node, or continues with the group that the data directory holds. Returns at
- * once; libraft_group_wait_ready waits until the group can serve calls.
+ * Starts a group on a node, or resumes the group stored in the data directory. Returns at once;
+ * libraft_group_wait_ready waits until the group can serve calls.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the caller owns `*group`, and frees it with libraft_group_free. The options and
- * the table of callbacks are copied. The library uses the machine's `user_data` until it calls
- * `destroy`, which it does exactly once. If this function fails, it does so before the function
- * returns.
- * **Errors**: LIBRAFT_ERR_GROUP_EXISTS, LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT if the initial
- * members do not include this node, LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_CLOSED,
+ * the table of callbacks are copied. The library uses the state machine's `user_data` until it
+ * calls `destroy`, which it does exactly once. If this function fails, it does so before the
+ * function returns.
+ * **Errors**: LIBRAFT_ERR_GROUP_EXISTS, LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT if the only initial
+ * member is another node, LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_CLOSED,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_UTF8,
  * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. If something goes wrong later, for example in
  * the `open` callback, libraft_group_wait_ready returns that error.
@@ -2463,7 +2466,7 @@ int32_t libraft_group_start(libraft_node *node,
  * LIBRAFT_WAIT_FOREVER.
  *
  * **Threads**: any thread, but not in a callback. Blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_BUSY; the error that
  * stopped the group, such as LIBRAFT_ERR_OPEN_FAILED, LIBRAFT_ERR_MACHINE_AHEAD,
  * LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT, LIBRAFT_ERR_REMOVED, LIBRAFT_ERR_APPLY_FAILED,
@@ -2474,15 +2477,15 @@ int32_t libraft_group_wait_ready(libraft_group *group, uint64_t timeout_ms, libr
 
 /**
  * Stops a group on this node, and completes its pending calls with LIBRAFT_ERR_STOPPED. If this
- * node leads the group, it first hands leadership to another member, if one is ready. When this
- * returns, the state machine gets no more requests. The group's data stays, so the group can be
- * started again. Stopping a stopped group is no error. The handle stays valid.
+ * node leads the group, it first transfers leadership to another member, if one is ready. When
+ * this returns, the state machine gets no more requests. The group's data stays, so the group can
+ * be started again. Stopping a stopped group is not an error. The handle stays valid.
  *
  * **Threads**: any thread. Blocks until the group is stopped. In a callback it begins to stop the
  * group and returns LIBRAFT_ERR_WOULD_DEADLOCK. It waits for callbacks that are running, but not
  * for pending requests: if there are any, the library destroys the state machine after the program
  * has answered the last of them.
- * **Ownership**: nothing is handed over; the handle must still be freed with libraft_group_free.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_group_free.
  * **Errors**: LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_INVALID_ARGUMENT,
  * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
  */
@@ -2493,7 +2496,7 @@ int32_t libraft_group_stop(libraft_group *group, libraft_error **error);
  * the group is stopped; it may be NULL.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over; the handle must still be freed with libraft_group_free.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_group_free.
  * **Errors**: if this fails, `done` is not called. LIBRAFT_ERR_STOPPED if the group is already
  * stopped or its node closed, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE,
  * LIBRAFT_ERR_FORKED.
@@ -2549,8 +2552,8 @@ int32_t libraft_group_failure(const libraft_group *group,
 
 /**
  * Gets the problem that keeps the group's replica on this node from working normally. `*warning`
- * is NULL if there is none. The replica goes on, and the warning disappears when the problem is
- * over.
+ * is NULL if there is none. The replica keeps running, and the warning clears when the problem is
+ * resolved.
  *
  * **Threads**: any thread; never blocks for long.
  * **Ownership**: the caller owns `*warning`, and frees it with libraft_error_free.
@@ -2580,18 +2583,18 @@ int32_t libraft_completer_init_sized(libraft_completer *completer, size_t size);
  * `apply` return errors as results.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: the bytes are copied. The call completes once, maybe before this function
+ * **Ownership**: the bytes are copied. The call completes once, possibly before this function
  * returns.
  * **Errors**: if this function fails, the call does not complete. It fails with
  * LIBRAFT_ERR_EMPTY_PROPOSAL, LIBRAFT_ERR_TOO_LARGE, LIBRAFT_ERR_BUSY, LIBRAFT_ERR_STOPPED,
  * LIBRAFT_ERR_CLOSED, the error that stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT,
  * LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or LIBRAFT_ERR_FORKED. The completion may
  * carry any code from 201 on, such as LIBRAFT_ERR_NO_SPACE. A change of leadership delays the
- * call, but is no error. LIBRAFT_ERR_UNREACHABLE means that the proposal could not be sent to the
- * leader, and later ones were: it had no effect, so propose it again.
+ * call, but is not an error. LIBRAFT_ERR_UNREACHABLE means that the proposal could not be sent to
+ * the leader, and later ones were: it had no effect, so propose it again.
  *
  * After LIBRAFT_ERR_TIMEOUT and LIBRAFT_ERR_OUTCOME_LOST, check the outcome. If it is
- * LIBRAFT_OUTCOME_UNKNOWN, the entry may have been applied: ask the state machine before you
+ * LIBRAFT_OUTCOME_UNKNOWN, the entry may have been applied: check the state machine before you
  * propose it again. After LIBRAFT_ERR_BUSY, wait for completions, or call
  * libraft_group_wait_for_room.
  */
@@ -2603,23 +2606,24 @@ int32_t libraft_group_propose(libraft_group *group,
                               libraft_error **error);
 
 /**
- * Proposes `count` entries at once. They lie one after the other in `data`: entry i has the bytes
- * from `offsets[i]` up to, but not including, `offsets[i + 1]`. So there are `count + 1` offsets,
- * and they never descend.
+ * Proposes `count` entries at once. They are concatenated in `data`: entry i has the bytes from
+ * `offsets[i]` up to, but not including, `offsets[i + 1]`. So there are `count + 1` offsets, and
+ * they never decrease.
  *
  * ```c
  * size_t offsets[] = {0, 3, 8};  // two entries: "one" and "three"
  * libraft_group_propose_batch(group, "onethree", offsets, 2, &completer, NULL, &error);
  * ```
  *
- * Either all entries are accepted, or none. After that, each entry succeeds or fails by itself, so
- * check every completion: when the leader is overloaded, some may carry LIBRAFT_ERR_BUSY. The
- * completer delivers all completions together, in order, when the last entry is done.
+ * Either all entries are accepted, or none. After that, each entry succeeds or fails
+ * independently, so check every completion: when the leader is overloaded, some may carry
+ * LIBRAFT_ERR_BUSY. The completer delivers all completions together, in order, when the last entry
+ * is done.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: the bytes and the offsets are copied. The batch completes once, maybe before this
- * function returns.
- * **Errors**: as libraft_group_propose; LIBRAFT_ERR_INVALID_ARGUMENT also if the offsets descend
+ * **Ownership**: the bytes and the offsets are copied. The batch completes once, possibly before
+ * this function returns.
+ * **Errors**: as libraft_group_propose; LIBRAFT_ERR_INVALID_ARGUMENT also if the offsets decrease
  * or there are no entries.
  */
 int32_t libraft_group_propose_batch(libraft_group *group,
@@ -2659,7 +2663,7 @@ int32_t libraft_group_propose_wait(libraft_group *group,
  * waits longer after each refusal, up to an election timeout.
  *
  * **Threads**: any thread, but not in a callback. Blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_BUSY if 1,024 calls already wait for room,
  * LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the
  * group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
@@ -2672,8 +2676,7 @@ int32_t libraft_group_wait_for_room(libraft_group *group,
  * Like libraft_group_wait_for_room, but returns at once. The call completes when there is room.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over. The call completes once, maybe before this function
- * returns.
+ * **Ownership**: not transferred. The call completes once, possibly before this function returns.
  * **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY
  * if 1,024 calls already wait for room, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that
  * stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE,
@@ -2692,13 +2695,12 @@ int32_t libraft_group_wait_for_room_async(libraft_group *group,
  * the state after that.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over. The call completes once, maybe before this function
- * returns.
+ * **Ownership**: not transferred. The call completes once, possibly before this function returns.
  * **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
  * LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
  * LIBRAFT_ERR_FORKED. The completion may carry any code from 201 on. A read has no effect, so it
- * can always be made again.
+ * can always be retried.
  */
 int32_t libraft_group_read_index(libraft_group *group,
                                  const libraft_completer *completer,
@@ -2716,7 +2718,7 @@ int32_t libraft_group_read_index(libraft_group *group,
  * ```
  *
  * **Threads**: any thread, but not in a callback. Blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: as libraft_group_read_index and its completion; LIBRAFT_ERR_WOULD_DEADLOCK.
  */
 int32_t libraft_group_read_index_wait(libraft_group *group, uint64_t *index, libraft_error **error);
@@ -2736,7 +2738,7 @@ int32_t libraft_group_members(const libraft_group *group,
  * The number of members in the list; 0 if `members` is NULL or not a valid handle.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: none.
  */
 size_t libraft_members_count(const libraft_members *members);
@@ -2762,10 +2764,10 @@ void libraft_members_free(libraft_members *members);
 
 /**
  * Changes the membership: all `count` steps take effect together, or none. The call completes when
- * the new membership is in force. Only the leader can do this.
+ * the new membership has taken effect. Only the leader can do this.
  *
- * Before a node can be added, it must be running, and the group must be started on it with an empty
- * list of `initial_members`. For example, this replaces node 3 by node 4:
+ * Before a node can be added, it must be running, and the group must be started on it with an
+ * empty list of `initial_members`. For example, this replaces node 3 by node 4:
  *
  * ```c
  * libraft_change steps[2] = {
@@ -2776,13 +2778,13 @@ void libraft_members_free(libraft_members *members);
  * ```
  *
  * The leader makes the change only when it is safe: the new voters must have caught up, and a
- * majority of the future voters must answer. The timeout does not run while a new voter makes
- * progress. If nothing moves for as long as the group's `proposal_timeout_ms`, the call completes
- * with LIBRAFT_ERR_TIMEOUT, and the message says what is missing. Nodes that were to become voters
- * may then be learners.
+ * majority of the future voters must respond. The timeout is paused while a new voter makes
+ * progress. If there is no progress for the group's `proposal_timeout_ms`, the call completes with
+ * LIBRAFT_ERR_TIMEOUT, and the message says what is missing. Nodes that were to become voters may
+ * then be learners.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: the changes are copied. The call completes once, maybe before this function
+ * **Ownership**: the changes are copied. The call completes once, possibly before this function
  * returns.
  * **Errors**: if this function fails, the call does not complete. It fails with
  * LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_BUSY, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the
@@ -2791,8 +2793,8 @@ void libraft_members_free(libraft_members *members);
  * carry LIBRAFT_ERR_NOT_LEADER (the error names the leader, if it is known),
  * LIBRAFT_ERR_NO_LEADER, LIBRAFT_ERR_FORMING, LIBRAFT_ERR_MEMBERSHIP_BUSY,
  * LIBRAFT_ERR_MEMBERSHIP_INVALID, LIBRAFT_ERR_UNKNOWN_MEMBER, LIBRAFT_ERR_OVERWRITTEN,
- * LIBRAFT_ERR_UNREACHABLE if a node to be added does not answer, LIBRAFT_ERR_HANDSHAKE_REFUSED if
- * it is another node than expected, LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
+ * LIBRAFT_ERR_UNREACHABLE if a node to be added does not respond, LIBRAFT_ERR_HANDSHAKE_REFUSED if
+ * it is not the expected node, LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
  */
 int32_t libraft_group_change_membership(libraft_group *group,
                                         const libraft_change *changes,
@@ -2802,7 +2804,7 @@ int32_t libraft_group_change_membership(libraft_group *group,
                                         libraft_error **error);
 
 /**
- * Like libraft_group_change_membership, but waits until the new membership is in force.
+ * Like libraft_group_change_membership, but waits until the new membership has taken effect.
  *
  * **Threads**: any thread, but not in a callback. Blocks.
  * **Ownership**: the changes are copied.
@@ -2814,12 +2816,11 @@ int32_t libraft_group_change_membership_wait(libraft_group *group,
                                              libraft_error **error);
 
 /**
- * Hands leadership to another voter. The call completes when another member leads the group. Only
- * the leader can do this.
+ * Transfers leadership to another voter. The call completes when another member leads the group.
+ * Only the leader can do this.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over. The call completes once, maybe before this function
- * returns.
+ * **Ownership**: not transferred. The call completes once, possibly before this function returns.
  * **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
  * LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
@@ -2838,7 +2839,7 @@ int32_t libraft_group_transfer_leadership(libraft_group *group,
  * Like libraft_group_transfer_leadership, but waits until another member leads the group.
  *
  * **Threads**: any thread, but not in a callback. Blocks for an election timeout at most.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: as libraft_group_transfer_leadership and its completion; LIBRAFT_ERR_WOULD_DEADLOCK.
  */
 int32_t libraft_group_transfer_leadership_wait(libraft_group *group,
@@ -2870,8 +2871,8 @@ int32_t libraft_state_machine_init_sized(libraft_state_machine *machine, size_t 
 int32_t libraft_request_complete(libraft_request *request, int32_t code, libraft_error **error);
 
 /**
- * Says why a request fails. Call this before you answer the request with a failure: the message
- * then becomes part of the error. `message` is a string in UTF-8.
+ * Sets the reason why a request fails. Call this before you answer the request with a failure: the
+ * message then becomes part of the error. `message` is a string in UTF-8.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the string is copied.
@@ -2883,25 +2884,24 @@ int32_t libraft_request_set_message(libraft_request *request,
                                     libraft_error **error);
 
 /**
- * Returns 1 if nobody wants the answer to a request any more: the group has stopped, the node
- * closes, or the call of a storage has taken too long. A callback that takes long should look at
- * this now and then, and end. Writing and reading a snapshot fail by themselves then. Returns 0
- * otherwise, and 1 for a request that was answered. The request may be one to a state machine or to
- * a storage.
+ * Returns 1 if the request was cancelled: the group has stopped, the node is closing, or a storage
+ * call has timed out. A long-running callback should poll this and return early. Snapshot reads
+ * and writes also fail once it is cancelled. Returns 0 otherwise, and 1 for a request that was
+ * answered. The request may be one to a state machine or to a storage.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: none.
  */
 int32_t libraft_request_cancelled(const libraft_request *request);
 
 /**
- * Says how far an on-disk machine has applied the log. Call this before you answer a
+ * Reports how far an on-disk state machine has applied the log. Call this before you answer a
  * LIBRAFT_REQUEST_OPEN request. `applied_index` is the index of the last entry whose effect is in
- * the machine's durable state; 0 for a new machine.
+ * the state machine's durable state; 0 for a new state machine.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_UNSUPPORTED if this is another kind of request,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
  */
@@ -2911,8 +2911,8 @@ int32_t libraft_request_set_opened(libraft_request *request,
 
 /**
  * Hands over the snapshot that the program prepared. Call this before you answer a
- * LIBRAFT_REQUEST_PREPARE_SNAPSHOT request. The library never looks at what `snapshot` points to.
- * It passes the pointer to save_snapshot, and finally to release_snapshot.
+ * LIBRAFT_REQUEST_PREPARE_SNAPSHOT request. The library never dereferences `snapshot`. It passes
+ * the pointer to save_snapshot, and finally to release_snapshot.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the library keeps `snapshot` until it calls release_snapshot, exactly once. If
@@ -2943,12 +2943,11 @@ int32_t libraft_results_set(libraft_results *results,
 
 /**
  * Takes a snapshot of this node's state machine. The call completes when the snapshot is durable,
- * with the snapshot's index. The library also takes snapshots by itself: see `snapshot_entries` in
- * libraft_group_options.
+ * with the snapshot's index. The library also takes snapshots automatically: see
+ * `snapshot_entries` in libraft_group_options.
  *
  * **Threads**: any thread; never blocks.
- * **Ownership**: nothing is handed over. The call completes once, maybe before this function
- * returns.
+ * **Ownership**: not transferred. The call completes once, possibly before this function returns.
  * **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
  * LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
@@ -2966,7 +2965,7 @@ int32_t libraft_group_take_snapshot(libraft_group *group,
  *
  * **Threads**: any thread, but not in a callback. Blocks for as long as the state machine takes to
  * save.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: as libraft_group_take_snapshot and its completion; LIBRAFT_ERR_WOULD_DEADLOCK.
  */
 int32_t libraft_group_take_snapshot_wait(libraft_group *group,
@@ -2994,7 +2993,7 @@ int32_t libraft_snapshot_writer_write(libraft_snapshot_writer *writer,
  * valid handle.
  *
  * **Threads**: any thread, until the request is answered; never blocks for long.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: none.
  */
 int32_t libraft_snapshot_writer_is_comparison(const libraft_snapshot_writer *writer);
@@ -3032,13 +3031,13 @@ int32_t libraft_snapshot_reader_read(libraft_snapshot_reader *reader,
 
 /**
  * Creates the folder `path` with everything that libraft_snapshot_writer_write_folder wrote at
- * this place of the state. It must be empty, or not exist yet. Everything in it is durable on
+ * this position in the state. It must be empty, or not exist yet. Everything in it is durable on
  * return. After an error, delete what is in it before you try again.
  *
  * **Threads**: as libraft_snapshot_reader_read.
  * **Ownership**: the string is copied.
  * **Errors**: as libraft_snapshot_reader_read; LIBRAFT_ERR_INVALID_ARGUMENT if the folder is not
- * empty, LIBRAFT_ERR_CORRUPTED if no folder was written at this place, LIBRAFT_ERR_NO_SPACE,
+ * empty, LIBRAFT_ERR_CORRUPTED if no folder was written at this position, LIBRAFT_ERR_NO_SPACE,
  * LIBRAFT_ERR_PERMISSION_DENIED.
  */
 int32_t libraft_snapshot_reader_read_folder(libraft_snapshot_reader *reader,
@@ -3056,7 +3055,7 @@ int32_t libraft_snapshot_reader_read_folder(libraft_snapshot_reader *reader,
 int32_t libraft_snapshot_info_init_sized(libraft_snapshot_info *info, size_t size);
 
 /**
- * Gets what is known of the snapshot that `reader` yields.
+ * Gets the metadata of the snapshot that `reader` yields.
  *
  * **Threads**: any thread, until the request is answered; never blocks.
  * **Ownership**: the caller owns the struct.
@@ -3078,7 +3077,7 @@ int32_t libraft_snapshot_reader_info(const libraft_snapshot_reader *reader,
 int32_t libraft_storage_callbacks_init_sized(libraft_storage_callbacks *callbacks, size_t size);
 
 /**
- * Makes a storage of the program's callbacks.
+ * Creates a storage from the program's callbacks.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the caller owns `*storage`, and frees it with libraft_storage_free. The struct is
@@ -3104,7 +3103,7 @@ int32_t libraft_storage_open_directory(const char *path,
                                        libraft_error **error);
 
 /**
- * Frees the handle of a storage. A node that was opened with the storage goes on using it. NULL is
+ * Frees the handle of a storage. A node that was opened with the storage keeps using it. NULL is
  * allowed.
  *
  * **Threads**: any thread; never blocks.
@@ -3136,24 +3135,24 @@ int32_t libraft_names_add(libraft_names *names, const char *name, libraft_error 
 int32_t libraft_backup_init_sized(libraft_backup *backup, size_t size);
 
 /**
- * Backs up the state of this replica to `archive` while the group goes on. Any replica will do:
- * the leader, a follower or a learner. Only the parts of the state are written that the archive
- * does not have yet. An archive may have backups of many groups.
+ * Backs up the state of this replica to `archive` while the group keeps running. Any replica will
+ * do: the leader, a follower or a learner. Only the parts of the state that the archive lacks are
+ * written. An archive may hold backups of many groups.
  *
  * The call completes when the backup is durable. The `result` of the completion is a
  * libraft_backup. If nothing was applied since the last backup, it is that one, with 0 as
  * `written_bytes`.
  *
- * **Threads**: any thread; never blocks. The completion comes on the node's completion thread,
- * also if the completer is quick.
- * **Ownership**: the library keeps what it needs of `archive`. The call completes once, maybe
+ * **Threads**: any thread; never blocks. The completion is delivered on the node's completion
+ * thread, even if the completer is quick.
+ * **Ownership**: the library keeps what it needs of `archive`. The call completes once, possibly
  * before this function returns.
  * **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
  * LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
  * LIBRAFT_ERR_FORKED. The completion may carry LIBRAFT_ERR_FORMING, LIBRAFT_ERR_BUSY if the log of
- * this replica ends before the newest backup, LIBRAFT_ERR_SAVE_FAILED, and
- * what the callbacks of the archive return.
+ * this replica ends before the newest backup, LIBRAFT_ERR_SAVE_FAILED, and what the callbacks of
+ * the archive return.
  */
 int32_t libraft_group_backup(libraft_group *group,
                              const libraft_storage *archive,
@@ -3196,11 +3195,11 @@ int32_t libraft_backup_find(const libraft_storage *archive,
                             libraft_error **error);
 
 /**
- * Removes the backup of a group at `index`. It is no error if there is none. The parts of its
+ * Removes the backup of a group at `index`. It is not an error if there is none. The parts of its
  * state stay in the archive, since other backups may use them.
  *
  * **Threads**: any thread, but not in a callback. Blocks until the removal is durable.
- * **Ownership**: nothing is handed over.
+ * **Ownership**: not transferred.
  * **Errors**: as libraft_backup_find, except LIBRAFT_ERR_NOT_FOUND.
  */
 int32_t libraft_backup_remove(const libraft_storage *archive,
@@ -3288,9 +3287,8 @@ void libraft_queue_free(libraft_queue *queue);
 /**
  * Sets the callback for a group's events, in place of the previous one. NULL removes it.
  *
- * **Threads**: any thread; never blocks. Events are delivered on the node's
- * completion thread. While the callback blocks, up to 1,024 events wait for it; later ones are
- * lost.
+ * **Threads**: any thread; never blocks. Events are delivered on the node's completion thread.
+ * While the callback blocks, up to 1,024 events are queued; later ones are dropped.
  * **Ownership**: the library uses `user_data` until it calls `destroy`, which may be NULL. It
  * calls `destroy` exactly once: when the callback is replaced, or when the group has stopped. If
  * this function fails, if `callback` is NULL, or if the group has already stopped, it does so

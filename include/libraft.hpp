@@ -64,7 +64,7 @@
  *
  * A call that can fail returns a Result, which is a value or an Error. `value()` throws the error
  * as a class that says what to do next, such as libraft::UnavailableError. A program that is
- * compiled with -fno-exceptions uses the same calls, and asks the Result:
+ * compiled with -fno-exceptions uses the same calls, and checks the Result:
  *
  *   auto applied = group.propose("hello").get();
  *   if (!applied) std::fputs(applied.error().what(), stderr);

@@ -1,4 +1,4 @@
-//! Backups: make them, find them and remove them.
+//! Backups: create, find and remove them.
 
 use std::ffi::c_void;
 
@@ -76,24 +76,24 @@ pub unsafe extern "C" fn libraft_backup_init_sized(
     unsafe { boundary::init_sized(backup, size) }
 }
 
-/// Backs up the state of this replica to `archive` while the group goes on. Any replica will do:
-/// the leader, a follower or a learner. Only the parts of the state are written that the archive
-/// does not have yet. An archive may have backups of many groups.
+/// Backs up the state of this replica to `archive` while the group keeps running. Any replica will
+/// do: the leader, a follower or a learner. Only the parts of the state that the archive lacks are
+/// written. An archive may hold backups of many groups.
 ///
 /// The call completes when the backup is durable. The `result` of the completion is a
 /// libraft_backup. If nothing was applied since the last backup, it is that one, with 0 as
 /// `written_bytes`.
 ///
-/// **Threads**: any thread; never blocks. The completion comes on the node's completion thread,
-/// also if the completer is quick.
-/// **Ownership**: the library keeps what it needs of `archive`. The call completes once, maybe
+/// **Threads**: any thread; never blocks. The completion is delivered on the node's completion
+/// thread, even if the completer is quick.
+/// **Ownership**: the library keeps what it needs of `archive`. The call completes once, possibly
 /// before this function returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
 /// LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
 /// LIBRAFT_ERR_FORKED. The completion may carry LIBRAFT_ERR_FORMING, LIBRAFT_ERR_BUSY if the log of
-/// this replica ends before the newest backup, LIBRAFT_ERR_SAVE_FAILED, and
-/// what the callbacks of the archive return.
+/// this replica ends before the newest backup, LIBRAFT_ERR_SAVE_FAILED, and what the callbacks of
+/// the archive return.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_backup(
     group: *mut libraft_group,
@@ -192,11 +192,11 @@ pub unsafe extern "C" fn libraft_backup_find(
     }
 }
 
-/// Removes the backup of a group at `index`. It is no error if there is none. The parts of its
+/// Removes the backup of a group at `index`. It is not an error if there is none. The parts of its
 /// state stay in the archive, since other backups may use them.
 ///
 /// **Threads**: any thread, but not in a callback. Blocks until the removal is durable.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: as libraft_backup_find, except LIBRAFT_ERR_NOT_FOUND.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_backup_remove(

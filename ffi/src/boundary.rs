@@ -22,7 +22,7 @@ pub unsafe fn call(error: *mut *mut libraft_error, body: impl FnOnce() -> Result
 }
 
 /// Runs the body of an exported function. Every exported function that returns a code goes through
-/// here. Panics end here. A failure becomes a code and, if the caller asked for it, an error
+/// here. Panics are caught here. A failure becomes a code and, if the caller asked for it, an error
 /// object.
 ///
 /// # Safety
@@ -66,7 +66,7 @@ pub fn invalid(message: impl Into<String>) -> Error {
     Error::rejected(Code::InvalidArgument, message)
 }
 
-/// The place for an output. It is written only on success.
+/// An output pointer. It is written only on success.
 pub struct Out<T>(*mut T);
 
 impl<T> Out<T> {
@@ -275,7 +275,7 @@ pub unsafe fn read_sized_leniently<T: SizeFirst>(pointer: *const T) -> Result<(T
     Ok((value, refused))
 }
 
-/// Writes a struct to a caller's struct, as far as that one reaches.
+/// Writes a struct to a caller's struct, up to the caller's size.
 ///
 /// # Safety
 /// `pointer` is NULL or valid for reads and writes of as many bytes as its first field says.
@@ -306,7 +306,7 @@ pub unsafe fn init_sized<T: SizeFirst>(pointer: *mut T, size: usize) -> i32 {
 unsafe fn fill<T: SizeFirst>(pointer: *mut T, size: usize, value: &T) {
     let target = pointer.cast::<u8>();
     let known = size.min(size_of::<T>());
-    // SAFETY: never past `size` bytes of the target, nor past a `T`; the size stands first.
+    // SAFETY: never past `size` bytes of the target, nor past a `T`; the size is the first field.
     unsafe {
         std::ptr::copy((&raw const *value).cast::<u8>(), target, known);
         target.add(known).write_bytes(0, size - known);
@@ -314,7 +314,7 @@ unsafe fn fill<T: SizeFirst>(pointer: *mut T, size: usize, value: &T) {
     }
 }
 
-/// Checks a struct that is filled in later, after work that should not be for nothing.
+/// Validates an output struct up front, so that the work that fills it is not wasted.
 pub fn check_sized<T: SizeFirst>(pointer: *const T) -> Result<()> {
     sized_header(pointer).map(|_| ())
 }

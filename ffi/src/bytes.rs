@@ -34,7 +34,7 @@ pub unsafe extern "C" fn libraft_bytes_data(bytes: *const libraft_bytes) -> *con
 /// The number of bytes; 0 if `bytes` is NULL or not a valid handle.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: none.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_bytes_len(bytes: *const libraft_bytes) -> usize {

@@ -47,7 +47,7 @@ pub fn refuse_to_block(what: &str) -> Result<()> {
     Ok(())
 }
 
-/// A pointer that belongs to the program. The library never looks at what it points to.
+/// A pointer that belongs to the program. The library never dereferences it.
 #[derive(Clone, Copy)]
 pub struct UserPointer(pub *mut c_void);
 

@@ -1,4 +1,4 @@
-//! Callbacks that say that a node has closed or a group has stopped.
+//! Callbacks that report that a node has closed or a group has stopped.
 
 use std::ffi::c_void;
 use std::sync::Arc;
@@ -17,9 +17,9 @@ use crate::handle;
 pub type libraft_done_callback =
     Option<unsafe extern "C" fn(user_data: *mut c_void, code: i32, error: *const libraft_error)>;
 
-/// Begins to close or to stop something. `done` is called when that has happened, but never inside
-/// this function: if it has happened already, this returns the error `over`, and `done` is not
-/// called.
+/// Starts closing a node or stopping a group. `done` is called when that has happened, but never
+/// inside this function: if it has happened already, this returns the error `over`, and `done` is
+/// not called.
 pub fn begin(
     done: libraft_done_callback,
     user_data: *mut c_void,

@@ -59,7 +59,7 @@ impl Handle for libraft_error {
 /// The code of the error, one of LIBRAFT_ERR_... The failed function returned the same code.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_INVALID_HANDLE if `error` is NULL or not a valid handle.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_error_code(error: *const libraft_error) -> i32 {
@@ -71,7 +71,7 @@ pub unsafe extern "C" fn libraft_error_code(error: *const libraft_error) -> i32 
 /// Whether the failed call had an effect: LIBRAFT_OUTCOME_REJECTED or LIBRAFT_OUTCOME_UNKNOWN.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: none; LIBRAFT_OUTCOME_UNKNOWN if `error` is NULL or not a valid handle.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_error_outcome(error: *const libraft_error) -> i32 {
@@ -80,8 +80,8 @@ pub unsafe extern "C" fn libraft_error_outcome(error: *const libraft_error) -> i
     })
 }
 
-/// A message for people, in UTF-8: what happened, to what, and what to do about it. The wording may
-/// change between versions, so do not parse it.
+/// A human-readable message, in UTF-8: what happened, to what, and what to do about it. The wording
+/// may change between versions, so do not parse it.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the string belongs to the error object, and is valid until libraft_error_free.
@@ -93,11 +93,11 @@ pub unsafe extern "C" fn libraft_error_message(error: *const libraft_error) -> *
     })
 }
 
-/// 1 if the same call may succeed if it is made again, without the risk of applying anything twice;
+/// 1 if the same call may succeed if it is retried, without the risk of applying anything twice;
 /// otherwise 0.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: none; 0 if `error` is NULL or not a valid handle.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_error_retriable(error: *const libraft_error) -> i32 {

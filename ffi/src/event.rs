@@ -16,9 +16,8 @@ pub type libraft_event_callback =
 
 /// Sets the callback for a group's events, in place of the previous one. NULL removes it.
 ///
-/// **Threads**: any thread; never blocks. Events are delivered on the node's
-/// completion thread. While the callback blocks, up to 1,024 events wait for it; later ones are
-/// lost.
+/// **Threads**: any thread; never blocks. Events are delivered on the node's completion thread.
+/// While the callback blocks, up to 1,024 events are queued; later ones are dropped.
 /// **Ownership**: the library uses `user_data` until it calls `destroy`, which may be NULL. It
 /// calls `destroy` exactly once: when the callback is replaced, or when the group has stopped. If
 /// this function fails, if `callback` is NULL, or if the group has already stopped, it does so

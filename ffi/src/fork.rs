@@ -17,7 +17,7 @@ static TABLES: AtomicPtr<Tables> = AtomicPtr::new(std::ptr::null_mut());
 static ABANDONED: AtomicPtr<Tables> = AtomicPtr::new(std::ptr::null_mut());
 static REGISTER: Once = Once::new();
 
-/// How many forks lie between the first process and this one (modulo 256).
+/// The number of forks between the first process and this one (modulo 256).
 pub fn epoch() -> u8 {
     EPOCH.load(Ordering::Acquire)
 }

@@ -62,16 +62,16 @@ pub unsafe extern "C" fn libraft_group_options_init_sized(
     unsafe { boundary::init_sized(options, size) }
 }
 
-/// Starts a group on a node, or continues with the group that the data directory holds. Returns at
-/// once; libraft_group_wait_ready waits until the group can serve calls.
+/// Starts a group on a node, or resumes the group stored in the data directory. Returns at once;
+/// libraft_group_wait_ready waits until the group can serve calls.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the caller owns `*group`, and frees it with libraft_group_free. The options and
-/// the table of callbacks are copied. The library uses the machine's `user_data` until it calls
-/// `destroy`, which it does exactly once. If this function fails, it does so before the function
-/// returns.
-/// **Errors**: LIBRAFT_ERR_GROUP_EXISTS, LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT if the initial
-/// members do not include this node, LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_CLOSED,
+/// the table of callbacks are copied. The library uses the state machine's `user_data` until it
+/// calls `destroy`, which it does exactly once. If this function fails, it does so before the
+/// function returns.
+/// **Errors**: LIBRAFT_ERR_GROUP_EXISTS, LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT if the only initial
+/// member is another node, LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_CLOSED,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_UTF8,
 /// LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. If something goes wrong later, for example in
 /// the `open` callback, libraft_group_wait_ready returns that error.
@@ -144,7 +144,7 @@ pub unsafe fn read_initial_members(
 /// LIBRAFT_WAIT_FOREVER.
 ///
 /// **Threads**: any thread, but not in a callback. Blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_BUSY; the error that
 /// stopped the group, such as LIBRAFT_ERR_OPEN_FAILED, LIBRAFT_ERR_MACHINE_AHEAD,
 /// LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT, LIBRAFT_ERR_REMOVED, LIBRAFT_ERR_APPLY_FAILED,
@@ -175,15 +175,15 @@ pub fn timeout(timeout_ms: u64) -> Duration {
 const FOREVER_MS: u64 = 100 * 365 * 24 * 3_600 * 1_000;
 
 /// Stops a group on this node, and completes its pending calls with LIBRAFT_ERR_STOPPED. If this
-/// node leads the group, it first hands leadership to another member, if one is ready. When this
-/// returns, the state machine gets no more requests. The group's data stays, so the group can be
-/// started again. Stopping a stopped group is no error. The handle stays valid.
+/// node leads the group, it first transfers leadership to another member, if one is ready. When
+/// this returns, the state machine gets no more requests. The group's data stays, so the group can
+/// be started again. Stopping a stopped group is not an error. The handle stays valid.
 ///
 /// **Threads**: any thread. Blocks until the group is stopped. In a callback it begins to stop the
 /// group and returns LIBRAFT_ERR_WOULD_DEADLOCK. It waits for callbacks that are running, but not
 /// for pending requests: if there are any, the library destroys the state machine after the program
 /// has answered the last of them.
-/// **Ownership**: nothing is handed over; the handle must still be freed with libraft_group_free.
+/// **Ownership**: not transferred; the handle must still be freed with libraft_group_free.
 /// **Errors**: LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_INVALID_ARGUMENT,
 /// LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
 #[no_mangle]
@@ -211,7 +211,7 @@ pub unsafe extern "C" fn libraft_group_stop(
 /// the group is stopped; it may be NULL.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over; the handle must still be freed with libraft_group_free.
+/// **Ownership**: not transferred; the handle must still be freed with libraft_group_free.
 /// **Errors**: if this fails, `done` is not called. LIBRAFT_ERR_STOPPED if the group is already
 /// stopped or its node closed, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE,
 /// LIBRAFT_ERR_FORKED.
@@ -303,8 +303,8 @@ pub unsafe extern "C" fn libraft_group_failure(
 }
 
 /// Gets the problem that keeps the group's replica on this node from working normally. `*warning`
-/// is NULL if there is none. The replica goes on, and the warning disappears when the problem is
-/// over.
+/// is NULL if there is none. The replica keeps running, and the warning clears when the problem is
+/// resolved.
 ///
 /// **Threads**: any thread; never blocks for long.
 /// **Ownership**: the caller owns `*warning`, and frees it with libraft_error_free.

@@ -77,7 +77,7 @@ pub fn get<H: Handle>(handle: *const H) -> Result<Arc<H::Object>> {
     H::table(fork::tables()).with(key, Arc::clone).ok_or_else(stale::<H>)
 }
 
-/// Ends a handle, and returns its object. From now on the handle is stale.
+/// Invalidates a handle, and returns its object. From now on the handle is stale.
 pub fn take<H: Handle>(handle: *const H) -> Result<Arc<H::Object>> {
     let key = decode::<H>(handle)?;
     H::table(fork::tables()).take(key).ok_or_else(stale::<H>)

@@ -25,26 +25,28 @@ use crate::snapshot::{libraft_snapshot_reader, libraft_snapshot_writer};
 /// The state is in memory. At each start of the group, the library rebuilds it from a snapshot and
 /// the log. No entries are applied while it is saved.
 pub const LIBRAFT_MACHINE_IN_MEMORY: i32 = 0;
-/// Like LIBRAFT_MACHINE_IN_MEMORY, but the machine prepares a snapshot quickly, and entries are
-/// applied while the snapshot is saved.
+/// Like LIBRAFT_MACHINE_IN_MEMORY, but the state machine prepares a snapshot quickly, and entries
+/// are applied while the snapshot is saved.
 pub const LIBRAFT_MACHINE_CONCURRENT: i32 = 1;
-/// The machine keeps its own state on disk. At `open`, it tells the library up to which entry it
-/// has applied the log.
+/// The state machine keeps its own state on disk. At `open`, it reports the index of the last entry
+/// that it has applied.
 ///
 /// - Store the index of the last entry in the same transaction as its effect. Save it with each
 ///   snapshot, too: after a restore, `open` must report the index of the restored state.
 /// - Automatic snapshots hold no state. They only let the log be compacted. `prepare_snapshot` and
 ///   `save_snapshot` are called when another member needs the state.
-/// - A power cut may take what was applied since the last `sync`. The library then applies it again.
+/// - A power failure may lose the entries applied since the last `sync`. The library then reapplies
+///   them.
 pub const LIBRAFT_MACHINE_ON_DISK: i32 = 2;
 
-/// Opens the machine. Called once at each start of the group, before any other callback. An on-disk
-/// machine calls libraft_request_set_opened to say up to which entry it has applied the log.
+/// Opens the state machine. Called once at each start of the group, before any other callback. An
+/// on-disk state machine calls libraft_request_set_opened to report the index of the last entry
+/// that it has applied.
 pub type libraft_open_callback =
     Option<unsafe extern "C" fn(user_data: *mut c_void, request: *mut libraft_request) -> i32>;
 
-/// Applies entries, in order, and sets a result for each with libraft_results_set. It must do the
-/// same on every member: the time, random numbers and the like must come from the entry.
+/// Applies entries, in order, and sets a result for each with libraft_results_set. It must be
+/// deterministic: the time, random numbers and the like must come from the entry.
 ///
 /// A failure stops the group on this node, and sooner or later on all others, since they apply the
 /// same entries. If a command may fail, return the error as its result.
@@ -58,10 +60,10 @@ pub type libraft_apply_callback = Option<
     ) -> i32,
 >;
 
-/// Makes everything that was applied durable. The library calls this only for on-disk machines,
-/// before it deletes log entries that the machine has applied: when a snapshot is due or was asked
-/// for. It does not call this when the group stops. After a crash, the library applies the entries
-/// again that follow the index that `open` tells it.
+/// Makes everything that was applied durable. The library calls this only for on-disk state
+/// machines, before it deletes log entries that the state machine has applied: when a snapshot is
+/// due or was asked for. It does not call this when the group stops. After a crash, the library
+/// reapplies the entries after the index that `open` reports.
 pub type libraft_sync_callback =
     Option<unsafe extern "C" fn(user_data: *mut c_void, request: *mut libraft_request) -> i32>;
 
@@ -72,8 +74,8 @@ pub type libraft_prepare_snapshot_callback =
     Option<unsafe extern "C" fn(user_data: *mut c_void, request: *mut libraft_request) -> i32>;
 
 /// Writes the state with libraft_snapshot_writer_write. `snapshot` is the view that
-/// prepare_snapshot made; write that one. It is NULL for an in-memory machine, which writes its
-/// current state.
+/// prepare_snapshot made; write that one. It is NULL for an in-memory state machine, which writes
+/// its current state.
 pub type libraft_save_snapshot_callback = Option<
     unsafe extern "C" fn(
         user_data: *mut c_void,
@@ -84,8 +86,8 @@ pub type libraft_save_snapshot_callback = Option<
 >;
 
 /// Replaces the state by the one that libraft_snapshot_reader_read yields. After a crash, the
-/// library may call this again with the same snapshot. An on-disk machine must make the new state
-/// durable before it answers, because the library may then delete its own copy.
+/// library may call this again with the same snapshot. An on-disk state machine must make the new
+/// state durable before it answers, because the library may then delete its own copy.
 pub type libraft_restore_snapshot_callback = Option<
     unsafe extern "C" fn(
         user_data: *mut c_void,
@@ -111,10 +113,10 @@ pub type libraft_release_snapshot_callback =
 /// - Any other number: the request failed. The group then stops on this node; if the request was to
 ///   prepare or save a snapshot, only the snapshot fails.
 ///
-/// Callbacks may block for as long as they like, unless the machine is quick. Callbacks of one
+/// Callbacks may block indefinitely, unless the state machine is quick. Callbacks of one state
 /// machine never run at the same time, and the next request comes only after the last one was
-/// answered. The only exception is save_snapshot with a prepared snapshot, which runs beside the
-/// others.
+/// answered. The only exception is save_snapshot with a prepared snapshot, which runs concurrently
+/// with the others.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_state_machine {
@@ -135,13 +137,13 @@ pub struct libraft_state_machine {
     /// If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
     /// and `release_snapshot`. Do not free the queue before the group is stopped. Otherwise NULL.
     pub queue: *mut libraft_queue,
-    /// Required for on-disk machines. May be NULL for others.
+    /// Required for on-disk state machines. May be NULL for others.
     pub open: libraft_open_callback,
     /// Required for every machine.
     pub apply: libraft_apply_callback,
-    /// Required for on-disk machines.
+    /// Required for on-disk state machines.
     pub sync: libraft_sync_callback,
-    /// Required for concurrent and on-disk machines.
+    /// Required for concurrent and on-disk state machines.
     pub prepare_snapshot: libraft_prepare_snapshot_callback,
     /// Required for every machine.
     pub save_snapshot: libraft_save_snapshot_callback,
@@ -179,7 +181,7 @@ pub struct Machine {
     group_id: GroupId,
     kind: MachineKind,
     queue: Option<Arc<QueueObject>>,
-    /// Dropped with the machine, which calls `destroy`.
+    /// Dropped with the state machine, which calls `destroy`.
     user_data: OwnedUserData,
 }
 
@@ -207,7 +209,7 @@ pub struct AdoptedTable {
 }
 
 impl AdoptedTable {
-    /// Checks the table, and turns it into a machine.
+    /// Checks the table, and turns it into a state machine.
     pub fn into_machine(self, group_id: GroupId) -> Result<ForeignMachine> {
         if let Some(refused) = self.refused {
             return Err(refused);
@@ -267,7 +269,7 @@ fn check_no_callbacks(table: &libraft_state_machine) -> Result<()> {
     Ok(())
 }
 
-/// What the core holds: a reference to the program's machine.
+/// What the core holds: a reference to the program's state machine.
 pub struct ForeignMachine(Arc<Machine>);
 
 impl Machine {
@@ -290,8 +292,8 @@ impl Machine {
         }
     }
 
-    /// Calls the callback for a request. A callback that this kind of machine does not need may be
-    /// missing: the request then succeeds.
+    /// Calls the callback for a request. A callback that this kind of state machine does not need
+    /// may be missing: the request then succeeds.
     ///
     /// # Safety
     /// Everything that `info` points to lives until the request is answered.

@@ -1,4 +1,4 @@
-//! The members of a group: list them, change them, and hand leadership to another one.
+//! The members of a group: list them, change them, and transfer leadership.
 
 use std::ffi::{c_char, c_void, CString};
 
@@ -33,7 +33,7 @@ pub struct libraft_member {
     pub raft_id: u64,
     /// The node's id.
     pub node_id: u64,
-    /// Identifies the node's data directory. After the directory was emptied, the node has another
+    /// Identifies the node's data directory. If the directory is emptied, the node gets a new
     /// incarnation.
     pub incarnation: [u8; 16],
     /// The address that the node advertises. Ends with a NUL.
@@ -51,24 +51,26 @@ pub struct libraft_member {
     /// How long ago the leader last heard from the member, in milliseconds. Only the leader knows
     /// it; on other members it is 0.
     pub last_contact_ms: u64,
-    /// How many bytes of a snapshot this node has sent to the member so far. 0 if it sends none.
+    /// How many bytes of a snapshot this node has sent to the member so far. 0 if no transfer is in
+    /// progress.
     pub sent_snapshot_bytes: u64,
-    /// The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
+    /// The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
     /// writes it while it is sent.
     pub sent_snapshot_total_bytes: u64,
-    /// The index at which the member's state machine was last found to have another state than
-    /// those of other members. 0 if it was not.
+    /// The index at which the member's state was last found to differ from that of other members. 0
+    /// if there is none.
     pub different_at_index: u64,
-    /// What the application of the member says about itself: its `member_text`. Ends with a NUL.
+    /// The application-defined text of the member: its `member_text`. Ends with a NUL.
     pub text: *const c_char,
-    /// The newest version of the state machine that the member understands, as it last told: its
+    /// The newest version of the state machine that the member supports, as it last reported: its
     /// `machine_version`.
     pub machine_version: u64,
-    /// The highest feature level that the member's libraft understands, as the member last
-    /// reported. Only the leader knows it; on other members it is 0.
+    /// The highest feature level that the member's libraft supports, as the member last reported.
+    /// Only the leader knows it; on other members it is 0.
     pub feature_level: u64,
-    /// What is wrong with the member, as words for people that follow its name: "has a full disk".
-    /// Empty if nothing is. Only the leader knows it; on other members it is empty. Ends with a NUL.
+    /// The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+    /// Empty if there is none. Only the leader knows it; on other members it is empty. Ends with a
+    /// NUL.
     pub problem: *const c_char,
 }
 
@@ -78,18 +80,18 @@ pub struct libraft_member {
 pub struct libraft_change {
     /// One of LIBRAFT_CHANGE_...
     pub kind: i32,
-    /// 1 to make the change even if fewer than a majority of the new voters answer and have caught
-    /// up. Such a change can stop the group: force it only if the missing members are lost for
-    /// good. Otherwise 0.
+    /// 1 to make the change even if fewer than a majority of the new voters respond and have caught
+    /// up. Such a change can stop the group: force it only if the missing members are permanently
+    /// lost. Otherwise 0.
     pub force: i32,
     /// The node that is added, changed or removed.
     pub node_id: u64,
     /// The address that the node advertises, for steps that add a node or set its address;
     /// otherwise NULL. Ends with a NUL.
     pub address: *const c_char,
-    /// Which data directory of the node is meant, as in libraft_member; zeros if only one of them
-    /// is a member. A node whose directory was emptied is two members until the old one is removed.
-    /// A step must then name one of the two.
+    /// Selects the incarnation (data directory) of the node, as in libraft_member; zeros if only
+    /// one is a member. A node whose directory was emptied appears as two members until the old one
+    /// is removed. A step must then name one of the two.
     pub incarnation: [u8; 16],
     /// Zero.
     pub reserved: u64,
@@ -178,7 +180,7 @@ pub unsafe extern "C" fn libraft_group_members(
 /// The number of members in the list; 0 if `members` is NULL or not a valid handle.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: none.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_members_count(members: *const libraft_members) -> usize {
@@ -214,10 +216,10 @@ pub unsafe extern "C" fn libraft_members_free(members: *mut libraft_members) {
 }
 
 /// Changes the membership: all `count` steps take effect together, or none. The call completes when
-/// the new membership is in force. Only the leader can do this.
+/// the new membership has taken effect. Only the leader can do this.
 ///
-/// Before a node can be added, it must be running, and the group must be started on it with an empty
-/// list of `initial_members`. For example, this replaces node 3 by node 4:
+/// Before a node can be added, it must be running, and the group must be started on it with an
+/// empty list of `initial_members`. For example, this replaces node 3 by node 4:
 ///
 /// ```c
 /// libraft_change steps[2] = {
@@ -228,13 +230,13 @@ pub unsafe extern "C" fn libraft_members_free(members: *mut libraft_members) {
 /// ```
 ///
 /// The leader makes the change only when it is safe: the new voters must have caught up, and a
-/// majority of the future voters must answer. The timeout does not run while a new voter makes
-/// progress. If nothing moves for as long as the group's `proposal_timeout_ms`, the call completes
-/// with LIBRAFT_ERR_TIMEOUT, and the message says what is missing. Nodes that were to become voters
-/// may then be learners.
+/// majority of the future voters must respond. The timeout is paused while a new voter makes
+/// progress. If there is no progress for the group's `proposal_timeout_ms`, the call completes with
+/// LIBRAFT_ERR_TIMEOUT, and the message says what is missing. Nodes that were to become voters may
+/// then be learners.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: the changes are copied. The call completes once, maybe before this function
+/// **Ownership**: the changes are copied. The call completes once, possibly before this function
 /// returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with
 /// LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_BUSY, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the
@@ -243,8 +245,8 @@ pub unsafe extern "C" fn libraft_members_free(members: *mut libraft_members) {
 /// carry LIBRAFT_ERR_NOT_LEADER (the error names the leader, if it is known),
 /// LIBRAFT_ERR_NO_LEADER, LIBRAFT_ERR_FORMING, LIBRAFT_ERR_MEMBERSHIP_BUSY,
 /// LIBRAFT_ERR_MEMBERSHIP_INVALID, LIBRAFT_ERR_UNKNOWN_MEMBER, LIBRAFT_ERR_OVERWRITTEN,
-/// LIBRAFT_ERR_UNREACHABLE if a node to be added does not answer, LIBRAFT_ERR_HANDSHAKE_REFUSED if
-/// it is another node than expected, LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
+/// LIBRAFT_ERR_UNREACHABLE if a node to be added does not respond, LIBRAFT_ERR_HANDSHAKE_REFUSED if
+/// it is not the expected node, LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_change_membership(
     group: *mut libraft_group,
@@ -265,7 +267,7 @@ pub unsafe extern "C" fn libraft_group_change_membership(
     }
 }
 
-/// Like libraft_group_change_membership, but waits until the new membership is in force.
+/// Like libraft_group_change_membership, but waits until the new membership has taken effect.
 ///
 /// **Threads**: any thread, but not in a callback. Blocks.
 /// **Ownership**: the changes are copied.
@@ -291,12 +293,11 @@ pub unsafe extern "C" fn libraft_group_change_membership_wait(
     }
 }
 
-/// Hands leadership to another voter. The call completes when another member leads the group. Only
-/// the leader can do this.
+/// Transfers leadership to another voter. The call completes when another member leads the group.
+/// Only the leader can do this.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over. The call completes once, maybe before this function
-/// returns.
+/// **Ownership**: not transferred. The call completes once, possibly before this function returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
 /// LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
@@ -325,7 +326,7 @@ pub unsafe extern "C" fn libraft_group_transfer_leadership(
 /// Like libraft_group_transfer_leadership, but waits until another member leads the group.
 ///
 /// **Threads**: any thread, but not in a callback. Blocks for an election timeout at most.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: as libraft_group_transfer_leadership and its completion; LIBRAFT_ERR_WOULD_DEADLOCK.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_transfer_leadership_wait(

@@ -1,4 +1,4 @@
-//! Names: what a storage answers when it is asked which objects it has.
+//! Names: the result of listing the objects of a storage.
 
 use std::ffi::c_char;
 
@@ -9,8 +9,8 @@ use crate::boundary;
 use crate::error::libraft_error;
 use crate::handle::{self, Handle, Table, Tables};
 
-/// Takes the names of the objects that a storage has: see libraft_names_add. Valid during the call
-/// of the callback `list`.
+/// Collects the names of the objects in a storage: see libraft_names_add. Valid during the call of
+/// the callback `list`.
 pub struct libraft_names {
     _opaque: [u8; 0],
 }
@@ -26,7 +26,7 @@ struct Added {
     bytes: usize,
 }
 
-/// The most bytes that the names of one call may have together. The largest snapshot needs 28 MiB.
+/// The maximum total size of the names of one call. The largest snapshot needs 28 MiB.
 const NAMES_BYTES_MAX: usize = 1 << 30;
 
 impl NamesObject {
@@ -34,8 +34,8 @@ impl NamesObject {
         NamesObject { prefix: prefix.to_string(), added: Mutex::new(Ok(Added::default())) }
     }
 
-    /// Adds a name. If that fails, `finish` fails too: the library would take objects for lost
-    /// whose names are not in the list.
+    /// Adds a name. If that fails, `finish` fails too: the library would consider unlisted objects
+    /// lost.
     fn add(&self, name: Result<String>) -> Result<()> {
         let mut added = self.added.lock();
         let checked = name.and_then(|name| {

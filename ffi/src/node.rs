@@ -80,12 +80,11 @@ pub unsafe extern "C" fn libraft_node_open(
     }
 }
 
-/// Deletes what this node holds of a group that could not form, so that the group can be formed
-/// again, with other initial members. Stop the group first. The deletion is durable when this
-/// returns.
+/// Deletes this node's data of a group that could not form, so that the group can be formed again,
+/// with other initial members. Stop the group first. The deletion is durable when this returns.
 ///
 /// **Threads**: any thread, but not in a callback. Blocks for as long as a write to the disk takes.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
 /// LIBRAFT_ERR_MEMBERSHIP_INVALID if the group has formed, since its other members may then rely on
 /// the data of this node; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
@@ -107,11 +106,11 @@ pub unsafe extern "C" fn libraft_node_forget_group(
 }
 
 /// Changes `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` of
-/// libraft_node_options while the node runs. Transfers that have begun follow at once. 0 means no
-/// limit.
+/// libraft_node_options while the node runs. The limits apply immediately to transfers in progress.
+/// 0 means no limit.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_node_limit_snapshots(
@@ -130,9 +129,9 @@ pub unsafe extern "C" fn libraft_node_limit_snapshots(
     }
 }
 
-/// What the node counts and measures, as text in the format of Prometheus: leaders, calls by outcome and how
-/// long they take, the disk, and how far each member is. Answer HTTP requests for `/metrics` with it,
-/// with the content type `text/plain; version=0.0.4`.
+/// The node's metrics in the Prometheus text format: leaders, call outcomes and latencies, the
+/// disk, and the progress of each member. Answer HTTP requests for `/metrics` with it, with the
+/// content type `text/plain; version=0.0.4`.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the caller frees `*text` with libraft_bytes_free. It does not end with a NUL.
@@ -154,20 +153,21 @@ pub unsafe extern "C" fn libraft_node_metrics(
     }
 }
 
-/// Whether the node serves, why not, and whether its groups go on without it. `raftctl health` gives
-/// the same answer. Each output may be NULL.
+/// Whether the node is healthy, why not, and whether its groups remain available without it.
+/// `raftctl health` reports the same. Each output may be NULL.
 ///
-/// `*healthy` is 1 if the node and all of its groups serve: answer a readiness probe with it. It is 0
-/// while no group runs, or while a replica waits to be added, has no working leader, restores, lags,
-/// has not got its vote back after the node was emptied, has a warning, or has failed. It is also 0
-/// if the disk is full or hangs, the snapshot storage hangs, or the certificate has expired.
-/// `*problems` has one line of text for each cause, and is empty if the node is healthy.
-/// `*can_stop` is 1 if every group of the node goes on if the node stops now.
+/// `*healthy` is 1 if the node and all of its groups are in service: use it for a readiness probe.
+/// It is 0 while no group runs, or while a replica waits to be added, has no working leader, is
+/// restoring, lags, has not become a voter again after the node was emptied, has a warning, or has
+/// failed. It is also 0 if the disk is full or hangs, the snapshot storage hangs, or the
+/// certificate has expired. `*problems` has one line of text for each cause, and is empty if the
+/// node is healthy. `*can_stop` is 1 if every group of the node remains available if the node stops
+/// now.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the caller frees `*problems` with libraft_bytes_free. It does not end with a NUL.
-/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. That the
-/// node is not healthy is no error.
+/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. An
+/// unhealthy node is not an error.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_node_health(
     node: *mut libraft_node,
@@ -194,16 +194,16 @@ pub unsafe extern "C" fn libraft_node_health(
     }
 }
 
-/// Replaces the cluster key, or the certificate, while the node runs. Give either `cluster_key` or the
-/// other three; those that are not given are NULL. They mean the same as in libraft_node_options.
-/// Nodes that are no longer accepted are disconnected. The connections to all others are renewed one
-/// after another, without an election.
+/// Replaces the cluster key, or the certificate, while the node runs. Give either `cluster_key` or
+/// the other three; those that are not given are NULL. They mean the same as in
+/// libraft_node_options. Nodes that are no longer accepted are disconnected. The connections to all
+/// others are renewed one after another, without an election.
 ///
 /// **Threads**: any thread. Blocks while files are read.
 /// **Ownership**: the strings are copied.
-/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT if the credentials cannot work, or if the node was opened
-/// without any; LIBRAFT_ERR_INVALID_UTF8, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. Then
-/// nothing changes.
+/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT if the credentials are invalid, or if the node was
+/// opened without any; LIBRAFT_ERR_INVALID_UTF8, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+/// Then nothing changes.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_node_set_credentials(
     node: *mut libraft_node,
@@ -233,8 +233,8 @@ pub unsafe extern "C" fn libraft_node_set_credentials(
 /// The size of a buffer for libraft_generate_cluster_key, in bytes.
 pub const LIBRAFT_CLUSTER_KEY_BYTES: usize = 128;
 
-/// Makes a new cluster key, and writes it to `buffer` with a NUL at its end. Give the same key to all
-/// nodes of a cluster, in the option `cluster_key`, and keep it secret.
+/// Generates a new cluster key, and writes it to `buffer` with a NUL at its end. Give the same key
+/// to all nodes of a cluster, in the option `cluster_key`, and keep it secret.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the caller owns the buffer.
@@ -264,22 +264,22 @@ pub unsafe extern "C" fn libraft_generate_cluster_key(
     }
 }
 
-/// Closes a node: hands the groups that it leads to other members that are ready, stops all of its
-/// groups, completes pending calls with LIBRAFT_ERR_CLOSED, ends the node's threads and releases
-/// the data directory. When this returns, the directory can be opened again. Closing a closed node
-/// is no error. The handle stays valid.
+/// Closes a node: transfers the leadership of its groups to other members that are ready, stops all
+/// of its groups, completes pending calls with LIBRAFT_ERR_CLOSED, ends the node's threads and
+/// releases the data directory. When this returns, the directory can be opened again. Closing a
+/// closed node is not an error. The handle stays valid.
 ///
 /// **Threads**: any thread. Blocks until the node is closed. In a callback it begins to close the
 /// node and returns LIBRAFT_ERR_WOULD_DEADLOCK. It waits for callbacks that are running, and for a
 /// prepared snapshot that is being saved. It does not wait for other pending requests to a state
 /// machine: the program may still answer them, and the library destroys the state machine after the
 /// last answer.
-/// **Ownership**: nothing is handed over; the handle must still be freed with libraft_node_free.
+/// **Ownership**: not transferred; the handle must still be freed with libraft_node_free.
 /// **Errors**: LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_INVALID_ARGUMENT,
 /// LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. LIBRAFT_ERR_STORAGE_FAILED or LIBRAFT_ERR_IO if
-/// the end of the log could not be written: the node is closed all the same. If the disk does not
-/// answer for five seconds, the code is LIBRAFT_ERR_STORAGE_FAILED, and the directory stays in use
-/// until the disk answers or the process ends.
+/// the end of the log could not be written: the node is closed anyway. If the disk does not respond
+/// for five seconds, the code is LIBRAFT_ERR_STORAGE_FAILED, and the directory stays in use until
+/// the disk responds or the process ends.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_node_close(
     node: *mut libraft_node,
@@ -305,7 +305,7 @@ pub unsafe extern "C" fn libraft_node_close(
 /// the data directory can be opened again; it may be NULL.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over; the handle must still be freed with libraft_node_free.
+/// **Ownership**: not transferred; the handle must still be freed with libraft_node_free.
 /// **Errors**: if this fails, `done` is not called. LIBRAFT_ERR_CLOSED if the node is already
 /// closed, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
 #[no_mangle]

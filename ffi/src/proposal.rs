@@ -19,18 +19,18 @@ use crate::wait;
 /// `apply` return errors as results.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: the bytes are copied. The call completes once, maybe before this function
+/// **Ownership**: the bytes are copied. The call completes once, possibly before this function
 /// returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with
 /// LIBRAFT_ERR_EMPTY_PROPOSAL, LIBRAFT_ERR_TOO_LARGE, LIBRAFT_ERR_BUSY, LIBRAFT_ERR_STOPPED,
 /// LIBRAFT_ERR_CLOSED, the error that stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT,
 /// LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or LIBRAFT_ERR_FORKED. The completion may
 /// carry any code from 201 on, such as LIBRAFT_ERR_NO_SPACE. A change of leadership delays the
-/// call, but is no error. LIBRAFT_ERR_UNREACHABLE means that the proposal could not be sent to the
-/// leader, and later ones were: it had no effect, so propose it again.
+/// call, but is not an error. LIBRAFT_ERR_UNREACHABLE means that the proposal could not be sent to
+/// the leader, and later ones were: it had no effect, so propose it again.
 ///
 /// After LIBRAFT_ERR_TIMEOUT and LIBRAFT_ERR_OUTCOME_LOST, check the outcome. If it is
-/// LIBRAFT_OUTCOME_UNKNOWN, the entry may have been applied: ask the state machine before you
+/// LIBRAFT_OUTCOME_UNKNOWN, the entry may have been applied: check the state machine before you
 /// propose it again. After LIBRAFT_ERR_BUSY, wait for completions, or call
 /// libraft_group_wait_for_room.
 #[no_mangle]
@@ -53,23 +53,24 @@ pub unsafe extern "C" fn libraft_group_propose(
     }
 }
 
-/// Proposes `count` entries at once. They lie one after the other in `data`: entry i has the bytes
-/// from `offsets[i]` up to, but not including, `offsets[i + 1]`. So there are `count + 1` offsets,
-/// and they never descend.
+/// Proposes `count` entries at once. They are concatenated in `data`: entry i has the bytes from
+/// `offsets[i]` up to, but not including, `offsets[i + 1]`. So there are `count + 1` offsets, and
+/// they never decrease.
 ///
 /// ```c
 /// size_t offsets[] = {0, 3, 8};  // two entries: "one" and "three"
 /// libraft_group_propose_batch(group, "onethree", offsets, 2, &completer, NULL, &error);
 /// ```
 ///
-/// Either all entries are accepted, or none. After that, each entry succeeds or fails by itself, so
-/// check every completion: when the leader is overloaded, some may carry LIBRAFT_ERR_BUSY. The
-/// completer delivers all completions together, in order, when the last entry is done.
+/// Either all entries are accepted, or none. After that, each entry succeeds or fails
+/// independently, so check every completion: when the leader is overloaded, some may carry
+/// LIBRAFT_ERR_BUSY. The completer delivers all completions together, in order, when the last entry
+/// is done.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: the bytes and the offsets are copied. The batch completes once, maybe before this
-/// function returns.
-/// **Errors**: as libraft_group_propose; LIBRAFT_ERR_INVALID_ARGUMENT also if the offsets descend
+/// **Ownership**: the bytes and the offsets are copied. The batch completes once, possibly before
+/// this function returns.
+/// **Errors**: as libraft_group_propose; LIBRAFT_ERR_INVALID_ARGUMENT also if the offsets decrease
 /// or there are no entries.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_propose_batch(
@@ -141,7 +142,7 @@ pub unsafe extern "C" fn libraft_group_propose_wait(
 /// waits longer after each refusal, up to an election timeout.
 ///
 /// **Threads**: any thread, but not in a callback. Blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_BUSY if 1,024 calls already wait for room,
 /// LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the
 /// group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
@@ -167,8 +168,7 @@ pub unsafe extern "C" fn libraft_group_wait_for_room(
 /// Like libraft_group_wait_for_room, but returns at once. The call completes when there is room.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over. The call completes once, maybe before this function
-/// returns.
+/// **Ownership**: not transferred. The call completes once, possibly before this function returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY
 /// if 1,024 calls already wait for room, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that
 /// stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE,
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn offsets_must_not_descend() {
-        // SAFETY: the arrays have as many values as is said.
+        // SAFETY: the arrays have as many values as their counts state.
         unsafe {
             assert!(offsets_of([0, 3, 3, 9].as_ptr(), 3).is_ok());
             let message = offsets_of([0, 3, 2].as_ptr(), 2).unwrap_err().message;

@@ -14,13 +14,12 @@ use crate::wait;
 /// the state after that.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over. The call completes once, maybe before this function
-/// returns.
+/// **Ownership**: not transferred. The call completes once, possibly before this function returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
 /// LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
 /// LIBRAFT_ERR_FORKED. The completion may carry any code from 201 on. A read has no effect, so it
-/// can always be made again.
+/// can always be retried.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_read_index(
     group: *mut libraft_group,
@@ -48,7 +47,7 @@ pub unsafe extern "C" fn libraft_group_read_index(
 /// ```
 ///
 /// **Threads**: any thread, but not in a callback. Blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: as libraft_group_read_index and its completion; LIBRAFT_ERR_WOULD_DEADLOCK.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_read_index_wait(

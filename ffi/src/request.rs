@@ -1,4 +1,4 @@
-//! Requests: what the library asks of a state machine, and how the program answers.
+//! Requests: the library's calls to a state machine, and how the program answers.
 
 use std::ffi::{c_char, c_void};
 use std::sync::{Arc, OnceLock};
@@ -52,8 +52,8 @@ pub struct libraft_entry {
     pub data: *const u8,
     /// The length of `data` in bytes.
     pub data_len: usize,
-    /// The version of the state machine that is in force, the same on all members: see
-    /// `machine_version` in libraft_group_options.
+    /// The active version of the state machine, the same on all members: see `machine_version` in
+    /// libraft_group_options.
     pub machine_version: u64,
     /// Zero.
     pub reserved: u64,
@@ -83,7 +83,7 @@ pub struct libraft_request_info {
     /// For LIBRAFT_REQUEST_APPLY, takes the results of the entries; otherwise NULL.
     pub results: *mut libraft_results,
     /// For LIBRAFT_REQUEST_SAVE_SNAPSHOT, the snapshot that the program prepared; NULL for an
-    /// in-memory machine.
+    /// in-memory state machine.
     pub snapshot: *mut c_void,
     /// For LIBRAFT_REQUEST_SAVE_SNAPSHOT, takes the state; otherwise NULL.
     pub writer: *mut libraft_snapshot_writer,
@@ -118,8 +118,9 @@ struct Answer {
 }
 
 impl RequestObject {
-    /// Registers a request and the handles that belong to it. `snapshot` is the view to save, if the
-    /// program has prepared one. If no handles are free, this refuses the request and returns None.
+    /// Registers a request and the handles that belong to it. `snapshot` is the view to save, if
+    /// the program has prepared one. If no handles are free, this refuses the request and returns
+    /// None.
     pub fn open(
         machine: Arc<Machine>,
         group_id: GroupId,
@@ -194,7 +195,7 @@ impl RequestObject {
         }
     }
 
-    /// Refuses the request in place of the program, unless it was answered already.
+    /// Refuses the request on behalf of the program, unless it was answered already.
     pub fn abandon(&self, why: &str) {
         if let Some(answer) = self.end() {
             answer.reply.fail(MachineError::new(why));
@@ -270,7 +271,7 @@ fn describe_entry(entry: &AppliedEntry) -> libraft_entry {
     }
 }
 
-/// Ends the handles that were registered for the request.
+/// Invalidates the handles that were registered for the request.
 fn revoke(info: &libraft_request_info) {
     if !info.results.is_null() {
         drop(handle::take(info.results));
@@ -321,8 +322,8 @@ pub unsafe extern "C" fn libraft_request_complete(
     }
 }
 
-/// Says why a request fails. Call this before you answer the request with a failure: the message
-/// then becomes part of the error. `message` is a string in UTF-8.
+/// Sets the reason why a request fails. Call this before you answer the request with a failure: the
+/// message then becomes part of the error. `message` is a string in UTF-8.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the string is copied.
@@ -351,14 +352,13 @@ pub unsafe extern "C" fn libraft_request_set_message(
     }
 }
 
-/// Returns 1 if nobody wants the answer to a request any more: the group has stopped, the node
-/// closes, or the call of a storage has taken too long. A callback that takes long should look at
-/// this now and then, and end. Writing and reading a snapshot fail by themselves then. Returns 0
-/// otherwise, and 1 for a request that was answered. The request may be one to a state machine or to
-/// a storage.
+/// Returns 1 if the request was cancelled: the group has stopped, the node is closing, or a storage
+/// call has timed out. A long-running callback should poll this and return early. Snapshot reads
+/// and writes also fail once it is cancelled. Returns 0 otherwise, and 1 for a request that was
+/// answered. The request may be one to a state machine or to a storage.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: none.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_request_cancelled(request: *const libraft_request) -> i32 {
@@ -373,12 +373,12 @@ pub unsafe extern "C" fn libraft_request_cancelled(request: *const libraft_reque
     })
 }
 
-/// Says how far an on-disk machine has applied the log. Call this before you answer a
+/// Reports how far an on-disk state machine has applied the log. Call this before you answer a
 /// LIBRAFT_REQUEST_OPEN request. `applied_index` is the index of the last entry whose effect is in
-/// the machine's durable state; 0 for a new machine.
+/// the state machine's durable state; 0 for a new state machine.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_UNSUPPORTED if this is another kind of request,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
 #[no_mangle]
@@ -417,8 +417,8 @@ impl RequestObject {
 }
 
 /// Hands over the snapshot that the program prepared. Call this before you answer a
-/// LIBRAFT_REQUEST_PREPARE_SNAPSHOT request. The library never looks at what `snapshot` points to.
-/// It passes the pointer to save_snapshot, and finally to release_snapshot.
+/// LIBRAFT_REQUEST_PREPARE_SNAPSHOT request. The library never dereferences `snapshot`. It passes
+/// the pointer to save_snapshot, and finally to release_snapshot.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the library keeps `snapshot` until it calls release_snapshot, exactly once. If
@@ -431,6 +431,6 @@ pub unsafe extern "C" fn libraft_request_set_snapshot(
     snapshot: *mut c_void,
     error: *mut *mut libraft_error,
 ) -> i32 {
-    // SAFETY: `error` is as the crate's contract says; `snapshot` is never looked at.
+    // SAFETY: `error` is as the crate's contract says; `snapshot` is never dereferenced.
     unsafe { boundary::call(error, || handle::get(request)?.set_snapshot(snapshot)) }
 }

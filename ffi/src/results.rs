@@ -15,8 +15,8 @@ pub struct libraft_results {
     _opaque: [u8; 0],
 }
 
-/// The results of one apply request. They lie one after the other in one buffer, so that setting a
-/// result needs no allocation of its own.
+/// The results of one apply request. They are concatenated in one buffer, so that setting a result
+/// needs no allocation of its own.
 pub struct ResultsObject {
     state: Mutex<ResultsState>,
 }
@@ -28,7 +28,7 @@ struct ResultsState {
     ranges: Vec<(usize, usize)>,
 }
 
-/// The largest size of all results of one apply request together.
+/// The maximum size of all results of one apply request together.
 const RESULT_BYTES_MAX: usize = 256 << 20;
 
 impl ResultsObject {

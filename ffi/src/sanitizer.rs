@@ -1,4 +1,4 @@
-//! Tells ThreadSanitizer what happens before what in the library.
+//! Tells ThreadSanitizer about the library's happens-before relations.
 //!
 //! ThreadSanitizer sees the memory accesses of the program, but not those of the library, which is
 //! not instrumented. So it cannot know that an entry is proposed before it is applied, or that a

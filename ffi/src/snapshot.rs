@@ -27,12 +27,11 @@ pub struct libraft_snapshot_reader {
 }
 
 /// Takes a snapshot of this node's state machine. The call completes when the snapshot is durable,
-/// with the snapshot's index. The library also takes snapshots by itself: see `snapshot_entries` in
-/// libraft_group_options.
+/// with the snapshot's index. The library also takes snapshots automatically: see
+/// `snapshot_entries` in libraft_group_options.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over. The call completes once, maybe before this function
-/// returns.
+/// **Ownership**: not transferred. The call completes once, possibly before this function returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
 /// LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
@@ -60,7 +59,7 @@ pub unsafe extern "C" fn libraft_group_take_snapshot(
 ///
 /// **Threads**: any thread, but not in a callback. Blocks for as long as the state machine takes to
 /// save.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: as libraft_group_take_snapshot and its completion; LIBRAFT_ERR_WOULD_DEADLOCK.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_take_snapshot_wait(
@@ -110,7 +109,7 @@ pub unsafe extern "C" fn libraft_snapshot_writer_write(
 /// valid handle.
 ///
 /// **Threads**: any thread, until the request is answered; never blocks for long.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: none.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_snapshot_writer_is_comparison(
@@ -183,13 +182,13 @@ pub unsafe extern "C" fn libraft_snapshot_reader_read(
 }
 
 /// Creates the folder `path` with everything that libraft_snapshot_writer_write_folder wrote at
-/// this place of the state. It must be empty, or not exist yet. Everything in it is durable on
+/// this position in the state. It must be empty, or not exist yet. Everything in it is durable on
 /// return. After an error, delete what is in it before you try again.
 ///
 /// **Threads**: as libraft_snapshot_reader_read.
 /// **Ownership**: the string is copied.
 /// **Errors**: as libraft_snapshot_reader_read; LIBRAFT_ERR_INVALID_ARGUMENT if the folder is not
-/// empty, LIBRAFT_ERR_CORRUPTED if no folder was written at this place, LIBRAFT_ERR_NO_SPACE,
+/// empty, LIBRAFT_ERR_CORRUPTED if no folder was written at this position, LIBRAFT_ERR_NO_SPACE,
 /// LIBRAFT_ERR_PERMISSION_DENIED.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_snapshot_reader_read_folder(
@@ -216,14 +215,14 @@ unsafe fn folder_path(path: *const c_char) -> Result<PathBuf> {
     path.ok_or_else(|| boundary::invalid("path is NULL or empty"))
 }
 
-/// What is known of a snapshot before it is read. Begin with libraft_snapshot_info_init.
+/// Metadata of a snapshot, available before it is read. Begin with libraft_snapshot_info_init.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_snapshot_info {
     /// The size of this struct in bytes; set by libraft_snapshot_info_init.
     pub size: usize,
-    /// The state is that after the entry with this index. An on-disk machine may store it as its
-    /// applied index.
+    /// The index of the last entry that the snapshot includes. An on-disk state machine may store
+    /// it as its applied index.
     pub index: u64,
     /// The term of that entry.
     pub term: u64,
@@ -252,7 +251,7 @@ pub unsafe extern "C" fn libraft_snapshot_info_init_sized(
     unsafe { boundary::init_sized(info, size) }
 }
 
-/// Gets what is known of the snapshot that `reader` yields.
+/// Gets the metadata of the snapshot that `reader` yields.
 ///
 /// **Threads**: any thread, until the request is answered; never blocks.
 /// **Ownership**: the caller owns the struct.

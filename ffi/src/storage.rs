@@ -22,8 +22,8 @@ pub struct libraft_storage {
     _opaque: [u8; 0],
 }
 
-/// Stores an object. After a crash it must be there as a whole or not at all. The same object may
-/// be put again.
+/// Stores an object atomically: after a crash it must be either complete or absent. The same object
+/// may be put again.
 pub type libraft_storage_put_callback = Option<
     unsafe extern "C" fn(
         user_data: *mut c_void,
@@ -47,7 +47,7 @@ pub type libraft_storage_get_callback = Option<
     ) -> i32,
 >;
 
-/// Removes an object. It is no error if there is none.
+/// Removes an object. It is not an error if there is none.
 pub type libraft_storage_remove_callback = Option<
     unsafe extern "C" fn(
         user_data: *mut c_void,
@@ -66,7 +66,7 @@ pub type libraft_storage_list_callback = Option<
     ) -> i32,
 >;
 
-/// Makes durable what was put and removed.
+/// Makes all earlier puts and removals durable.
 pub type libraft_storage_sync_callback =
     Option<unsafe extern "C" fn(user_data: *mut c_void, request: *mut libraft_request) -> i32>;
 
@@ -78,16 +78,16 @@ pub type libraft_storage_sync_callback =
 /// have at most 16 MiB.
 ///
 /// Each callback returns LIBRAFT_OK, or one of LIBRAFT_ERR_... for the cause of a failure. Any
-/// other number counts as LIBRAFT_ERR_IO. LIBRAFT_ERR_NO_SPACE lets the library remove what it can
-/// do without, and put the object again. Say why with libraft_request_set_message.
+/// other number counts as LIBRAFT_ERR_IO. LIBRAFT_ERR_NO_SPACE lets the library remove expendable
+/// objects, and put the object again. Say why with libraft_request_set_message.
 ///
-/// The callbacks run on several threads at once, and may block. A node waits for a call for 30 s, and
-/// for `list` for 10 minutes. After that the call may go on, but its result is ignored. The callbacks
-/// cannot answer later: LIBRAFT_PENDING is a failure. libraft_backup_find and libraft_backup_remove
-/// call them on the thread of their caller, and wait without limit.
+/// The callbacks run on several threads at once, and may block. A node waits for a call for 30 s,
+/// and for `list` for 10 minutes. After that the call may keep running, but its result is ignored.
+/// The callbacks cannot answer later: LIBRAFT_PENDING is a failure. libraft_backup_find and
+/// libraft_backup_remove call them on the thread of their caller, and wait without limit.
 ///
-/// A storage that fails, blocks or loses objects costs snapshots, but nothing else. The library
-/// checks every object that it reads, and tries again later or asks another member.
+/// A storage that fails, blocks or loses objects affects only snapshots. The library checks every
+/// object that it reads, and tries again later or asks another member.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_storage_callbacks {
@@ -133,7 +133,7 @@ pub unsafe extern "C" fn libraft_storage_callbacks_init_sized(
     unsafe { boundary::init_sized(callbacks, size) }
 }
 
-/// Makes a storage of the program's callbacks.
+/// Creates a storage from the program's callbacks.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the caller owns `*storage`, and frees it with libraft_storage_free. The struct is
@@ -206,7 +206,7 @@ pub unsafe extern "C" fn libraft_storage_open_directory(
     }
 }
 
-/// Frees the handle of a storage. A node that was opened with the storage goes on using it. NULL is
+/// Frees the handle of a storage. A node that was opened with the storage keeps using it. NULL is
 /// allowed.
 ///
 /// **Threads**: any thread; never blocks.
@@ -256,8 +256,8 @@ unsafe impl Send for ForeignStorage {}
 unsafe impl Sync for ForeignStorage {}
 
 impl ForeignStorage {
-    /// Calls a callback. It gets `user_data`, the request, and `name` as C has it. `what` says what
-    /// it does, for the error message. A callback that is missing has nothing to do.
+    /// Calls a callback. It gets `user_data`, the request, and `name` as a C string. `what` says
+    /// what it does, for the error message. A callback that is missing has nothing to do.
     fn call(
         &self,
         what: &str,

@@ -26,7 +26,7 @@ pub extern "C" fn libraft_version() -> *const c_char {
 /// was compiled with.
 ///
 /// **Threads**: any thread; never blocks.
-/// **Ownership**: nothing is handed over.
+/// **Ownership**: not transferred.
 /// **Errors**: none.
 #[no_mangle]
 pub extern "C" fn libraft_abi_version() -> i32 {

@@ -33,7 +33,8 @@ inline Backup backup(const libraft_backup &raw) noexcept {
 
 /// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. To see
 /// all backups, pass the index of the last one, until there is none. This needs no node. With
-/// `verify`, it reads all of the backup, and checks each part of it. Blocks while the archive is read.
+/// `verify`, it reads all of the backup, and checks each part of it. Blocks while the archive is
+/// read.
 ///
 /// Errors: Code::corrupted, whose message names the damaged object; Code::newer_format;
 /// Code::invalid_argument if several clusters have backups of such a group in the archive;
@@ -54,8 +55,9 @@ inline Result<std::optional<Backup>> find_backup(const SharedStorage &archive,
   return sought ? Result<std::optional<Backup>>(detail::backup(found)) : sought.error();
 }
 
-/// Removes the backup of a group at `index`. It is no error if there is none. The parts of its state
-/// stay in the archive, since other backups may use them. Blocks until the removal is durable.
+/// Removes the backup of a group at `index`. It is not an error if there is none. The parts of its
+/// state stay in the archive, since other backups may use them. Blocks until the removal is
+/// durable.
 ///
 /// Errors: as find_backup.
 inline Result<void> remove_backup(const SharedStorage &archive, std::uint64_t group_id,

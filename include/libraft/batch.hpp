@@ -10,8 +10,8 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// Entries for Group::propose_batch, one behind the other. Proposing does not change it: it can be
-/// proposed again, or cleared and filled anew, which allocates nothing.
+/// Entries for Group::propose_batch, stored contiguously. Proposing does not modify the batch: it
+/// can be proposed again, or cleared and refilled without allocating.
 class Batch {
  public:
   /// Copies an entry to the end of the batch.
@@ -28,7 +28,7 @@ class Batch {
     offsets_.resize(1);
     has_null_ = false;
   }
-  /// Makes room for this many entries with this many bytes together.
+  /// Reserves space for this many entries of this total size.
   void reserve(std::size_t entries, std::size_t bytes) {
     data_.reserve(bytes);
     offsets_.reserve(entries + 1);
@@ -38,7 +38,8 @@ class Batch {
   std::size_t size() const noexcept { return offsets_.size() - 1; }
   bool empty() const noexcept { return size() == 0; }
 
-  /// The bytes of all entries, and where each begins, and the last ends: as the C API wants them.
+  /// The bytes of all entries and their offsets, including the end offset, in the form of the C
+  /// API.
   const char *data() const noexcept { return has_null_ ? nullptr : data_.data(); }
   const std::size_t *offsets() const noexcept { return offsets_.data(); }
 

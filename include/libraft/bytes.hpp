@@ -1,4 +1,4 @@
-// A view of bytes: what proposals, results and snapshots are made of.
+// A view of bytes, used for proposals, results and snapshots.
 #ifndef LIBRAFT_BYTES_HPP
 #define LIBRAFT_BYTES_HPP
 
@@ -13,11 +13,11 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// A pointer to bytes of somebody else, and their number. Made from a text, a string, or any
-/// container of bytes that lie one behind the other (std::vector<std::uint8_t>, std::array...).
+/// A non-owning pointer to bytes, with their length. Constructed from a C string, a std::string, or
+/// any contiguous container of bytes (std::vector<std::uint8_t>, std::array...).
 ///
-/// It owns nothing: whoever gives one away says for how long it may be read. What a function of the
-/// library is given, is copied before the function returns.
+/// The function that provides a view documents how long it is valid. Bytes passed to the library
+/// are copied before the function returns.
 class bytes_view {
  public:
   using value_type = std::uint8_t;
@@ -27,7 +27,7 @@ class bytes_view {
   bytes_view(const void *data, std::size_t size) noexcept
       : data_(static_cast<const std::uint8_t *>(data)), size_(size) {}
   bytes_view(std::string_view text) noexcept : bytes_view(text.data(), text.size()) {}
-  /// A text that ends with a zero byte; NULL is no bytes.
+  /// A NUL-terminated string; NULL gives an empty view.
   bytes_view(const char *text) noexcept
       : bytes_view(text == nullptr ? std::string_view() : std::string_view(text)) {}
 
@@ -46,13 +46,13 @@ class bytes_view {
   /// The byte at `position`, which must be less than size().
   constexpr std::uint8_t operator[](std::size_t position) const noexcept { return data_[position]; }
 
-  /// The bytes from `offset` on, `length` at most; none if there are not so many.
+  /// At most `length` bytes, starting at `offset`; empty if `offset` is out of range.
   bytes_view sub(std::size_t offset, std::size_t length = SIZE_MAX) const noexcept {
     offset = offset < size_ ? offset : size_;
     return {data_ + offset, length < size_ - offset ? length : size_ - offset};
   }
 
-  /// The same bytes, seen as a text.
+  /// The same bytes, as a string view.
   std::string_view text() const noexcept { return {reinterpret_cast<const char *>(data_), size_}; }
   /// A copy.
   std::string string() const { return std::string(text()); }

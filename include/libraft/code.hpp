@@ -26,8 +26,8 @@ enum class Code : std::int32_t {
   empty_proposal = LIBRAFT_ERR_EMPTY_PROPOSAL,
   /// A proposal, or the result that the state machine returned for it, is larger than allowed.
   too_large = LIBRAFT_ERR_TOO_LARGE,
-  /// A call that blocks was made in a callback, or on another thread of the library. It would wait
-  /// for itself.
+  /// A blocking call was made in a callback, or on another thread of the library, where it would
+  /// deadlock.
   would_deadlock = LIBRAFT_ERR_WOULD_DEADLOCK,
   /// This process was forked from one that had opened a node. It cannot use that node, nor open
   /// another one. Fork before you open a node, or call exec in the child.
@@ -43,16 +43,17 @@ enum class Code : std::int32_t {
   /// The group has no leader at present. A majority of its voters must run and reach each other to
   /// elect one.
   no_leader = LIBRAFT_ERR_NO_LEADER,
-  /// Too much is pending, uncommitted or not applied yet. Wait for completions, then try again.
+  /// Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then
+  /// try again.
   busy = LIBRAFT_ERR_BUSY,
   /// The call took longer than its timeout. A proposal may still be applied later: the outcome says
   /// whether that is possible.
   timeout = LIBRAFT_ERR_TIMEOUT,
   /// A new leader took over before the membership change was committed, so the change was not made.
-  /// Ask the new leader to make it.
+  /// Retry it on the new leader.
   overwritten = LIBRAFT_ERR_OVERWRITTEN,
-  /// This replica cannot know what became of the proposal, because it received a snapshot instead
-  /// of the entries. The proposal may have been applied.
+  /// This replica cannot determine the outcome of the proposal, because it received a snapshot
+  /// instead of the entries. The proposal may have been applied.
   outcome_lost = LIBRAFT_ERR_OUTCOME_LOST,
   /// The group is still forming: some of its initial members have not connected to each other yet.
   forming = LIBRAFT_ERR_FORMING,
@@ -67,17 +68,17 @@ enum class Code : std::int32_t {
   membership_busy = LIBRAFT_ERR_MEMBERSHIP_BUSY,
   /// The node is not a member of the group.
   unknown_member = LIBRAFT_ERR_UNKNOWN_MEMBER,
-  /// The initial members do not include this node, or they contradict what the data directory
-  /// holds. Or they name only this node, and the group has other members, or is asked to add one.
+  /// The only initial member is another node, or the initial members contradict the data directory.
+  /// Or they name only this node, and the group has other members, or is asked to add one.
   initial_members_conflict = LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT,
-  /// This replica was removed from the group. If its node is added again, the replica resumes by
-  /// itself.
+  /// This replica was removed from the group. If its node is added again, the replica resumes
+  /// automatically.
   removed = LIBRAFT_ERR_REMOVED,
   /// A file could not be read or written.
   io = LIBRAFT_ERR_IO,
-  /// The disk is full. Service resumes by itself when there is space again.
+  /// The disk is full. Service resumes automatically when space is available.
   no_space = LIBRAFT_ERR_NO_SPACE,
-  /// A file is damaged. The message names the file and the place.
+  /// A file is damaged. The message names the file and the position.
   corrupted = LIBRAFT_ERR_CORRUPTED,
   /// Another process, or another node of this process, has the data directory open.
   directory_in_use = LIBRAFT_ERR_DIRECTORY_IN_USE,
@@ -90,7 +91,7 @@ enum class Code : std::int32_t {
   /// Data could not be written durably. The node no longer votes or acknowledges entries: close it,
   /// and check the disk.
   storage_failed = LIBRAFT_ERR_STORAGE_FAILED,
-  /// The storage has no object of this name, or the archive no such backup.
+  /// The storage has no object with this name, or the archive has no such backup.
   not_found = LIBRAFT_ERR_NOT_FOUND,
   /// `apply` failed, and the group stopped on this node. Every member applies the same entry, so
   /// `apply` fails on all of them, and again after a restart. Check a command before you propose
@@ -113,7 +114,8 @@ enum class Code : std::int32_t {
   address_invalid = LIBRAFT_ERR_ADDRESS_INVALID,
   /// Another node could not be reached. The call had no effect.
   unreachable = LIBRAFT_ERR_UNREACHABLE,
-  /// A connection was refused because the nodes do not belong together. The message says why.
+  /// A connection was refused during the handshake, because the nodes do not belong together. The
+  /// message says why.
   handshake_refused = LIBRAFT_ERR_HANDSHAKE_REFUSED,
   /// The node is closed, or was closed while the call was pending.
   closed = LIBRAFT_ERR_CLOSED,
@@ -130,10 +132,9 @@ enum class Code : std::int32_t {
 enum class Outcome : std::int32_t {
   /// The proposal was committed and applied. An error never has this outcome.
   applied = LIBRAFT_OUTCOME_APPLIED,
-  /// The call had no effect, and never will have one. It is safe to make it again.
+  /// The call had no effect, and never will have one. It is safe to retry.
   rejected = LIBRAFT_OUTCOME_REJECTED,
-  /// The call may have taken effect, or may still do so. Ask the state machine before you make it
-  /// again.
+  /// The call may have taken effect, or may still do so. Check the state machine before you retry.
   unknown = LIBRAFT_OUTCOME_UNKNOWN,
 };
 

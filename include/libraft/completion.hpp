@@ -1,4 +1,4 @@
-// Completions: how calls tell that they are done, by a callback or by a future.
+// Completions: how calls report their results, through a callback or a future.
 #ifndef LIBRAFT_COMPLETION_HPP
 #define LIBRAFT_COMPLETION_HPP
 
@@ -16,7 +16,7 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// What became of a proposal that was applied.
+/// The result of a proposal that was applied.
 struct Applied {
   /// The index and term of its entry.
   std::uint64_t index = 0;
@@ -25,24 +25,24 @@ struct Applied {
   std::string result;
 };
 
-/// As a last argument of a call with a callback: the callback takes microseconds and never blocks,
-/// so it may run on the event loop, which saves a wake-up. Else it runs on the node's completion
-/// thread.
+/// Pass this as the last argument of a call whose callback takes microseconds and never blocks. The
+/// callback may then run on the event loop, which saves a wake-up. Otherwise it runs on the node's
+/// completion thread.
 struct quick_t {};
 inline constexpr quick_t quick{};
 
-/// What became of one call, or of one entry of a batch, as a callback gets it. Borrowed until the
+/// The result of one call, or of one entry of a batch, as a callback gets it. Borrowed until the
 /// callback returns.
 class Completion {
  public:
   explicit Completion(const libraft_completion &completion) noexcept : completion_(&completion) {}
 
-  /// Whether it was done: Code::ok, Outcome::applied.
+  /// Whether the call succeeded: Code::ok, Outcome::applied.
   explicit operator bool() const noexcept { return completion_->code == LIBRAFT_OK; }
   Code code() const noexcept { return static_cast<Code>(completion_->code); }
   Outcome outcome() const noexcept { return static_cast<Outcome>(completion_->outcome); }
-  /// Of a proposal: the index of its entry. Of a read: the index up to which the state machine has
-  /// applied at least. Of a snapshot or a backup: its index.
+  /// For a proposal, the index of its entry. For a read, an index up to which the state machine has
+  /// applied the log. For a snapshot or a backup, its index.
   std::uint64_t index() const noexcept { return completion_->index; }
   /// The term of the entry; 0 for other calls.
   std::uint64_t term() const noexcept { return completion_->term; }
@@ -55,11 +55,11 @@ class Completion {
   Error error() const {
     return *this ? detail::no_error() : Error::copy(completion_->error, completion_->code);
   }
-  /// A copy of what the call was for.
+  /// An owning copy of the result.
   Result<Applied> applied() const {
     return *this ? Result<Applied>(Applied{index(), term(), result().string()}) : error();
   }
-  /// Of a backup: what was made. Only for completions of Group::backup.
+  /// The backup that was created. Only for completions of Group::backup.
   ///
   /// Errors: why it failed; Code::invalid_argument for another call.
   Result<Backup> backup() const {
@@ -77,7 +77,7 @@ class Completion {
   const libraft_completion *completion_;
 };
 
-/// What became of the entries of a batch, in order. Borrowed until the callback returns.
+/// The results of the entries of a batch, in order. Borrowed until the callback returns.
 class Completions {
  public:
   class iterator {
@@ -120,7 +120,7 @@ inline libraft_completer completer(libraft_completion_callback callback, bool is
   return completer;
 }
 
-/// Completes a future. `Convert` makes its value of the completions.
+/// Completes a future. `Convert` builds its value from the completions.
 template <typename Convert>
 struct Promise {
   using Value = decltype(Convert::convert(nullptr, 0));
@@ -180,7 +180,7 @@ struct ToBatch {
 };
 
 /// Makes an asynchronous call of the C API, and returns the future that it completes: at once, if
-/// the call is refused. `call` gets the completer, its user_data, and the place for the error.
+/// the call is refused. `call` gets the completer, its user_data, and the error output.
 template <typename Convert, typename Call>
 auto promised(Call &&call) {
   auto pending = std::make_unique<Promise<Convert>>();
@@ -229,7 +229,7 @@ Result<void> called_back(Callback &&callback, bool is_quick, Call &&call) {
   return accepted;
 }
 
-/// What a call with a callback may be given.
+/// Restricts the types that are accepted as callbacks.
 template <typename Callback>
 using if_completion_callback =
     std::enable_if_t<std::is_invocable_v<std::decay_t<Callback> &, Completion>>;
@@ -237,7 +237,7 @@ template <typename Callback>
 using if_batch_callback =
     std::enable_if_t<std::is_invocable_v<std::decay_t<Callback> &, Completions>>;
 
-/// Tells that something was closed or stopped.
+/// Reports that a node was closed or a group was stopped.
 template <typename Callback>
 struct Done {
   Callback callback;
@@ -249,8 +249,8 @@ struct Done {
   }
 };
 
-/// Begins to close or to stop something: `call` gets the callback, its user_data, and the place for
-/// the error.
+/// Starts closing a node or stopping a group: `call` gets the callback, its user_data, and the
+/// error output.
 template <typename Callback, typename Call>
 Result<void> begin(Callback &&callback, Call &&call) {
   using Pending = Done<std::decay_t<Callback>>;

@@ -4,7 +4,7 @@
 
 #include <libraft.h>
 
-// 1 if errors can be thrown. A program may say 0 itself, though its compiler could.
+// 1 if errors can be thrown. A program may define it as 0 even if exceptions are enabled.
 #ifndef LIBRAFT_EXCEPTIONS
 #ifdef __cpp_exceptions
 #define LIBRAFT_EXCEPTIONS 1

@@ -24,7 +24,7 @@ inline Uuid uuid(const std::uint8_t (&bytes)[16]) noexcept {
   return uuid;
 }
 
-/// Milliseconds as the C API counts them; less than none is none.
+/// Milliseconds for the C API; a negative duration becomes 0.
 inline std::uint64_t milliseconds(std::chrono::milliseconds time) noexcept {
   return time.count() > 0 ? static_cast<std::uint64_t>(time.count()) : 0;
 }
@@ -33,12 +33,12 @@ inline std::chrono::milliseconds from_milliseconds(std::uint64_t count) noexcept
   return std::chrono::milliseconds(static_cast<std::chrono::milliseconds::rep>(count));
 }
 
-/// Where an empty text says "none".
+/// For options in which an empty string means "not set".
 inline const char *or_null(const std::string &text) noexcept {
   return text.empty() ? nullptr : text.c_str();
 }
 
-/// The defaults of a struct of options, which the library gives.
+/// The defaults of a struct of options, as set by the library.
 template <typename Options>
 const Options &defaults(std::int32_t (*init)(Options *)) noexcept {
   static const Options defaults = [init] {

@@ -1,4 +1,4 @@
-// What a node proves itself with to the other nodes of its cluster.
+// The credentials with which a node authenticates to the other nodes of its cluster.
 #ifndef LIBRAFT_CREDENTIALS_HPP
 #define LIBRAFT_CREDENTIALS_HPP
 
@@ -13,7 +13,7 @@ LIBRAFT_NAMESPACE_BEGIN
 /// Credentials for Node::set_credentials: a cluster key, or a certificate.
 class Credentials {
  public:
-  /// One or more cluster keys, separated by spaces. The node proves itself with the first, and
+  /// One or more cluster keys, separated by spaces. The node authenticates with the first, and
   /// accepts nodes that have any of them.
   static Credentials cluster_key(std::string keys) {
     Credentials credentials;
@@ -21,7 +21,8 @@ class Credentials {
     return credentials;
   }
 
-  /// A certificate of an authority of your own. Each text is the path of a PEM file, or its content.
+  /// A certificate issued by your own certificate authority. Each argument is the path of a PEM
+  /// file, or its content.
   static Credentials certificate(std::string certificate, std::string private_key,
                                  std::string authorities) {
     Credentials credentials;
@@ -41,7 +42,7 @@ class Credentials {
   std::string authorities_;
 };
 
-/// Makes a new cluster key. Give the same key to all nodes of a cluster, in the option
+/// Generates a new cluster key. Give the same key to all nodes of a cluster, in the option
 /// `cluster_key`, and keep it secret.
 ///
 /// Errors: Code::io if the system has no random numbers.

@@ -1,4 +1,4 @@
-// Errors: why a call failed, and what became of it.
+// Errors: why a call failed, and its outcome.
 #ifndef LIBRAFT_ERROR_HPP
 #define LIBRAFT_ERROR_HPP
 
@@ -17,7 +17,8 @@ LIBRAFT_NAMESPACE_BEGIN
 /// what to do next, such as UnavailableError: see error_kinds.hpp. Copying it never throws.
 class Error : public std::exception {
  public:
-  /// An error of the program's own, such as a state machine returns: Outcome::rejected.
+  /// An error created by the program, for example in a state machine. Its outcome is
+  /// Outcome::rejected.
   Error(Code code, std::string message)
       : content_(std::make_shared<Content>(
             Content{code, Outcome::rejected, std::move(message), false, std::nullopt})) {}
@@ -28,10 +29,10 @@ class Error : public std::exception {
     return libraft_code_name(static_cast<std::int32_t>(content_->code));
   }
   Outcome outcome() const noexcept { return content_->outcome; }
-  /// What happened, to what, and what to do about it: for people.
+  /// A human-readable message: what happened, to what, and what to do about it.
   const std::string &message() const noexcept { return content_->message; }
   const char *what() const noexcept override { return content_->message.c_str(); }
-  /// Whether making the same call again can succeed, and cannot apply anything twice.
+  /// Whether retrying the call can succeed, and cannot apply anything twice.
   bool retriable() const noexcept { return content_->retriable; }
   const std::optional<Leader> &leader() const noexcept { return content_->leader; }
 

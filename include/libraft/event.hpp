@@ -14,7 +14,7 @@ enum class EventKind : std::int32_t {
   role = LIBRAFT_EVENT_ROLE,
   /// The group has a new leader, or none that this replica knows of. See `node_id` and `term`.
   leader = LIBRAFT_EVENT_LEADER,
-  /// A new membership is in force. See `index`.
+  /// A new membership has taken effect. See `index`.
   membership = LIBRAFT_EVENT_MEMBERSHIP,
   /// This node took a snapshot of its state machine. See `index` and `bytes`.
   snapshot_taken = LIBRAFT_EVENT_SNAPSHOT_TAKEN,
@@ -22,27 +22,27 @@ enum class EventKind : std::int32_t {
   snapshot_installed = LIBRAFT_EVENT_SNAPSHOT_INSTALLED,
   /// The group is out of service on this node. The group's status says why.
   failed = LIBRAFT_EVENT_FAILED,
-  /// This node sends a snapshot to another node. The event comes at the beginning of the transfer,
-  /// then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and `total_bytes`.
+  /// This node is sending a snapshot to another node. The event is emitted at the start of the
+  /// transfer, then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and
+  /// `total_bytes`.
   snapshot_sending = LIBRAFT_EVENT_SNAPSHOT_SENDING,
-  /// This node receives a snapshot from another node. The event comes at the beginning of the
+  /// This node is receiving a snapshot from another node. The event is emitted at the start of the
   /// transfer, then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and
   /// `total_bytes`.
   snapshot_receiving = LIBRAFT_EVENT_SNAPSHOT_RECEIVING,
   /// The warning in the group's status appeared, changed or disappeared. A warning is a problem
   /// that keeps this replica from working normally.
   warning = LIBRAFT_EVENT_WARNING,
-  /// No byte of a snapshot that this node sends or receives has moved for 10 seconds. The transfer
-  /// goes on if the other node answers within `snapshot_transfer_timeout`. See `node_id`, `index`,
-  /// `bytes` and `total_bytes`.
+  /// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if
+  /// the other node responds within `snapshot_transfer_timeout`. See `node_id`, `index`, `bytes`
+  /// and `total_bytes`.
   snapshot_stalled = LIBRAFT_EVENT_SNAPSHOT_STALLED,
-  /// A snapshot did not reach the other node, or did not arrive here. The leader tries again, and
-  /// the transfer goes on from what has arrived. See `node_id`, `index`, `bytes`, `total_bytes` and
-  /// `code`.
+  /// A snapshot transfer to or from this node failed. The leader retries, and the transfer resumes
+  /// from the data already received. See `node_id`, `index`, `bytes`, `total_bytes` and `code`.
   snapshot_interrupted = LIBRAFT_EVENT_SNAPSHOT_INTERRUPTED,
-  /// The state machine of this member has another state than those of other members, after it has
-  /// applied the same entries. Without a majority of equal states, the event comes for each member.
-  /// See `state_comparison_interval`. See `node_id` and `index`.
+  /// This member's state differs from that of other members after applying the same entries. If no
+  /// majority has equal states, the event is emitted for each member. See
+  /// `state_comparison_interval`. See `node_id` and `index`.
   state_differs = LIBRAFT_EVENT_STATE_DIFFERS,
 };
 

@@ -1,4 +1,4 @@
-// Exceptions of the program's, which become errors with what was thrown.
+// Converts the program's exceptions to errors that describe them.
 #ifndef LIBRAFT_EXCEPTION_HPP
 #define LIBRAFT_EXCEPTION_HPP
 
@@ -20,7 +20,7 @@ namespace detail {
 
 #if LIBRAFT_EXCEPTIONS
 
-/// The name of the type of what was thrown, as "std::runtime_error: ", if the compiler tells.
+/// The name of the type of the exception, as "std::runtime_error: ", if the compiler provides it.
 inline std::string current_exception_type() {
 #if defined(__GNUC__)
   const std::type_info *type = abi::__cxa_current_exception_type();
@@ -33,7 +33,7 @@ inline std::string current_exception_type() {
   return {};
 }
 
-/// What was thrown: type and text, and the same of what is nested in it.
+/// The type and message of the current exception, and of those nested in it.
 inline std::string describe_current_exception() {
   const std::string type = current_exception_type();
   try {
@@ -55,7 +55,7 @@ inline std::string describe_current_exception() {
   }
 }
 
-/// The error that an exception of a state machine is.
+/// Converts the exception of a state machine to an error.
 inline Error current_exception_error(Code otherwise) {
   try {
     throw;
@@ -68,7 +68,7 @@ inline Error current_exception_error(Code otherwise) {
 
 #endif
 
-/// What `body` returns; what it throws becomes an error.
+/// Returns the result of `body`, and converts an exception to an error.
 template <typename Body>
 Result<void> caught(Code otherwise, Body &&body) {
 #if LIBRAFT_EXCEPTIONS

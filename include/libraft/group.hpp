@@ -1,4 +1,4 @@
-// Groups: proposing, reading, and changing who belongs to one.
+// Groups: proposing, reading, and changing the membership.
 #ifndef LIBRAFT_GROUP_HPP
 #define LIBRAFT_GROUP_HPP
 
@@ -19,7 +19,7 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// As a timeout: without end.
+/// A timeout without limit.
 inline constexpr std::chrono::milliseconds wait_forever = std::chrono::milliseconds::max();
 
 namespace detail {
@@ -90,25 +90,25 @@ inline auto backing_up(libraft_group *group, const SharedStorage &archive) {
 /// A handle to one Raft group on a node. The group itself runs until it is stopped or its node is
 /// closed; Node::group gives another handle.
 ///
-/// Every call that takes time exists twice. With a callback, it returns whether it was accepted; if
-/// so, the callback is called exactly once, maybe before the call returns. Without, it returns a
-/// future, which also tells that the call was refused. Never wait for a future inside of a callback
-/// or of a state machine: it may need the very thread that waits.
+/// Every asynchronous call has two forms. With a callback, it returns whether the call was
+/// accepted; if so, the callback is called exactly once, possibly before the call returns. Without
+/// one, it returns a future, which also reports a refusal. Never wait for a future in a callback or
+/// a state machine: completing it may need the waiting thread.
 ///
-/// Threads: any may call anything at any time, also while another stops the group. Only assigning
-/// and destroying the handle itself must not overlap with other uses.
+/// Threads: any thread may call any method at any time, even while another stops the group. Only
+/// assigning and destroying the handle itself must not overlap with other uses.
 class Group {
  public:
   /// A handle to no group: every call on it fails with Code::invalid_argument.
   Group() noexcept = default;
-  /// Takes a handle of the C API over.
+  /// Takes ownership of a handle of the C API.
   explicit Group(libraft_group *handle) noexcept : handle_(handle) {}
 
-  /// The handle, for the C API. It stays this object's.
+  /// The handle, for the C API. This object keeps ownership.
   libraft_group *handle() const noexcept { return handle_.get(); }
 
-  /// Waits until the group has a leader, and this replica has applied what was committed when it
-  /// learnt of it. Blocks.
+  /// Waits until the group has a leader, and this replica has applied every entry that was
+  /// committed before the call. Blocks.
   ///
   /// Errors: Code::timeout; what stopped the group, such as Code::open_failed or
   /// Code::apply_failed; Code::would_deadlock in a callback.
@@ -119,19 +119,19 @@ class Group {
   }
 
   /// Proposes one entry. It completes when the entry is committed and this node's state machine has
-  /// applied it. Any member may be asked: a follower sends the proposal on to the leader. The bytes
+  /// applied it. Any member may propose: a follower forwards the proposal to the leader. The bytes
   /// are copied.
   ///
-  /// An entry that makes `apply` fail stops the group on every member, and again after each restart,
-  /// since every member applies the same entries. So check a command before you propose it, and let
-  /// `apply` return errors as results.
+  /// An entry that makes `apply` fail stops the group on every member, and again after each
+  /// restart, since every member applies the same entries. So check a command before you propose
+  /// it, and let `apply` return errors as results.
   ///
   /// Errors: Code::empty_proposal, Code::too_large, Code::busy, Code::no_space, Code::stopped,
-  /// Code::closed at once; later any of 2xx to 9xx. A change of leadership costs time, but no
-  /// error. Code::unreachable means that the proposal could not be sent to the leader, and later
-  /// ones were: it had no effect, so propose it again. After Code::timeout and Code::outcome_lost
-  /// look at the outcome: if it is unknown, the entry may have been applied, so ask the state
-  /// machine first. After Code::busy wait for completions, or call `wait_for_room`.
+  /// Code::closed at once; later any of 2xx to 9xx. A change of leadership delays the call, but is
+  /// not an error. Code::unreachable means that the proposal could not be sent to the leader, and
+  /// later ones were: it had no effect, so propose it again. After Code::timeout and
+  /// Code::outcome_lost check the outcome: if it is unknown, the entry may have been applied, so
+  /// check the state machine first. After Code::busy wait for completions, or call `wait_for_room`.
   std::future<Result<Applied>> propose(bytes_view data) {
     return detail::promised<detail::ToApplied>(detail::proposing(handle(), data));
   }
@@ -148,8 +148,8 @@ class Group {
                                detail::proposing(handle(), data));
   }
 
-  /// Proposes many entries at once: all are accepted or none. Each accepted entry is applied, or
-  /// not, by itself, so look at every result: when the leader has too much to do, some are
+  /// Proposes many entries at once: all are accepted or none. Each accepted entry succeeds or fails
+  /// independently, so check every result: when the leader is overloaded, some fail with
   /// Code::busy.
   ///
   /// Errors: as `propose`; Code::invalid_argument if there are none.
@@ -169,11 +169,13 @@ class Group {
                                detail::proposing(handle(), batch));
   }
 
-  /// Completes when it is worth proposing again after Code::busy or Code::no_space: there is room for
-  /// what was refused last, and at least half of the limits on what may be pending is free. Nothing is
-  /// reserved: others may propose first. A follower waits longer after each refusal by its leader.
+  /// Completes when it is worth proposing again after Code::busy or Code::no_space: there is room
+  /// for the proposal that was refused last, and at least half of the limits on pending calls is
+  /// free. Nothing is reserved: others may propose first. A follower waits longer after each
+  /// refusal by its leader.
   ///
-  /// Errors: Code::busy if 1,024 calls wait for room already; Code::timeout; what stopped the group.
+  /// Errors: Code::busy if 1,024 calls wait for room already; Code::timeout; what stopped the
+  /// group.
   std::future<Result<void>> wait_for_room(std::chrono::milliseconds timeout) {
     return detail::promised<detail::ToNothing>(detail::waiting_for_room(handle(), timeout));
   }
@@ -184,9 +186,9 @@ class Group {
                                detail::waiting_for_room(handle(), timeout));
   }
 
-  /// Asks for a moment from which reading the program's own state is linearizable: completes once
-  /// this node's state machine has applied everything that was committed, anywhere, before the
-  /// call. The value is the index up to which it has applied at least.
+  /// Makes a read of the program's own state linearizable: completes once this node's state machine
+  /// has applied everything that was committed, anywhere, before the call. The value is an index up
+  /// to which it has applied the log.
   std::future<Result<std::uint64_t>> read_index() {
     return detail::promised<detail::ToIndex>(detail::reading(handle()));
   }
@@ -202,14 +204,14 @@ class Group {
   }
 
   /// Changes the membership: all steps take effect together, or none. Completes when the new
-  /// membership is in force. Only at the leader.
+  /// membership has taken effect. Only the leader can do this.
   ///
-  /// The change waits until it is safe: until its new voters have caught up, and a majority of all
-  /// that will vote answers. The time does not run as long as they catch up.
+  /// The change waits until it is safe: until its new voters have caught up, and a majority of the
+  /// future voters responds. The timeout is paused while they catch up.
   ///
   /// Errors: Code::not_leader (the error names the leader, if it is known), Code::unknown_member,
-  /// Code::membership_invalid, Code::membership_busy, Code::unreachable, Code::timeout (it says who
-  /// is missing)...
+  /// Code::membership_invalid, Code::membership_busy, Code::unreachable, Code::timeout (the message
+  /// names the missing members)...
   std::future<Result<void>> change_membership(const std::vector<Change> &changes) {
     const std::vector<libraft_change> steps = detail::to_c(changes);
     return detail::promised<detail::ToNothing>(detail::changing(handle(), steps));
@@ -222,7 +224,8 @@ class Group {
                                detail::changing(handle(), steps));
   }
 
-  /// Lets another member lead. Completes when another leader is known. Only at the leader.
+  /// Transfers leadership to another voter. Completes when another leader is known. Only the leader
+  /// can do this.
   ///
   /// Errors: Code::not_leader, Code::unknown_member, Code::busy; Code::timeout after an election
   /// timeout.
@@ -250,10 +253,10 @@ class Group {
                                detail::taking_snapshot(handle()));
   }
 
-  /// Backs up the state of this replica to an archive while the group goes on. Any replica will do:
-  /// the leader, a follower or a learner. Only the parts of the state are written that the archive does
-  /// not have yet. If nothing was applied since the last backup, the value is that one. An archive may
-  /// have backups of many groups. See find_backup.
+  /// Backs up the state of this replica to an archive while the group keeps running. Any replica
+  /// will do: the leader, a follower or a learner. Only the parts of the state that the archive
+  /// lacks are written. If nothing was applied since the last backup, the value is that one. An
+  /// archive may hold backups of many groups. See find_backup.
   ///
   /// Errors: Code::busy, Code::forming, Code::save_failed, what stopped the group, or those of the
   /// archive.
@@ -267,9 +270,10 @@ class Group {
                                detail::backing_up(handle(), archive));
   }
 
-  /// What the group says of its replica on this node, as of now.
+  /// The current status of the group's replica on this node. Also works after the group was
+  /// stopped.
   ///
-  /// Errors: Code::stopped, Code::closed.
+  /// Errors: Code::invalid_argument, Code::invalid_handle, Code::forked.
   Result<GroupStatus> status() const {
     libraft_group_status info;
     libraft_group_status_init(&info);
@@ -288,8 +292,8 @@ class Group {
     return detail::failure(asked, failure);
   }
 
-  /// What keeps this replica from serving as it should, if there is anything: it goes on, and this
-  /// passes.
+  /// The problem that keeps this replica from working normally, if there is one. The replica keeps
+  /// running, and the warning clears when the problem is resolved.
   ///
   /// Errors: Code::closed.
   Result<std::optional<Error>> warning() const {
@@ -301,7 +305,7 @@ class Group {
 
   /// The members of the group, as this node knows them now.
   ///
-  /// Errors: Code::stopped, Code::closed.
+  /// Errors: Code::invalid_argument, Code::invalid_handle, Code::forked.
   Result<std::vector<Member>> members() const {
     detail::Handle<libraft_members, libraft_members_free> members;
     const Result<void> asked = detail::checked([&](libraft_error **error) {
@@ -310,11 +314,11 @@ class Group {
     return asked ? Result<std::vector<Member>>(detail::members(members.get())) : asked.error();
   }
 
-  /// Sets who hears of the group's events, in place of whoever did before; an empty function ends
-  /// it. Events come on the completion thread, in order, one at a time. Up to 1,024 wait for a
-  /// callback that blocks; it misses what comes then.
+  /// Sets the callback for the group's events, replacing the previous one; an empty function
+  /// removes it. Events are delivered on the completion thread, in order, one at a time. While the
+  /// callback blocks, up to 1,024 events are queued; later ones are dropped.
   ///
-  /// Errors: Code::stopped, Code::closed.
+  /// Errors: Code::invalid_argument, Code::invalid_handle, Code::forked.
   Result<void> set_event_callback(std::function<void(const Event &)> callback) {
     using Callback = std::function<void(const Event &)>;
     const bool is_set = static_cast<bool>(callback);
@@ -326,12 +330,12 @@ class Group {
     });
   }
 
-  /// Stops the group on this node, completes what is pending (Code::stopped), and returns when the
-  /// library has let go of the state machine. Its data stays: it can be started again. Stopping a
-  /// stopped group is no error. Blocks, also for callbacks that run, but not for requests that are
-  /// pending: these may still be answered, and keep the state machine until then.
+  /// Stops the group on this node, fails pending calls with Code::stopped, and returns when the
+  /// library has released the state machine. The data stays, so the group can be started again.
+  /// Stopping a stopped group is not an error. Waits for running callbacks, but not for pending
+  /// requests: these may still be answered, and keep the state machine alive until then.
   ///
-  /// Errors: Code::would_deadlock in a callback: it is stopped all the same, but later.
+  /// Errors: Code::would_deadlock in a callback: the group still stops, asynchronously.
   Result<void> stop() {
     return detail::checked(
         [&](libraft_error **error) { return libraft_group_stop(handle(), error); });
@@ -339,7 +343,7 @@ class Group {
 
   /// Begins what `stop` does; `callback` gets a `const Result<void> &` when it is done.
   ///
-  /// Errors: then `callback` is not called. Code::stopped if it is stopped already.
+  /// Errors: on an error, `callback` is not called. Code::stopped if it is stopped already.
   template <typename Callback>
   Result<void> stop_async(Callback &&callback) {
     return detail::begin(std::forward<Callback>(callback), [&](auto done, void *data, auto error) {

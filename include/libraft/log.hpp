@@ -1,4 +1,4 @@
-// The log: what the library says.
+// The library's log.
 #ifndef LIBRAFT_LOG_HPP
 #define LIBRAFT_LOG_HPP
 
@@ -15,16 +15,16 @@ enum class LogLevel : std::int32_t {
   off = LIBRAFT_LOG_OFF,
   /// Something is out of service.
   error = LIBRAFT_LOG_ERROR,
-  /// Something went wrong, and was coped with.
+  /// Something went wrong, and the library handled it.
   warn = LIBRAFT_LOG_WARN,
-  /// What an operator wants to know.
+  /// Information for operators.
   info = LIBRAFT_LOG_INFO,
-  /// What a developer wants to know.
+  /// Information for developers.
   debug = LIBRAFT_LOG_DEBUG,
   trace = LIBRAFT_LOG_TRACE,
 };
 
-/// Something the library says. The texts are borrowed for the call.
+/// A log record. Its strings are valid only during the call.
 struct LogRecord {
   LogLevel level;
   /// The part of the library, and the line in its source; 0 if it is not known.
@@ -34,14 +34,14 @@ struct LogRecord {
   std::string_view message;
 };
 
-/// Sets who hears what the library says, in the whole process, in place of whoever did before:
-/// records of `level` and graver ones. An empty function ends it. Without, the library says
+/// Sets the process-wide log callback, replacing the previous one. It receives records of `level`
+/// and of more severe levels. An empty function removes it. Without a callback, the library logs
 /// nothing.
 ///
-/// Threads: any. The callback is called from any thread, maybe from several at once, maybe inside
-/// of a call to the library. It must not block for long, and must not call the library. Errors:
-/// Code::invalid_argument if there is no such level; Code::unsupported if the program is linked
-/// statically and has a subscriber of its own.
+/// Threads: any. The callback is called from any thread, maybe from several at once, maybe inside a
+/// call to the library. It must not block for long, and must not call the library.
+/// Errors: Code::invalid_argument if there is no such level; Code::unsupported if the program is
+/// linked statically and has a subscriber of its own.
 inline Result<void> set_log_callback(LogLevel level,
                                      std::function<void(const LogRecord &)> callback) {
   using Callback = std::function<void(const LogRecord &)>;

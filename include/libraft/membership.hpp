@@ -1,4 +1,4 @@
-// Membership: who belongs to a group, and how that changes.
+// Membership: the members of a group, and changes to them.
 #ifndef LIBRAFT_MEMBERSHIP_HPP
 #define LIBRAFT_MEMBERSHIP_HPP
 
@@ -25,12 +25,12 @@ enum class ChangeKind : std::int32_t {
 struct Change {
   ChangeKind kind = ChangeKind::add_learner;
   std::uint64_t node_id = 0;
-  /// To add, and to set the address: the address that the node advertises.
+  /// For steps that add a node or set its address: the address that the node advertises.
   std::string address;
-  /// Which data directory of the node is meant, as in Member; zeros for the only one that is a
+  /// Selects the incarnation (data directory) of the node, as in Member; zeros if only one is a
   /// member. A node whose directory was emptied has two until the old one is removed.
   Uuid incarnation{};
-  /// Makes the change although fewer than a majority of the new voters answer and have caught up.
+  /// Makes the change even if fewer than a majority of the new voters respond and have caught up.
   bool force = false;
 
   /// Adds a node as a learner: it gets all entries and does not vote.
@@ -52,13 +52,13 @@ struct Change {
     return {ChangeKind::set_address, node_id, std::move(address), {}, false};
   }
 
-  /// The same step, about this data directory of the node.
+  /// The same step, for this incarnation of the node.
   Change of(const Uuid &directory) const {
     Change step = *this;
     step.incarnation = directory;
     return step;
   }
-  /// The same step, made whoever answers.
+  /// The same step, with `force` set.
   Change forced() const {
     Change step = *this;
     step.force = true;

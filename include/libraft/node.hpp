@@ -16,27 +16,27 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// Whether a node serves, and why not. `raftctl health` gives the same answer.
+/// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
 struct Health {
-  /// Whether the node and all of its groups serve. Then it can take the place of another one in a
-  /// rolling restart.
+  /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed to
+  /// the next node.
   bool healthy = false;
-  /// Whether every group of the node goes on if the node stops now.
+  /// Whether every group of the node remains available if the node stops now.
   bool can_stop = false;
-  /// Why the node is not healthy: one sentence for each cause, for people.
+  /// Why the node is not healthy: one human-readable sentence for each cause.
   std::vector<std::string> problems;
 };
 
 namespace detail {
 
-/// The groups that were started on a node, for what its close tells.
+/// The groups that were started on a node, so that `close` can report their failures.
 class WatchedGroups {
  public:
   void watch(std::uint64_t group_id, Group group) {
     const std::lock_guard<std::mutex> lock(mutex_);
     groups_.insert_or_assign(group_id, std::move(group));
   }
-  /// How the state machine of one of them failed; once.
+  /// The failure of one of their state machines. It is reported only once.
   Result<void> failure() {
     const std::lock_guard<std::mutex> lock(mutex_);
     const std::map<std::uint64_t, Group> groups = std::exchange(groups_, {});
@@ -61,20 +61,20 @@ class WatchedGroups {
 
 }  // namespace detail
 
-/// An identity, an address and a data directory. Destroying it closes it: when a scope has been
-/// left, its callbacks are over and the directory can be opened again.
+/// An identity, an address and a data directory. Destroying it closes it: after that, its callbacks
+/// have returned and the directory can be opened again.
 ///
-/// Threads: any may call anything at any time, also while another closes it. Only assigning and
-/// destroying the object itself must not overlap with other uses.
+/// Threads: any thread may call any method at any time, even while another closes it. Only
+/// assigning and destroying the object itself must not overlap with other uses.
 class Node {
  public:
   /// No node: every call on it fails with Code::invalid_argument.
   Node() = default;
-  /// Takes a handle of the C API over.
+  /// Takes ownership of a handle of the C API.
   explicit Node(libraft_node *handle) : handle_(handle) {}
 
-  /// Opens a node: reads or makes its identity, recovers its log, listens. No group runs yet.
-  /// Blocks while the log is recovered.
+  /// Opens a node: reads or creates its identity, recovers its log, and listens for connections. No
+  /// group runs yet. Blocks while the log is recovered.
   ///
   /// Errors: Code::invalid_argument, Code::invalid_utf8, Code::would_deadlock, Code::forked; of the
   /// directory Code::directory_in_use, Code::wrong_identity, Code::corrupted and others of 4xx; of
@@ -89,39 +89,39 @@ class Node {
   }
 
   Node(Node &&) noexcept = default;
-  /// Closes the node that was here.
+  /// Closes the node that this object held.
   Node &operator=(Node &&other) noexcept {
     Node old(std::move(*this));
     handle_ = std::move(other.handle_);
     groups_ = std::move(other.groups_);
     return *this;
   }
-  /// Closes the node and waits for that; in a callback it only begins.
+  /// Closes the node and waits until it is closed; in a callback it only starts closing.
   ~Node() {
     if (handle() != nullptr) {
       libraft_node_close(handle(), nullptr);
     }
   }
 
-  /// The handle, for the C API. It stays this object's.
+  /// The handle, for the C API. This object keeps ownership.
   libraft_node *handle() const noexcept { return handle_.get(); }
 
-  /// Deletes what this node holds of a group that could not form, so that it can be formed anew, with
-  /// other initial members. Returns when that is durable. Stop the group first. Blocks for as long as
-  /// a write to the disk takes.
+  /// Deletes this node's data of a group that could not form, so that it can be formed again, with
+  /// other initial members. Returns when that is durable. Stop the group first. Blocks for as long
+  /// as a write to the disk takes.
   ///
   /// Errors: Code::group_not_found; Code::group_exists if it runs; Code::membership_invalid if the
-  /// group has formed: then its other members may count on what this node holds; Code::would_deadlock
-  /// in a callback.
+  /// group has formed: then its other members may rely on this node's data; Code::would_deadlock in
+  /// a callback.
   Result<void> forget_group(std::uint64_t group_id) {
     return detail::checked([&](libraft_error **error) {
       return libraft_node_forget_group(handle(), group_id, error);
     });
   }
 
-  /// Starts a group on this node, or goes on with the one in the data directory. Returns at once:
-  /// see Group::wait_ready, which tells what goes wrong later. The library shares the state machine
-  /// until the group has stopped; a std::unique_ptr may be given as well.
+  /// Starts a group on this node, or resumes the one in the data directory. Returns at once: see
+  /// Group::wait_ready, which reports later failures. The library shares the state machine until
+  /// the group has stopped; a std::unique_ptr may be given as well.
   ///
   /// Errors: Code::group_exists, Code::initial_members_conflict, Code::closed,
   /// Code::invalid_argument, or one of 4xx.
@@ -158,7 +158,7 @@ class Node {
   }
 
   /// Changes `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` while the
-  /// node runs. Transfers that have begun follow at once. 0 means no limit.
+  /// node runs. The limits apply immediately to transfers in progress. 0 means no limit.
   Result<void> limit_snapshots(std::uint64_t send_bytes_per_second,
                                std::uint64_t receive_bytes_per_second) {
     return detail::checked([&](libraft_error **error) {
@@ -167,8 +167,8 @@ class Node {
     });
   }
 
-  /// What the node counts and measures, as text in the format of Prometheus. Answer HTTP requests for
-  /// `/metrics` with it, with the content type `text/plain; version=0.0.4`.
+  /// The node's metrics in the Prometheus text format. Answer HTTP requests for `/metrics` with it,
+  /// with the content type `text/plain; version=0.0.4`.
   ///
   /// Errors: Code::invalid_handle, Code::forked.
   Result<std::string> metrics() const {
@@ -183,10 +183,10 @@ class Node {
     return copy;
   }
 
-  /// Whether the node serves, why not, and whether its groups go on without it. Answer a readiness
-  /// probe with it. Never blocks.
+  /// Whether the node is healthy, why not, and whether its groups remain available without it. Use
+  /// it for a readiness probe. Never blocks.
   ///
-  /// Errors: Code::invalid_handle, Code::forked. That the node is not healthy is no error.
+  /// Errors: Code::invalid_handle, Code::forked. An unhealthy node is not an error.
   Result<Health> health() const {
     std::int32_t healthy = 0, can_stop = 0;
     libraft_bytes *text = nullptr;
@@ -206,11 +206,11 @@ class Node {
   }
 
   /// Replaces the cluster key, or the certificate, while the node runs. Nodes that are no longer
-  /// accepted are disconnected. The connections to all others are renewed one after another, without
-  /// an election.
+  /// accepted are disconnected. The connections to all others are renewed one after another,
+  /// without an election.
   ///
-  /// Errors: Code::invalid_argument if the credentials cannot work, or if the node was opened without
-  /// any. Then nothing changes.
+  /// Errors: Code::invalid_argument if the credentials are invalid, or if the node was opened
+  /// without any. Then nothing changes.
   Result<void> set_credentials(const Credentials &credentials) {
     return detail::checked([&](libraft_error **error) {
       return libraft_node_set_credentials(
@@ -219,7 +219,7 @@ class Node {
     });
   }
 
-  /// What the node says of itself, as of now.
+  /// The current status of the node.
   ///
   /// Errors: Code::closed.
   Result<NodeStatus> status() const {
@@ -240,15 +240,16 @@ class Node {
     return detail::failure(asked, failure);
   }
 
-  /// Stops all groups, completes what is pending (Code::closed), and releases the data directory,
-  /// which can be opened again when this returns. Closing a closed node is no error. Blocks, also
-  /// for callbacks that run and for a prepared snapshot that is being saved, but not for other
-  /// requests that are pending: these may still be answered, and keep the state machine until then.
+  /// Stops all groups, fails pending calls with Code::closed, and releases the data directory,
+  /// which can be opened again when this returns. Closing a closed node is not an error. Waits for
+  /// running callbacks and for a prepared snapshot that is being saved, but not for other pending
+  /// requests: these may still be answered, and keep the state machine alive until then.
   ///
-  /// Errors: Code::would_deadlock in a callback: it is closed all the same, but later. The node is
-  /// closed, and this tells what nobody may have heard of: the first close tells how a
-  /// state machine failed whose group was started here (Code::apply_failed and others);
-  /// Code::storage_failed or Code::io say that the last words could not be written.
+  /// Errors: Code::would_deadlock in a callback: the node still closes, asynchronously. With the
+  /// following errors the node is closed, and they report failures that might otherwise go
+  /// unnoticed: the first close returns the failure of a state machine whose group was started here
+  /// (Code::apply_failed and others); Code::storage_failed or Code::io mean that the end of the log
+  /// could not be written.
   Result<void> close() {
     const Result<void> closed =
         detail::checked([&](libraft_error **error) { return libraft_node_close(handle(), error); });
@@ -258,7 +259,7 @@ class Node {
   /// Begins what `close` does; `callback` gets a `const Result<void> &` when the directory can be
   /// opened again.
   ///
-  /// Errors: then `callback` is not called. Code::closed if it is closed already.
+  /// Errors: on an error, `callback` is not called. Code::closed if it is closed already.
   template <typename Callback>
   Result<void> close_async(Callback &&callback) {
     return detail::begin(std::forward<Callback>(callback), [&](auto done, void *data, auto error) {
@@ -266,7 +267,7 @@ class Node {
     });
   }
 
-  /// Lets go of the node without waiting: if it is not closed, this begins to close it.
+  /// Releases the node without waiting: if it is not closed, this begins to close it.
   void free() noexcept { handle_ = {}; }
 
  private:

@@ -19,8 +19,8 @@ struct Trampoline;
 template <typename Kind>
 class Later;
 
-/// What every request has. A callback gets it by reference, and answers by what it returns. Or it
-/// takes later(), returns `{}`, and answers some time from some thread.
+/// The base class of requests. A callback receives it by reference, and answers with its return
+/// value. Alternatively it calls later(), returns `{}`, and answers later from any thread.
 class Request {
  public:
   Request &operator=(const Request &) = delete;
@@ -28,8 +28,8 @@ class Request {
   /// The handle, for the C API. It is valid until the request is answered.
   libraft_request *handle() const noexcept { return handle_; }
 
-  /// Whether nobody wants the answer any more, because the group has stopped or the node closes. A
-  /// callback that takes long should look at this now and then, and end.
+  /// Whether the request was cancelled, because the group has stopped or the node is closing. A
+  /// long-running callback should poll this and return early.
   bool cancelled() const noexcept { return libraft_request_cancelled(handle_) != 0; }
 
  protected:
@@ -37,7 +37,7 @@ class Request {
   Request(const Request &) = default;
   ~Request() = default;
 
-  /// Remembers the first thing that went wrong: the request will fail with it.
+  /// Records the first error: the request will fail with it.
   void remember(const Result<void> &result) {
     if (!result && failure_) {
       failure_ = result;
@@ -58,7 +58,7 @@ class Request {
 
 namespace detail {
 
-/// Says why a request is about to fail. A text that is not UTF-8 is made ASCII.
+/// Sets the failure message of a request. Invalid UTF-8 is converted to ASCII.
 inline void set_message(libraft_request *request, std::string message) {
   if (libraft_request_set_message(request, message.c_str(), nullptr) == LIBRAFT_ERR_INVALID_UTF8) {
     for (char &byte : message) {
@@ -68,8 +68,8 @@ inline void set_message(libraft_request *request, std::string message) {
   }
 }
 
-/// The number that a failed request is answered with: `otherwise`, if the error's says that it
-/// did not fail.
+/// The code with which to fail a request: `otherwise`, if the error's own code does not denote a
+/// failure.
 inline std::int32_t failed(const Error &error, Code otherwise) noexcept {
   const auto code = static_cast<std::int32_t>(error.code());
   return code == LIBRAFT_OK || code == LIBRAFT_PENDING ? static_cast<std::int32_t>(otherwise)
@@ -93,21 +93,21 @@ class Later final : public Kind {
     }
   }
 
-  /// Answers that it is done; or that it failed, if a call on the request failed before.
+  /// Answers with success, or with a failure if an earlier call on the request failed.
   ///
   /// Errors: Code::invalid_handle if it was answered before.
   Result<void> complete() {
     return this->failure_ ? answer(LIBRAFT_OK) : fail(this->failure_.error());
   }
 
-  /// Answers by what `body` returns, a Result<void>, or throws.
+  /// Answers with the Result<void> that `body` returns, or with the exception that it throws.
   template <typename Body>
   Result<void> complete_with(Body &&body) {
     const Result<void> done = detail::caught(Kind::failure_code, std::forward<Body>(body));
     return done ? complete() : fail(done.error());
   }
 
-  /// Answers that it failed, which stops the group on this node (a failed save only fails the
+  /// Answers with a failure, which stops the group on this node (a failed save only fails the
   /// snapshot).
   Result<void> fail(const Error &error) {
     detail::set_message(this->handle(), error.message());
@@ -135,11 +135,11 @@ struct Entry {
   std::uint64_t index;
   /// The term in which it was proposed.
   std::uint64_t term;
-  /// What was proposed.
+  /// The bytes that were proposed.
   bytes_view data;
   /// Its position in the request, from 0: for ApplyRequest::set_result.
   std::size_t position;
-  /// The version of the state machine that is in force, the same on all members: see
+  /// The active version of the state machine, the same on all members: see
   /// GroupOptions::machine_version.
   std::uint64_t machine_version;
 };
@@ -181,12 +181,12 @@ class Entries {
   std::size_t count_;
 };
 
-/// Entries are to be applied, in order.
+/// A request to apply entries, in order.
 class ApplyRequest : public Request {
  public:
   const Entries &entries() const noexcept { return entries_; }
 
-  /// Sets the result of the entry at `position`: whoever proposed it gets it. The bytes are copied.
+  /// Sets the result of the entry at `position`, which its proposer receives. The bytes are copied.
   /// An entry whose result is not set has an empty one. If it fails (there is no such position;
   /// more than 256 MiB for one request), so will the request.
   void set_result(std::size_t position, bytes_view result) {
@@ -208,7 +208,7 @@ class ApplyRequest : public Request {
   ApplyRequest(const ApplyRequest &) = default;
   ~ApplyRequest() = default;
 
-  /// How it fails, if nothing says otherwise.
+  /// The default code of a failure.
   static constexpr Code failure_code = Code::apply_failed;
 
  private:
@@ -220,11 +220,11 @@ class ApplyRequest : public Request {
   libraft_results *results_;
 };
 
-/// The machine opens, before anything else.
+/// A request to open the state machine. It precedes all others.
 class OpenRequest : public Request {
  public:
-  /// For an on-disk machine: the index of the last entry whose effect is in its durable state; 0
-  /// for a fresh one. If it fails, so will the request.
+  /// For an on-disk state machine: the index of the last entry whose effect is in its durable
+  /// state; 0 for a fresh one. If it fails, so will the request.
   void set_opened(std::uint64_t applied_index) {
     remember(detail::checked([&](libraft_error **error) {
       return libraft_request_set_opened(handle(), applied_index, error);
@@ -241,7 +241,7 @@ class OpenRequest : public Request {
   OpenRequest(const OpenRequest &) = default;
   ~OpenRequest() = default;
 
-  /// How it fails, if nothing says otherwise.
+  /// The default code of a failure.
   static constexpr Code failure_code = Code::open_failed;
 
  private:
@@ -249,7 +249,7 @@ class OpenRequest : public Request {
   explicit OpenRequest(libraft_request *handle) noexcept : Request(handle) {}
 };
 
-/// What was applied is to be made durable.
+/// A request to make all applied entries durable.
 class SyncRequest : public Request {
  public:
   /// To answer later: see Later.
@@ -262,7 +262,7 @@ class SyncRequest : public Request {
   SyncRequest(const SyncRequest &) = default;
   ~SyncRequest() = default;
 
-  /// How it fails, if nothing says otherwise.
+  /// The default code of a failure.
   static constexpr Code failure_code = Code::sync_failed;
 
  private:
@@ -270,7 +270,7 @@ class SyncRequest : public Request {
   explicit SyncRequest(libraft_request *handle) noexcept : Request(handle) {}
 };
 
-/// Where save_snapshot writes the state.
+/// The stream to which save_snapshot writes the state.
 class SnapshotWriter : public Request {
  public:
   /// Writes the next bytes of the state: all are taken, or it fails, and so will the snapshot.
@@ -286,7 +286,7 @@ class SnapshotWriter : public Request {
   }
 
   /// Whether the state is not kept, but only compared with those of other members: see
-  /// GroupOptions::state_comparison_interval_ms. A state machine that always has a hash of its state
+  /// GroupOptions::state_comparison_interval. A state machine that always has a hash of its state
   /// may then write that in place of the state.
   bool is_comparison() const noexcept {
     return libraft_snapshot_writer_is_comparison(writer_) != 0;
@@ -317,7 +317,7 @@ class SnapshotWriter : public Request {
   SnapshotWriter(const SnapshotWriter &) = default;
   ~SnapshotWriter() = default;
 
-  /// How it fails, if nothing says otherwise.
+  /// The default code of a failure.
   static constexpr Code failure_code = Code::save_failed;
 
  private:
@@ -328,10 +328,10 @@ class SnapshotWriter : public Request {
   libraft_snapshot_writer *writer_;
 };
 
-/// What is known of a snapshot before it is read.
+/// Metadata of a snapshot, available before it is read.
 struct SnapshotInfo {
-  /// The state is that after the entry with this index. An on-disk machine may store it as its
-  /// applied index.
+  /// The index of the last entry that the snapshot includes. An on-disk state machine may store it
+  /// as its applied index.
   std::uint64_t index = 0;
   /// The term of that entry.
   std::uint64_t term = 0;
@@ -339,7 +339,7 @@ struct SnapshotInfo {
   std::uint64_t bytes = 0;
 };
 
-/// Whence restore_snapshot reads the state.
+/// The stream from which restore_snapshot reads the state.
 class SnapshotReader : public Request {
  public:
   /// Reads up to `capacity` bytes, and returns how many; 0 is the end. Blocks on the disk.
@@ -360,7 +360,7 @@ class SnapshotReader : public Request {
 
   /// Reads exactly `length` bytes.
   ///
-  /// Errors: as `read`; Code::corrupted if the state ends before.
+  /// Errors: as `read`; Code::corrupted if the state ends early.
   Result<void> read_exactly(void *buffer, std::size_t length) {
     auto *at = static_cast<std::uint8_t *>(buffer);
     while (length > 0) {
@@ -378,12 +378,12 @@ class SnapshotReader : public Request {
     return {};
   }
 
-  /// Creates a folder with everything that SnapshotWriter::write_folder wrote at this place of the
-  /// state. It must be empty, or not exist yet. Everything in it is durable on return. After an
+  /// Creates a folder with everything that SnapshotWriter::write_folder wrote at this position in
+  /// the state. It must be empty, or not exist yet. Everything in it is durable on return. After an
   /// error, delete what is in it before you try again.
   ///
   /// Errors: as `read`; Code::invalid_argument if the folder is not empty, Code::corrupted if no
-  /// folder was written at this place, Code::no_space, Code::permission_denied.
+  /// folder was written at this position, Code::no_space, Code::permission_denied.
   Result<void> read_folder(const std::string &path) {
     Result<void> read = detail::checked([&](libraft_error **error) {
       return libraft_snapshot_reader_read_folder(reader_, path.c_str(), error);
@@ -392,7 +392,7 @@ class SnapshotReader : public Request {
     return read;
   }
 
-  /// What is known of the snapshot before it is read.
+  /// Metadata of the snapshot, available before it is read.
   ///
   /// Errors: Code::invalid_handle once the request is answered.
   Result<SnapshotInfo> info() const {
@@ -415,7 +415,7 @@ class SnapshotReader : public Request {
   SnapshotReader(const SnapshotReader &) = default;
   ~SnapshotReader() = default;
 
-  /// How it fails, if nothing says otherwise.
+  /// The default code of a failure.
   static constexpr Code failure_code = Code::restore_failed;
 
  private:

@@ -1,4 +1,4 @@
-// Results: a value, or the error that came in its place.
+// Results: a value or an error.
 #ifndef LIBRAFT_RESULT_HPP
 #define LIBRAFT_RESULT_HPP
 
@@ -15,7 +15,7 @@
 LIBRAFT_NAMESPACE_BEGIN
 namespace detail {
 
-/// Somebody took a value that is not there.
+/// Called when the value of a failed result is accessed.
 [[noreturn]] inline void no_value(const Error &error) {
 #if LIBRAFT_EXCEPTIONS
   error.raise();
@@ -41,14 +41,15 @@ inline const Error &no_error() {
 ///     if (!opened) std::fputs(opened.error().what(), stderr);
 ///     libraft::Node node = std::move(*opened);
 ///
-/// Whoever uses the value of a failed call, by value(), * or ->, gets its error thrown; in a
-/// program without exceptions that is a defect of the program, which ends with a message.
+/// Accessing the value of a failed call, with value(), * or ->, throws its error. Without
+/// exceptions, it is a bug that ends the program with a message.
 template <typename T>
 class [[nodiscard]] Result {
  public:
   Result(T value) : content_(std::in_place_index<0>, std::move(value)) {}
   Result(Error error) : content_(std::in_place_index<1>, std::move(error)) {}
-  /// Of what a T is made of: a Result<std::optional<std::string>> of std::nullopt, or of a string.
+  /// Converts from anything that a T can be constructed from: for example a
+  /// Result<std::optional<std::string>> from std::nullopt, or from a string.
   template <typename From,
             typename = std::enable_if_t<std::conjunction_v<
                 std::is_class<T>, std::negation<std::is_same<std::decay_t<From>, Result>>,
@@ -87,7 +88,7 @@ class [[nodiscard]] Result {
   std::variant<T, Error> content_;
 };
 
-/// As above, of a call that returns nothing. `{}` is success.
+/// As above, for a call that returns nothing. `{}` is success.
 template <>
 class [[nodiscard]] Result<void> {
  public:
@@ -112,7 +113,7 @@ class [[nodiscard]] Result<void> {
 
 namespace detail {
 
-/// Makes a call of the C API: `call` gets the place for the error object.
+/// Makes a call of the C API: `call` gets the error output.
 template <typename Call>
 Result<void> checked(Call &&call) {
   libraft_error *error = nullptr;
@@ -123,7 +124,7 @@ Result<void> checked(Call &&call) {
   return {};
 }
 
-/// What Node::failure and Group::failure return: `asked` says whether the question was answered.
+/// What Node::failure and Group::failure return: `asked` says whether the query succeeded.
 inline Result<std::optional<Error>> failure(const Result<void> &asked, libraft_error *failure) {
   if (!asked) {
     return asked.error();

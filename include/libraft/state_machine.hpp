@@ -13,15 +13,16 @@ LIBRAFT_NAMESPACE_BEGIN
 /// OnDiskStateMachine.
 ///
 /// Every function of a state machine returns `{}` when it is done, or an Error; in a program with
-/// exceptions it may throw instead. A failure stops the group on this node, since going on would
-/// make the replicas differ (a failed save only fails the snapshot). Its text, for an exception
+/// exceptions it may throw instead. A failure stops the group on this node, since continuing would
+/// make the replicas diverge (a failed save only fails the snapshot). Its text, for an exception
 /// with its type and those nested in it, is part of the error that pending calls, wait_ready and
-/// Group::failure show.
+/// Group::failure report.
 ///
-/// Threads: the functions of one machine never overlap, but for save_snapshot of a prepared
-/// snapshot, which runs beside the others. They run on threads of the library, and may block for as
-/// long as they like, unless the machine is quick. Inside of one, calls of the library that block
-/// fail with Code::would_deadlock; and waiting for a future of the library may last for ever.
+/// Threads: the functions of one state machine never overlap, except for save_snapshot of a
+/// prepared snapshot, which runs concurrently with the others. They run on threads of the library,
+/// and may block indefinitely, unless the state machine is quick. Inside them, blocking calls of
+/// the library fail with Code::would_deadlock; and waiting for a future of the library may
+/// deadlock.
 class AnyStateMachine {
  public:
   AnyStateMachine() = default;
@@ -33,25 +34,25 @@ class AnyStateMachine {
   /// saves two wake-ups. Asked once, when the group is started.
   virtual bool quick() const noexcept { return false; }
 
-  /// Opens the machine. Called once each time the group starts, before anything else. An on-disk
-  /// machine says how far it had applied, with OpenRequest::set_opened.
+  /// Opens the state machine. Called once each time the group starts, before anything else. An
+  /// on-disk state machine reports its applied index with OpenRequest::set_opened.
   virtual Result<void> open(OpenRequest &request) = 0;
 
-  /// Applies entries, in order, and sets a result for each. It must do the same on every member:
-  /// time, randomness and the like come in through the entry. A failure stops the group on this node,
-  /// and sooner or later on every other, since all apply the same entries: return errors that a
-  /// command may cause as results.
+  /// Applies entries, in order, and sets a result for each. It must be deterministic: time,
+  /// randomness and the like must come from the entry. A failure stops the group on this node, and
+  /// sooner or later on every other, since all apply the same entries: return errors that a command
+  /// may cause as results.
   virtual Result<void> apply(ApplyRequest &request) = 0;
 
-  /// Makes everything that was applied durable. Called for on-disk machines, before the library
-  /// deletes log entries that the machine has applied: when a snapshot is due or asked for. What was
-  /// applied after it is applied again after a crash, from the index that `open` tells. It is not
-  /// called when the group stops.
+  /// Makes everything that was applied durable. Called for on-disk state machines, before the
+  /// library deletes log entries that the state machine has applied: when a snapshot is due or
+  /// requested. What was applied after it is applied again after a crash, from the index that
+  /// `open` reports. It is not called when the group stops.
   virtual Result<void> sync(SyncRequest &request) = 0;
 
   /// Replaces the state by what the reader yields. After a crash it may be called again with the
-  /// same snapshot. An on-disk machine makes the new state durable before it answers: the library
-  /// deletes its copy then.
+  /// same snapshot. An on-disk state machine makes the new state durable before it answers: the
+  /// library deletes its copy then.
   virtual Result<void> restore_snapshot(SnapshotReader &reader) = 0;
 
  private:
@@ -83,11 +84,12 @@ class StateMachine : public AnyStateMachine {
 
 namespace detail {
 
-/// What machines have in common whose snapshots are prepared, and then saved beside apply.
+/// The base class of state machines whose snapshots are prepared, and then saved concurrently with
+/// apply.
 template <typename Snapshot>
 class PreparingStateMachine : public AnyStateMachine {
  public:
-  /// Takes a view of the state that stays as it is. Must be quick: nothing is applied meanwhile.
+  /// Takes an immutable view of the state. Must be quick: nothing is applied meanwhile.
   virtual Result<Snapshot> prepare_snapshot() = 0;
 
   /// Writes the view. It is destroyed afterwards, whether it was saved or not.
@@ -110,7 +112,7 @@ class PreparingStateMachine : public AnyStateMachine {
 }  // namespace detail
 
 /// As StateMachine, but a snapshot is prepared quickly, as a value of type `Snapshot`, and then
-/// saved while entries go on being applied.
+/// saved while entries continue to be applied.
 template <typename Snapshot>
 class ConcurrentStateMachine : public detail::PreparingStateMachine<Snapshot> {
  public:
@@ -121,13 +123,14 @@ class ConcurrentStateMachine : public detail::PreparingStateMachine<Snapshot> {
   std::int32_t kind() const noexcept final { return LIBRAFT_MACHINE_CONCURRENT; }
 };
 
-/// The machine keeps its own state on disk, with the index of the last entry in it.
+/// The state machine keeps its own state on disk, with the index of the last entry in it.
 ///
-/// - Store the index in the same transaction as the effect of the entry. Save it with each snapshot,
-///   too: after a restore, `open` must return the index of the restored state.
+/// - Store the index in the same transaction as the effect of the entry. Save it with each
+///   snapshot, too: after a restore, `open` must return the index of the restored state.
 /// - Automatic snapshots hold no state. They only let the log be compacted. The state is saved when
 ///   another member needs it.
-/// - A power cut may take what was applied since the last `sync`. The library then applies it again.
+/// - A power failure may lose the entries applied since the last `sync`. The library then reapplies
+///   them.
 template <typename Snapshot>
 class OnDiskStateMachine : public detail::PreparingStateMachine<Snapshot> {
  private:

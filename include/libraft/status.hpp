@@ -45,8 +45,7 @@ struct NodeStatus {
   std::string cluster;
   /// This node's id.
   std::uint64_t node_id = 0;
-  /// Identifies this data directory. After the directory was emptied, the node has another
-  /// incarnation.
+  /// Identifies this data directory. If the directory is emptied, the node gets a new incarnation.
   Uuid incarnation{};
   /// How many times the data directory has been opened.
   std::uint64_t boot_counter = 0;
@@ -81,8 +80,8 @@ struct NodeStatus {
   std::uint64_t snapshot_bytes = 0;
   /// How long the current write to the disk has taken so far, in milliseconds. 0 if there is none.
   std::uint64_t disk_wait_ms = 0;
-  /// When the certificate of this node expires, in seconds since the beginning of 1970. 0 if it
-  /// never does, as with `cluster_key`.
+  /// When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
+  /// does, as with `cluster_key`.
   std::uint64_t certificate_expires_seconds = 0;
 };
 
@@ -93,7 +92,7 @@ struct GroupStatus {
   /// This replica's number within the group, which is never reused. 0 while the node waits to be
   /// added.
   std::uint64_t raft_id = 0;
-  /// Identifies this formation of the group. A group that was formed anew has another one. Zero
+  /// Identifies this formation of the group. A group that is formed again gets a new one. Zero
   /// while the group forms.
   Uuid formation{};
   /// The current term.
@@ -119,34 +118,36 @@ struct GroupStatus {
   /// The error that stopped the group on this node, if there is one. Else Code::ok. The function
   /// `failure` has it in full.
   Code failure_code = Code::ok;
-  /// A problem that keeps this replica from working normally, if there is one. The replica goes on,
-  /// and the warning disappears when the problem is over. Else Code::ok. The function `warning` has
-  /// it in full.
+  /// A problem that keeps this replica from working normally, if there is one. The replica keeps
+  /// running, and the warning clears when the problem is resolved. Else Code::ok. The function
+  /// `warning` has it in full.
   Code warning_code = Code::ok;
-  /// How many bytes of a snapshot this node has received from another member so far. 0 if it
-  /// receives none.
+  /// How many bytes of a snapshot this node has received from another member so far. 0 if no
+  /// transfer is in progress.
   std::uint64_t received_snapshot_bytes = 0;
-  /// The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
+  /// The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
   /// writes it while it is sent.
   std::uint64_t received_snapshot_total_bytes = 0;
-  /// The last index at which the states of all members were compared and found equal. 0 if they
-  /// were not.
+  /// The last index at which the states of all members were compared and found equal. 0 if there is
+  /// none.
   std::uint64_t compared_index = 0;
-  /// The version of the state machine that is in force: see `machine_version`.
+  /// The active version of the state machine: see `machine_version`.
   std::uint64_t machine_version = 0;
-  /// Which additions to the log and to the messages between members the group uses. It rises when
-  /// the group first needs a newer one, and the libraft of every member understands it.
+  /// The feature level of the group: which extensions of the log and message formats it uses. It
+  /// rises when the group first needs a newer one, and every member's libraft supports it.
   std::uint64_t feature_level = 0;
-  /// How many more voters may fail before the group stops, as the leader last said. 0 if there is
-  /// no leader.
+  /// How many more voters may fail before the group becomes unavailable, as last reported by the
+  /// leader. 0 if there is no leader.
   std::uint64_t failures_tolerated = 0;
-  /// Whether this replica serves: it is a member, has a working leader, has caught up, and has no
-  /// warning. The health of the node says why not.
+  /// Whether this replica is in service: it is a member, has a working leader, has caught up, and
+  /// has no warning. If not, the node's health gives the reason.
   bool healthy = false;
-  /// Whether the group goes on if this replica stops now. Not for a voter that knows no leader.
+  /// Whether the group remains available if this replica stops now. False for a voter that knows no
+  /// leader.
   bool can_stop = false;
-  /// The membership changes that this node was asked for or has decided on, and what they wait for,
-  /// as text for people. Empty if there are none. Only a leader has any.
+  /// A human-readable description of the membership changes that were requested on this node or
+  /// initiated by it, and of what they are waiting for. Empty if there are none. Only a leader has
+  /// any.
   std::string pending_change;
 };
 
@@ -156,7 +157,7 @@ struct Member {
   std::uint64_t raft_id = 0;
   /// The node's id.
   std::uint64_t node_id = 0;
-  /// Identifies the node's data directory. After the directory was emptied, the node has another
+  /// Identifies the node's data directory. If the directory is emptied, the node gets a new
   /// incarnation.
   Uuid incarnation{};
   /// The address that the node advertises.
@@ -172,24 +173,25 @@ struct Member {
   /// How long ago the leader last heard from the member, in milliseconds. Only the leader knows it;
   /// on other members it is 0.
   std::uint64_t last_contact_ms = 0;
-  /// How many bytes of a snapshot this node has sent to the member so far. 0 if it sends none.
+  /// How many bytes of a snapshot this node has sent to the member so far. 0 if no transfer is in
+  /// progress.
   std::uint64_t sent_snapshot_bytes = 0;
-  /// The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
+  /// The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
   /// writes it while it is sent.
   std::uint64_t sent_snapshot_total_bytes = 0;
-  /// The index at which the member's state machine was last found to have another state than those
-  /// of other members. 0 if it was not.
+  /// The index at which the member's state was last found to differ from that of other members. 0
+  /// if there is none.
   std::uint64_t different_at_index = 0;
-  /// What the application of the member says about itself: its `member_text`.
+  /// The application-defined text of the member: its `member_text`.
   std::string text;
-  /// The newest version of the state machine that the member understands, as it last told: its
+  /// The newest version of the state machine that the member supports, as it last reported: its
   /// `machine_version`.
   std::uint64_t machine_version = 0;
-  /// The highest feature level that the member's libraft understands, as the member last reported.
+  /// The highest feature level that the member's libraft supports, as the member last reported.
   /// Only the leader knows it; on other members it is 0.
   std::uint64_t feature_level = 0;
-  /// What is wrong with the member, as words for people that follow its name: "has a full disk".
-  /// Empty if nothing is. Only the leader knows it; on other members it is empty.
+  /// The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+  /// Empty if there is none. Only the leader knows it; on other members it is empty.
   std::string problem;
 };
 

@@ -43,13 +43,14 @@ class StorageCall {
 /// have at most 16 MiB.
 ///
 /// Every function may fail: it returns an Error, or throws in a program with exceptions.
-/// Code::no_space lets the library remove what it can do without, and put the object again. A
-/// storage that fails, blocks or loses objects costs snapshots, but nothing else: the library
-/// checks every object that it reads, and tries again later or asks another member.
+/// Code::no_space lets the library remove expendable objects, and put the object again. A storage
+/// that fails, blocks or loses objects affects only snapshots: the library checks every object that
+/// it reads, and tries again later or asks another member.
 ///
-/// Threads: the functions run on several threads at once, and may block. A node waits for a call for
-/// 30 s, and for `list` for 10 minutes. After that the call may go on, but its result is ignored.
-/// find_backup and remove_backup call them on the thread of their caller, and wait without limit.
+/// Threads: the functions run on several threads at once, and may block. A node waits for a call
+/// for 30 s, and for `list` for 10 minutes. After that the call may keep running, but its result is
+/// ignored. find_backup and remove_backup call them on the thread of their caller, and wait without
+/// limit.
 class Storage {
  public:
   Storage() = default;
@@ -57,25 +58,25 @@ class Storage {
   Storage &operator=(const Storage &) = delete;
   virtual ~Storage() = default;
 
-  /// Stores an object. After a crash it must be there as a whole or not at all. The same object may
-  /// be put again.
+  /// Stores an object atomically: after a crash it must be either complete or absent. The same
+  /// object may be put again.
   virtual Result<void> put(std::string_view name, bytes_view content) = 0;
 
   /// The content of an object; std::nullopt if there is none of this name.
   virtual Result<std::optional<std::string>> get(std::string_view name) = 0;
 
-  /// Removes an object. It is no error if there is none.
+  /// Removes an object. It is not an error if there is none.
   virtual Result<void> remove(std::string_view name) = 0;
 
   /// The names that begin with `prefix`, which ends with a `/`.
   virtual Result<std::vector<std::string>> list(std::string_view prefix) = 0;
 
-  /// Makes durable what was put and removed. Leave it out if that is so when these return.
+  /// Makes all earlier puts and removals durable. Omit it if they are already durable when they
+  /// return.
   virtual Result<void> sync() { return {}; }
 
-  /// Whether nobody waits any more for the call of a storage that runs on this thread: it has taken
-  /// too long, or the node has closed without it. A function that waits or tries again should look
-  /// at this now and then, and fail.
+  /// Whether the storage call on this thread was cancelled: it has timed out, or the node has
+  /// closed. A function that waits or retries should poll this, and fail.
   static bool call_cancelled() noexcept {
     const libraft_request *request = detail::StorageCall::current;
     return request != nullptr && libraft_request_cancelled(request) != 0;
@@ -90,7 +91,7 @@ struct StorageTrampoline {
 
   static Storage &storage(void *user_data) noexcept { return **static_cast<Pointer *>(user_data); }
 
-  /// Answers by what `body` returns or throws.
+  /// Answers with the result or the exception of `body`.
   template <typename Body>
   static std::int32_t answer(libraft_request *request, Body &&body) noexcept {
     const StorageCall call(request);
@@ -184,7 +185,7 @@ struct StorageTrampoline {
 }  // namespace detail
 
 /// A storage that nodes share: one of the program's, or one that open_directory_storage opened.
-/// Copies refer to the same storage, which lives until the last user has let go of it.
+/// Copies refer to the same storage, which lives until the last user has released it.
 class SharedStorage {
  public:
   /// No storage.
@@ -205,10 +206,10 @@ class SharedStorage {
     }
   }
 
-  /// Takes a handle of the C API over.
+  /// Takes ownership of a handle of the C API.
   explicit SharedStorage(libraft_storage *handle) : handle_(handle, libraft_storage_free) {}
 
-  /// The handle, for the C API; null if there is no storage. It stays this object's.
+  /// The handle, for the C API; null if there is no storage. This object keeps ownership.
   libraft_storage *handle() const noexcept { return handle_.get(); }
 
  private:
@@ -216,8 +217,8 @@ class SharedStorage {
 };
 
 /// Opens a storage that keeps each object in a file below the directory `path`, and creates the
-/// directory if it does not exist. Several nodes and processes may use it at the same time. Blocks on
-/// the disk.
+/// directory if it does not exist. Several nodes and processes may use it at the same time. Blocks
+/// on the disk.
 ///
 /// Errors: Code::permission_denied, Code::no_space, Code::io; Code::invalid_argument for no path;
 /// Code::would_deadlock in a callback.

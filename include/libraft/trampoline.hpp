@@ -1,4 +1,4 @@
-// Trampolines: where the library's calls become C++ calls, and where every exception ends.
+// Trampolines: where the library's calls become C++ calls, and where every exception is caught.
 #ifndef LIBRAFT_TRAMPOLINE_HPP
 #define LIBRAFT_TRAMPOLINE_HPP
 
@@ -11,16 +11,16 @@
 LIBRAFT_NAMESPACE_BEGIN
 
 #if LIBRAFT_EXCEPTIONS
-/// Is called inside of a handler: std::current_exception() is what was thrown.
+/// Called inside a catch block, so std::current_exception() returns the exception.
 using StrayExceptionHandler = void (*)() noexcept;
 
 namespace detail {
 inline std::atomic<StrayExceptionHandler> stray_exception_handler{nullptr};
 }
 
-/// Sets who hears of an exception that a completion's, an event's or a log callback threw: nobody
-/// waits for its outcome, so it has nowhere to go. Without a handler it is dropped. Returns the
-/// handler before. Threads: any.
+/// Sets the handler for exceptions thrown by completion, event or log callbacks, which have no
+/// caller to propagate to. Without a handler they are dropped. Returns the previous handler.
+/// Threads: any.
 inline StrayExceptionHandler set_stray_exception_handler(StrayExceptionHandler handler) noexcept {
   return detail::stray_exception_handler.exchange(handler);
 }
@@ -28,7 +28,7 @@ inline StrayExceptionHandler set_stray_exception_handler(StrayExceptionHandler h
 
 namespace detail {
 
-/// Calls a callback whose outcome nobody waits for.
+/// Calls a callback that has no caller to report an exception to.
 template <typename Body>
 void call_back(Body &&body) noexcept {
 #if LIBRAFT_EXCEPTIONS
@@ -52,7 +52,7 @@ struct Trampoline {
     return **static_cast<Machine *>(user_data);
   }
 
-  /// Answers a request by what `body` returns or throws.
+  /// Answers a request with the result or the exception of `body`.
   template <typename Kind, typename Body>
   static std::int32_t answer(Code otherwise, Kind request, Body &&body) noexcept {
 #if LIBRAFT_EXCEPTIONS
@@ -135,7 +135,7 @@ struct Trampoline {
     machine(user_data).release_any(snapshot);
   }
 
-  /// The table of callbacks for a machine, which must not be null.
+  /// The table of callbacks for a state machine, which must not be null.
   static libraft_state_machine table(Machine machine) {
     libraft_state_machine table;
     libraft_state_machine_init(&table);

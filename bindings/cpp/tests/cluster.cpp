@@ -22,7 +22,7 @@ struct Cluster {
     for (std::uint64_t id = 1; id <= 3; ++id) {
       libraft::NodeOptions options = node_options(fresh_directory());
       options.node_id = id;
-      // 20 s, so that a busy machine or a slow sync does not move the leadership.
+      // 20 s, so that a busy host or a slow sync does not move the leadership.
       options.election_ticks = 1000;
       options.cluster_key = key;
       nodes.push_back(ok(libraft::Node::open(options)));

@@ -56,7 +56,7 @@ class Gate {
   int passed_ = 0;
 };
 
-/// The value of a future. The test fails if it does not come in time.
+/// The value of a future. The test fails if it does not complete in time.
 template <typename Value>
 Value get(std::future<Value> future) {
   REQUIRE(future.wait_for(timeout) == std::future_status::ready);
@@ -148,7 +148,8 @@ inline libraft::NodeOptions node_options(const std::string &directory) {
   return options;
 }
 
-/// Options of group 1, with this node as its only member. After a snapshot, the state is nowhere else.
+/// Options of group 1, with this node as its only member. After a snapshot, the state is nowhere
+/// else.
 inline libraft::GroupOptions group_options(const libraft::Node &node) {
   libraft::GroupOptions options;
   options.group_id = 1;

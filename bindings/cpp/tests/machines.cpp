@@ -74,7 +74,8 @@ class OnDisk : public libraft::OnDiskStateMachine<State> {
   std::string path_;
 };
 
-/// Checks what a pending call, wait_ready and the group's failure report after a machine failed.
+/// Checks what a pending call, wait_ready and the group's failure report after a state machine
+/// failed.
 void check_failure(World &world, const libraft::Error &seen, Code code, const std::string &text) {
   CAPTURE(seen.message());
   CHECK(seen.code() == code);

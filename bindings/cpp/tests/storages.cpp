@@ -1,4 +1,4 @@
-// Storages of the program's own, folders in snapshots, and how fast snapshots travel.
+// Storages of the program's own, folders in snapshots, and how fast snapshots are transferred.
 #include <atomic>
 #include <fstream>
 #include <stdexcept>

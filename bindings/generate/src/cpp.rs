@@ -1,4 +1,5 @@
-//! C++: the structs, enums and classes of `include/libraft/`, and their conversions from and to those of C.
+//! C++: the structs, enums and classes of `include/libraft/`, and their conversions from and to
+//! those of C.
 
 use crate::model::{Enum, ErrorKind, Events, Field, Interface, Kind, Struct, Value};
 use crate::text::{constant_case, exception_text, sentences, snake_case, wrap, Spelling, Text};

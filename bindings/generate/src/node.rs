@@ -1,5 +1,5 @@
-//! Node.js: the types that editors show, in `bindings/node/lib/interface/`, and the conversions between them and the
-//! core's, in `bindings/node/src/interface/`.
+//! Node.js: the types that editors show, in `bindings/node/lib/interface/`, and the conversions
+//! between them and the core's, in `bindings/node/src/interface/`.
 
 use crate::model::{Enum, Events, Field, Interface, Kind, Struct};
 use crate::text::{

@@ -124,7 +124,8 @@ fn dataclass(structure: &Struct) -> String {
     out
 }
 
-/// Whether an option is the path of a PEM file or its content. Python has more types than `str` for both.
+/// Whether an option is the path of a PEM file or its content. Python has more types than `str` for
+/// both.
 fn is_pem(field: &Field) -> bool {
     matches!(field.name.as_str(), "certificate" | "private_key" | "authorities")
 }

@@ -1,7 +1,7 @@
 //! Writes the documentation with the names that each language uses.
 //!
-//! A doc comment of the core may name options, fields and callbacks in backticks, and codes as links:
-//! ``[`Code::Busy`]``. Each language spells both in its own way.
+//! A doc comment of the core may name options, fields and callbacks in backticks, and codes as
+//! links: ``[`Code::Busy`]``. Each language spells both in its own way.
 
 use crate::model::{ErrorKind, Interface};
 

@@ -54,8 +54,8 @@ export async function findBackup(
 }
 
 /**
- * Removes the backup of a group at `index`. It is no error if there is none. The blocks stay in the
- * archive, because other backups may use them. Rejects with the errors of {@link findBackup}.
+ * Removes the backup of a group at `index`. It is not an error if there is none. The blocks stay in
+ * the archive, because other backups may use them. Rejects with the errors of {@link findBackup}.
  */
 export async function removeBackup(archive: Storage, groupId: Id, index: Id): Promise<void> {
   const native = toArchive(archive);

@@ -22,7 +22,7 @@ export interface EntryBatch {
   readonly indexes: BigUint64Array;
   /** The term of each entry. */
   readonly terms: BigUint64Array;
-  /** The version of the state machine that is in force at each entry: see {@link Entry.machineVersion}. */
+  /** The active version of the state machine at each entry: see {@link Entry.machineVersion}. */
   readonly machineVersions: Uint32Array;
 }
 
@@ -35,7 +35,7 @@ export class Columns implements EntryBatch {
   readonly calls: Uint32Array;
   readonly data: Buffer;
 
-  /** Entries have no calls, and their versions take that place. */
+  /** Entries have no calls, so that column holds their versions. */
   get machineVersions(): Uint32Array {
     return this.calls;
   }
@@ -90,8 +90,8 @@ export class Entry {
   }
 
   /**
-   * The version of the state machine that is in force, the same on all members: see `machineVersion`
-   * in the options of the group.
+   * The active version of the state machine, the same on all members: see `machineVersion` in the
+   * options of the group.
    */
   get machineVersion(): number {
     return this.#columns.machineVersions[this.#position]!;

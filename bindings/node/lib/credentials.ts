@@ -1,13 +1,13 @@
-/** What a node proves itself with to the other nodes of its cluster. */
+/** The credentials with which a node authenticates to the other nodes of its cluster. */
 
 import { fromNative } from './error';
 import { native } from './native';
 
-/** Either a cluster key, or a certificate of an authority of your own. */
+/** Either a cluster key, or a certificate issued by your own certificate authority. */
 export type Credentials =
   | {
       /**
-       * One or more cluster keys, separated by spaces. The node proves itself with the first, and
+       * One or more cluster keys, separated by spaces. The node authenticates with the first, and
        * accepts nodes that have any of them.
        */
       clusterKey: string;
@@ -22,8 +22,8 @@ export type Credentials =
     };
 
 /**
- * Makes a new cluster key. Give the same key to all nodes of a cluster, in the option `clusterKey`,
- * and keep it secret.
+ * Generates a new cluster key. Give the same key to all nodes of a cluster, in the option
+ * `clusterKey`, and keep it secret.
  */
 export function generateClusterKey(): string {
   const key = native.generateClusterKey();

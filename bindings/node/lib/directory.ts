@@ -37,7 +37,7 @@ export class DirectoryStorage implements Storage {
     return data && Buffer.from(data);
   }
 
-  /** Removes an object. It is no error if there is none. */
+  /** Removes an object. It is not an error if there is none. */
   async remove(name: string): Promise<void> {
     const checked = toText('the name', name);
     await ask<void>((call) => this.native.remove(call, checked));
@@ -49,7 +49,7 @@ export class DirectoryStorage implements Storage {
     return ask((call) => this.native.list(call, checked));
   }
 
-  /** Makes durable what was put and removed. */
+  /** Makes all earlier puts and removals durable. */
   async sync(): Promise<void> {
     await ask<void>((call) => this.native.sync(call));
   }

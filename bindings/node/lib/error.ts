@@ -13,8 +13,8 @@ export class LibraftError extends Error {
   /** The number of the code, which logs of other languages show. */
   readonly number: number;
   /**
-   * What became of the call. `'rejected'`: it had no effect, and never will. `'unknown'`: it may
-   * have taken effect, or may still do so; check the state machine before you make the call again.
+   * The outcome of the call. `'rejected'`: it had no effect, and never will. `'unknown'`: it may
+   * have taken effect, or may still do so; check the state machine before you retry.
    */
   readonly outcome: Outcome;
   /** Whether the same call can succeed later, and cannot apply anything twice. */

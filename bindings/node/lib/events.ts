@@ -2,13 +2,13 @@
 
 import type { GroupEvent } from './interface/event';
 
-/** How many events may wait for a reader. It misses those that follow. */
+/** How many events are queued for a reader. Further events are dropped. */
 const WAITING_MAX = 1024;
 
 /**
  * The events of a group, from the call of `events()` until the group is stopped. Up to 1,024 events
- * wait for a slow reader, which misses those that follow. Waiting for the next event does not keep
- * the process alive.
+ * are queued for a slow reader; further events are dropped. Waiting for the next event does not
+ * keep the process alive.
  */
 export class GroupEvents implements AsyncIterableIterator<GroupEvent> {
   readonly #waiting: GroupEvent[] = [];

@@ -75,7 +75,7 @@ export class Group {
    * `apply` returned here.
    *
    * A change of leadership delays a proposal, but does not make it fail. If the promise rejects,
-   * look at the `outcome` of the error:
+   * check the `outcome` of the error:
    *
    * - `'rejected'`: the proposal had no effect. Propose it again if `retriable` is true. `BUSY`
    *   means that too much is pending: wait for other proposals to complete, or for `waitForRoom`.
@@ -95,8 +95,8 @@ export class Group {
    * Proposes entries in one call, in order. Either all are accepted, or this rejects.
    *
    * Resolves when all are done, with a {@link Completion} or a {@link LibraftError} for each. Check
-   * each one: some may fail while others succeed, for example with `BUSY` when the leader has too
-   * much to do.
+   * each one: some may fail while others succeed, for example with `BUSY` when the leader is
+   * overloaded.
    */
   async proposeBatch(
     entries: readonly (Uint8Array | string)[],
@@ -131,13 +131,13 @@ export class Group {
   /**
    * Changes the membership. All steps take effect together, or none. Only the leader can do it: on
    * another member this rejects with `NOT_LEADER`, and the error names the leader. Resolves when
-   * the new membership is in force.
+   * the new membership has taken effect.
    *
    * A node that is added must be running, or this rejects with `UNREACHABLE`. Start the group there
    * without `initialMembers`.
    *
    * The change waits until it is safe: until the new voters have caught up, and a majority of the
-   * future voters answers. The timeout does not run while the new voters catch up. If they stop
+   * future voters responds. The timeout is paused while the new voters catch up. If they stop
    * catching up, this rejects with `TIMEOUT`, and the message names the members that are missing.
    */
   async changeMembership(changes: readonly Change[]): Promise<void> {
@@ -164,15 +164,15 @@ export class Group {
   }
 
   /**
-   * Backs up the state of this replica to `archive` while the group goes on. Any replica will do.
-   * Only the parts of the state are written that the archive does not have yet. An archive may have
-   * backups of many groups: see {@link findBackup}. To begin a new group with a backup, set its
-   * option `restoreFrom`.
+   * Backs up the state of this replica to `archive` while the group keeps running. Any replica will
+   * do. Only the parts of the state that the archive lacks are written. An archive may hold backups
+   * of many groups: see {@link findBackup}. To start a new group from a backup, set its option
+   * `restoreFrom`.
    *
    * Resolves when the backup is durable. If nothing was applied since the last backup, resolves to
-   * that one. A backup that fails does no harm to the group, and the next one goes on from what the
-   * archive has. Rejects with `SAVE_FAILED`, with `FORMING` if this replica has no state yet, and
-   * with the errors of the archive.
+   * that one. A failed backup does not affect the group, and the next one resumes from what the
+   * archive already holds. Rejects with `SAVE_FAILED`, with `FORMING` if this replica has no state
+   * yet, and with the errors of the archive.
    */
   async backup(archive: Storage): Promise<Backup> {
     const storage = new StorageHost(checkStorage('the archive', archive));
@@ -212,7 +212,7 @@ export class Group {
 
   /**
    * Stops the group on this node. Pending calls reject with `STOPPED`. The data stays, and
-   * `startGroup` continues with it. You may stop a stopped group again.
+   * `startGroup` resumes from it. You may stop a stopped group again.
    *
    * Resolves when the group has stopped. It does not wait for callbacks that are still running, so
    * you may await it in a callback. The library calls `destroy` of the state machine when the last

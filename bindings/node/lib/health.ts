@@ -1,14 +1,14 @@
 /** The health of a node. */
 
-/** Whether a node serves, and why not. `raftctl health` gives the same answer. */
+/** Whether a node is healthy, and if not, why. `raftctl health` reports the same. */
 export interface Health {
   /**
-   * Whether the node and all of its groups serve. Then it can take the place of another one in a
-   * rolling restart.
+   * Whether the node and all of its groups are in service. If so, a rolling restart can proceed to
+   * the next node.
    */
   healthy: boolean;
-  /** Whether every group of the node goes on if the node stops now. */
+  /** Whether every group of the node remains available if the node stops now. */
   canStop: boolean;
-  /** Why the node is not healthy: one sentence for each cause, for people. */
+  /** Why the node is not healthy: one human-readable sentence for each cause. */
   problems: string[];
 }

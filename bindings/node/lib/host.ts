@@ -90,8 +90,8 @@ export class MachineHost {
 
   /**
    * Refuses a request while the group is stopping. The stop waits for saves of prepared views, so
-   * these fail at once. Others fail after the stop, or the group would take the error for its own
-   * failure.
+   * these fail at once. Others fail after the stop, or the group would mistake the error for its
+   * own failure.
    */
   #refuse(request: Request): void {
     const saving = request.kind === Kind.Save && request.prepared !== null;

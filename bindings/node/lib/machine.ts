@@ -18,16 +18,16 @@ export interface SnapshotWriter extends Writable {
   readonly isComparison: boolean;
 
   /**
-   * Whether nobody waits for the snapshot any more: the group has stopped, or the node closes. A
-   * callback that takes long should look at this after it has awaited something, and end. The stream
-   * fails by itself then.
+   * Whether the snapshot was cancelled, because the group has stopped or the node is closing. A
+   * long-running callback should check this after each `await` and return early. The stream also
+   * fails once it is cancelled.
    */
   readonly cancelled: boolean;
 
   /**
-   * Writes a folder with everything in it, such as the checkpoint of a database. Write the folder
-   * again and again to the same place in the stream, and read it with `readFolder` there. Nothing in
-   * the folder may change until this resolves.
+   * Writes a folder with everything in it, such as the checkpoint of a database. Always write the
+   * folder at the same position in the stream, and read it there with `readFolder`. Nothing in the
+   * folder may change until this resolves.
    *
    * Owners, permissions and times are not written. Symbolic links are refused. An error fails the
    * snapshot.
@@ -37,31 +37,32 @@ export interface SnapshotWriter extends Writable {
 
 /** The stream from which `restoreSnapshot` reads the state. */
 export interface SnapshotReader extends Readable {
-  /** What is known of the snapshot before it is read. */
+  /** Metadata of the snapshot, available before it is read. */
   readonly info: SnapshotInfo;
 
   /**
-   * Whether nobody waits for the restore any more: the group has stopped, or the node closes. A
-   * callback that takes long should look at this after it has awaited something, and end. The stream
-   * fails by itself then.
+   * Whether the restore was cancelled, because the group has stopped or the node is closing. A
+   * long-running callback should check this after each `await` and return early. The stream also
+   * fails once it is cancelled.
    */
   readonly cancelled: boolean;
 
   /**
-   * Creates a folder with what `writeFolder` wrote at this place of the stream. All of it is durable
-   * when this resolves. Read on only then. The folder must be empty, or not exist yet.
+   * Creates a folder with what `writeFolder` wrote at this position of the stream. All of it is
+   * durable when this resolves. Do not continue reading before then. The folder must be empty, or
+   * not exist yet.
    *
-   * After an error the restore fails, and is made again when the group starts again: so first delete
-   * what a restore may have left.
+   * After an error the restore fails, and is retried when the group starts again: so first delete
+   * anything that an earlier restore left.
    */
   readFolder(path: string): Promise<void>;
 }
 
-/** What is known of a snapshot before it is read. */
+/** Metadata of a snapshot, available before it is read. */
 export interface SnapshotInfo {
   /**
-   * The state is that after the entry with this index. An on-disk machine may store it as its
-   * applied index.
+   * The index of the last entry that the snapshot includes. An on-disk state machine may store it
+   * as its applied index.
    */
   readonly index: bigint;
   /** The term of that entry. */
@@ -88,14 +89,14 @@ interface Base {
 
   /**
    * Replaces the state with the saved one, which it reads from `readable`. After a crash it may be
-   * called again with the same snapshot. An on-disk machine must make the new state durable before
-   * this ends.
+   * called again with the same snapshot. An on-disk state machine must make the new state durable
+   * before this ends.
    */
   restoreSnapshot(readable: SnapshotReader): Awaitable<void>;
 
   /**
-   * Called once each time the group starts, before any other callback. Only an on-disk machine
-   * returns a value.
+   * Called once each time the group starts, before any other callback. Only an on-disk state
+   * machine returns a value.
    */
   open?(): Awaitable<unknown>;
 
@@ -141,7 +142,8 @@ export interface ConcurrentStateMachine<Prepared = unknown> extends Base {
  *   too: after a restore, `open` must return the index of the restored state.
  * - Automatic snapshots hold no state. They only let the log be compacted. The state is saved when
  *   another member needs it.
- * - A power cut may take what was applied since the last `sync`. The library then applies it again.
+ * - A power failure may lose the entries applied since the last `sync`. The library then reapplies
+ *   them.
  */
 export interface OnDiskStateMachine<Prepared = unknown>
   extends Omit<ConcurrentStateMachine<Prepared>, 'kind' | 'open'> {
@@ -155,14 +157,14 @@ export interface OnDiskStateMachine<Prepared = unknown>
   open(): Awaitable<bigint | number | Opened>;
 
   /**
-   * Makes durable everything that was applied so far. Called before the library deletes applied
-   * entries from its log: when a snapshot is due or requested. Not called when the group stops.
-   * After the next start, entries after the index that `open` returns are applied again.
+   * Makes durable everything applied so far. Called before the library deletes applied entries from
+   * its log: when a snapshot is due or requested. Not called when the group stops. After the next
+   * start, entries after the index that `open` returns are applied again.
    */
   sync(): Awaitable<void>;
 }
 
-/** What an on-disk machine may return from `open`. */
+/** What an on-disk state machine may return from `open`. */
 export interface Opened {
   /** The index of the last entry whose effect is in the durable state; 0 if there is none. */
   appliedIndex: bigint | number;
@@ -171,7 +173,7 @@ export interface Opened {
 /**
  * The object that holds your replicated state. Its property `kind` selects one of three kinds. Any
  * callback may be `async`. The callbacks of one state machine never overlap, with one exception:
- * `saveSnapshot` of a concurrent or an on-disk machine runs beside the others.
+ * `saveSnapshot` of a concurrent or an on-disk state machine runs concurrently with the others.
  */
 export type StateMachine<Prepared = any> =
   | InMemoryStateMachine
@@ -194,7 +196,10 @@ const CALLBACKS = {
   'on-disk': ['apply', 'open', 'sync', 'prepareSnapshot', 'saveSnapshot', 'restoreSnapshot'],
 } as const;
 
-/** Callbacks that only some kinds have. If a machine of another kind has one, that is a mistake. */
+/**
+ * Callbacks that only some kinds have. If a state machine of another kind has one, that is a
+ * mistake.
+ */
 const KIND_CALLBACKS = ['sync', 'prepareSnapshot', 'releaseSnapshot'] as const;
 
 /** @internal */

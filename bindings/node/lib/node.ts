@@ -70,8 +70,8 @@ export class Node implements AsyncDisposable {
   }
 
   /**
-   * Starts a group, or continues the one in the data directory. Resolves at once: wait for {@link
-   * Group.waitReady} before you use the group.
+   * Starts a group, or resumes the one in the data directory. Resolves at once: wait for
+   * {@link Group.waitReady} before you use the group.
    *
    * Rejects with `INVALID_ARGUMENT`, `GROUP_EXISTS`, `INITIAL_MEMBERS_CONFLICT`, `ADDRESS_INVALID`
    * and `CLOSED`. If something fails later, such as `open` of the state machine, `waitReady` and
@@ -110,7 +110,7 @@ export class Node implements AsyncDisposable {
 
   /**
    * Changes `snapshotSendBytesPerSecond` and `snapshotReceiveBytesPerSecond` while the node runs.
-   * Transfers that have begun follow at once.
+   * The limits apply immediately to transfers in progress.
    */
   limitSnapshots(limits: SnapshotLimits): void {
     const all = { ...this.#limits, ...checkLimits(limits) };
@@ -120,8 +120,8 @@ export class Node implements AsyncDisposable {
   }
 
   /**
-   * What the node counts and measures, as text in the format of Prometheus. Answer HTTP requests for
-   * `/metrics` with it, with the content type `text/plain; version=0.0.4`.
+   * The node's metrics in the Prometheus text format. Answer HTTP requests for `/metrics` with it,
+   * with the content type `text/plain; version=0.0.4`.
    */
   metrics(): string {
     const text = this.#native.metrics();
@@ -130,8 +130,8 @@ export class Node implements AsyncDisposable {
   }
 
   /**
-   * Whether the node serves, why not, and whether its groups go on without it. Answer a readiness
-   * probe with it. Also works after the node was closed.
+   * Whether the node is healthy, why not, and whether its groups remain available without it. Use
+   * it for a readiness probe. Also works after the node was closed.
    */
   health(): Health {
     const health = this.#native.health();
@@ -144,8 +144,8 @@ export class Node implements AsyncDisposable {
    * accepted are disconnected. The connections to all others are renewed one after another, without
    * an election.
    *
-   * Throws `INVALID_ARGUMENT` if the credentials cannot work, or if the node was opened without any.
-   * Then nothing changes.
+   * Throws `INVALID_ARGUMENT` if the credentials are invalid, or if the node was opened without
+   * any. Then nothing changes.
    */
   setCredentials(credentials: Credentials): void {
     const { clusterKey, certificate, privateKey, authorities } = checkCredentials(credentials);
@@ -169,7 +169,7 @@ export class Node implements AsyncDisposable {
    * running, so you may await it in a callback. You may close a closed node again.
    *
    * If a failed callback has stopped its group, and no call has rejected with that error yet, the
-   * first `close` does, so that the failure does not go unnoticed. The node is closed all the same.
+   * first `close` does, so that the failure does not go unnoticed. The node is closed anyway.
    */
   async close(): Promise<void> {
     this.unref();

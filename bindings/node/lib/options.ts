@@ -49,7 +49,7 @@ export interface ChangeOptions {
    * two are members: a node whose directory was emptied has two until the old one is removed.
    */
   incarnation?: string;
-  /** Makes the change even if no majority of the new voters answers and has caught up. */
+  /** Makes the change even if no majority of the new voters responds and has caught up. */
   force?: boolean;
 }
 

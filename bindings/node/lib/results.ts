@@ -89,7 +89,7 @@ function checkOffsets(data: Uint8Array, offsets: Uint32Array, count: number): vo
 export function kindOf(value: unknown): string {
   if (value === null || value === undefined) return String(value);
   if (typeof value === 'object') return `an object of class ${value.constructor?.name ?? 'null'}`;
-  // Messages get into logs, and secrets must not.
+  // Messages end up in logs, so they must not contain secrets.
   if (typeof value === 'string' && /libraft-key-|PRIVATE KEY/.test(value)) return 'a string';
   return `the ${typeof value} ${inspect(value, { maxStringLength: 40 })}`;
 }

@@ -42,7 +42,7 @@ export class Writer extends Writable implements SnapshotWriter {
     const written = new Promise<void>((resolve, reject) => {
       this.write(place, (error) => (error ? reject(error) : resolve()));
     });
-    // An error fails the snapshot, even if nobody awaits this promise.
+    // An error fails the snapshot, even if this promise is never awaited.
     written.catch(() => undefined);
     return written;
   }
@@ -79,7 +79,7 @@ export class Writer extends Writable implements SnapshotWriter {
  * A stream that reads the snapshot of a request.
  *
  * It reads ahead only when nothing is left, so that it does not reach the end of the snapshot while
- * a folder is among the chunks that wait. After its end, a stream could not continue behind the
+ * a folder is among the chunks that wait. After its end, a stream could not continue after the
  * folder.
  */
 export class Reader extends Readable implements SnapshotReader {
@@ -127,7 +127,7 @@ export class Reader extends Readable implements SnapshotReader {
     const checked = toText('the path of the folder', path);
     this.#isInFolder = true;
     this.#folders = this.#folders.then(() => this.#readFolder(checked));
-    // An error fails the restore, even if nobody awaits this promise.
+    // An error fails the restore, even if this promise is never awaited.
     this.#folders.catch(() => undefined);
     return this.#folders;
   }
@@ -139,7 +139,7 @@ export class Reader extends Readable implements SnapshotReader {
     try {
       await ask<void>((call) => bridge.readFolder(this.#request, call, path, unread));
     } catch (error) {
-      // Nobody knows where in the snapshot the folder ends.
+      // The position at which the folder ends in the snapshot is now unknown.
       this.destroy(error as Error);
       throw error;
     }
@@ -147,7 +147,7 @@ export class Reader extends Readable implements SnapshotReader {
     this.#readChunk();
   }
 
-  /** Resolves when all folders are there, even if the program did not wait for them. */
+  /** Resolves when all folders have been read, even if the program did not wait for them. */
   foldersRead(): Promise<void> {
     return this.#folders;
   }

@@ -50,7 +50,7 @@ export class StorageHost {
     this.#pending.delete(number);
   }
 
-  /** Called when the library does not wait for a call any more. */
+  /** Called when the library cancels a call. */
   cancel(number: number): void {
     const reason = new LibraftError('TIMEOUT', 'the storage did not answer in time');
     this.#pending.get(number)?.controller.abort(reason);
@@ -78,8 +78,8 @@ export class StorageHost {
   }
 
   /**
-   * Called when the node has begun to close. Closing waits for the library's threads, which may wait
-   * for a method that never ends.
+   * Called when the node has begun to close. Closing waits for the library's threads, which may
+   * wait for a method that never ends.
    */
   stop(): void {
     this.#stopped = true;

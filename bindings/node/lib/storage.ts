@@ -5,23 +5,23 @@ import type { Awaitable } from './machine';
 import { kindOf } from './results';
 
 /**
- * Keeps the objects of snapshots where you like: in a database, in a bucket, or in files. Set the
- * option `snapshotStorage` of a node to it.
+ * Stores the objects of snapshots in your own backend: in a database, in a bucket, or in files. Set
+ * the option `snapshotStorage` of a node to it.
  *
  * An object is written once and never changed, and has at most 16 MiB. Its name has at most 200
  * characters: lower-case letters, digits, `-` and `/`.
  *
  * Any method may be `async`. The library calls them on the thread that opened the node, and makes
  * the next calls without waiting for the last one. If a method throws or rejects, loses an object,
- * or never ends, this costs snapshots and nothing else: the library checks every object that it
- * reads, and tries again later or asks another member.
+ * or never ends, this affects only snapshots: the library checks every object that it reads, and
+ * tries again later or asks another member.
  *
- * The library passes a `signal` to each call, and aborts it when nobody waits for the call any more:
- * it has taken too long, or the node closes. Pass it on to `fetch`, or to your database.
+ * The library passes a `signal` to each call, and aborts it when the call times out or the node
+ * closes. Pass it on to `fetch`, or to your database.
  */
 export interface Storage {
   /**
-   * Stores an object. It must be there as a whole or not at all, even after a crash. The same
+   * Stores an object atomically: even after a crash, it must be either complete or absent. The same
    * object may be put again.
    */
   put(name: string, data: Uint8Array, signal?: AbortSignal): Awaitable<void>;
@@ -29,14 +29,15 @@ export interface Storage {
   /** Returns an object, or `undefined` if there is none with this name. */
   get(name: string, signal?: AbortSignal): Awaitable<Uint8Array | undefined>;
 
-  /** Removes an object. It is no error if there is none. */
+  /** Removes an object. It is not an error if there is none. */
   remove(name: string, signal?: AbortSignal): Awaitable<void>;
 
   /** Returns the names that begin with `prefix`, which ends with a `/`. Others are ignored. */
   list(prefix: string, signal?: AbortSignal): Awaitable<Iterable<string>>;
 
   /**
-   * Makes durable what was put and removed. Leave it out if that is so when `put` and `remove` end.
+   * Makes all earlier puts and removals durable. Omit it if they are already durable when `put` and
+   * `remove` complete.
    */
   sync?(signal?: AbortSignal): Awaitable<void>;
 }

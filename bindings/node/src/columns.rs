@@ -1,9 +1,10 @@
 //! Puts many entries or completions into one block of memory, which JavaScript gets at once.
 //!
-//! The block is an `ArrayBuffer`, little-endian like all machines that this runs on. It has `count`
-//! indexes and `count` terms (u64), `count + 1` offsets into the bytes and `count` call ids (u32),
-//! and then the bytes of all rows, concatenated. JavaScript makes views of it (`lib/columns.ts`)
-//! and owns the memory. The library never changes it afterwards, so programs may keep the views.
+//! The block is an `ArrayBuffer`, little-endian like all platforms that this runs on. It has
+//! `count` indexes and `count` terms (u64), `count + 1` offsets into the bytes and `count` call ids
+//! (u32), and then the bytes of all rows, concatenated. JavaScript makes views of it
+//! (`lib/columns.ts`) and owns the memory. The library never changes it afterwards, so programs may
+//! keep the views.
 
 use std::ffi::c_void;
 use std::ptr;

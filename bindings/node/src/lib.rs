@@ -1,10 +1,10 @@
 //! libraft for Node.js: the native half of the package.
 //!
 //! Programs use the half that is written in TypeScript (`lib/`), which calls this one. JavaScript
-//! runs only on its own thread, and the library's threads put items for it into a [`mailbox`], which
-//! wakes the event loop once for many items. JavaScript takes the items one by one, and answers by
-//! calling methods here. Only the threads that save, send and restore snapshots wait for it: when
-//! they use a storage that is written in JavaScript.
+//! runs only on its own thread, and the library's threads put items for it into a [`mailbox`],
+//! which wakes the event loop once for many items. JavaScript takes the items one by one, and
+//! answers by calling methods here. Only the threads that save, send and restore snapshots wait for
+//! it: when they use a storage that is written in JavaScript.
 //!
 //! | file | noun |
 //! |---|---|
@@ -12,7 +12,7 @@
 //! | `mailbox.rs`, `wake.rs` | the items that wait for JavaScript, and how they wake it |
 //! | `delivery.rs`, `columns.rs` | the conversion of items to JavaScript objects |
 //! | `machine.rs`, `request.rs`, `stream.rs` | a state machine, its requests and its snapshots |
-//! | `storage.rs`, `directory.rs` | storages for snapshots: those of programs, and the ready-made one |
+//! | `storage.rs`, `directory.rs` | snapshot storages: custom ones, and the built-in one |
 //! | `node.rs`, `group.rs`, `options.rs`, `error.rs` | the library's nouns |
 //! | `interface/` | options, statuses and events, generated from the core |
 

@@ -39,7 +39,7 @@ pub enum Item {
     GroupEvent(HostId, GroupEvent),
     /// The listener with this number gets no more events.
     GroupEventsEnded(HostId, u32),
-    /// The queue of log records has some.
+    /// The log queue has records.
     Logged,
 }
 

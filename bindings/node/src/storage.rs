@@ -23,7 +23,7 @@ pub type StorageId = u32;
 /// Identifies one of the calls of a storage.
 pub type CallNumber = u32;
 
-/// How often a call that waits for JavaScript looks whether it was cancelled.
+/// How often a call that waits for JavaScript checks whether it was cancelled.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// A call of a method of a storage.

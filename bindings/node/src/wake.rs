@@ -45,7 +45,7 @@ impl ThreadsafeFunction {
     pub fn call(&self) {
         let mode = sys::ThreadsafeFunctionCallMode::nonblocking;
         // SAFETY: the function lives until `self` is dropped. The call can fail only in an
-        // environment that is ending, which nobody needs to wake any more.
+        // environment that is ending, and no longer needs waking.
         unsafe { sys::napi_call_threadsafe_function(self.0, ptr::null_mut(), mode) };
     }
 

@@ -1,4 +1,4 @@
-// The cluster key, which all nodes of `three` have, and what a cluster tells Prometheus.
+// The cluster key, which all nodes of `three` have, and the Prometheus metrics of a cluster.
 'use strict';
 
 const assert = require('node:assert/strict');

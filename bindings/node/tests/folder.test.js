@@ -11,7 +11,9 @@ const { Recorder, alone, errorOf, eventually, folder, libraryThreads, openNode, 
 
 const MEBIBYTE = 1 << 20;
 
-/** Fills a folder: a file that is longer than the stream's chunks, a short one, and an empty folder. */
+/**
+ * Fills a folder: a file that is longer than the stream's chunks, a short one, and an empty folder.
+ */
 function fill(path) {
   mkdirSync(join(path, 'sub/empty'), { recursive: true });
   writeFileSync(join(path, 'large'), Buffer.alloc(3 * MEBIBYTE + 1, 'large '));
@@ -53,7 +55,7 @@ test('folders come back as they were, with what is written around them', async (
     t,
     async (writable) => {
       writable.write('head');
-      // Nobody waits for the first ones: they keep their places.
+      // The first calls are not awaited, but they keep their order.
       writable.writeFolder(join(path, 'none'));
       writable.writeFolder(join(path, 'from'));
       writable.write('between');

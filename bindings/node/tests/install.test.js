@@ -1,6 +1,7 @@
 'use strict';
 
-// The package as a user gets it: the tarball, installed into an empty directory, without this checkout.
+// The package as a user gets it: the tarball, installed into an empty directory, without this
+// checkout.
 
 const assert = require('node:assert/strict');
 const { execFile } = require('node:child_process');

@@ -129,7 +129,7 @@ test('a limit holds up the snapshot of a new member, until it is lifted', async 
   }
 });
 
-/** Saves a snapshot while `apply` continues. The test decides when the save may go on. */
+/** Saves a snapshot while `apply` continues. The test decides when the save may continue. */
 class Concurrent extends Recorder {
   kind = 'concurrent';
   released = [];

@@ -1,6 +1,6 @@
 'use strict';
 
-// Storages that a program supplies for its snapshots, and what becomes of a node whose storage fails.
+// Storages that a program supplies for its snapshots, and how a node handles their failures.
 
 const assert = require('node:assert/strict');
 const { once } = require('node:events');

@@ -12,8 +12,8 @@ const ROOT = resolve(__dirname, '../../..');
 const TIMEOUT_MS = 60_000;
 
 /**
- * Options for a cluster whose leader must not change. With an election timeout of 20 s, a busy
- * machine or a slow sync does not move the leadership. Its nodes share a cluster key.
+ * Options for a cluster whose leader must not change. With an election timeout of 20 s, a busy host
+ * or a slow sync does not move the leadership. Its nodes share a cluster key.
  */
 const STABLE = { electionTicks: 1000, clusterKey: generateClusterKey() };
 
@@ -83,8 +83,8 @@ async function startAlone(node, machine, options = {}) {
 }
 
 /**
- * Three nodes with one group; `machines[i]` is that of node i + 1. The third node has `lastOptions`,
- * too.
+ * Three nodes with one group; `machines[i]` is that of node i + 1. The third node has
+ * `lastOptions`, too.
  */
 async function three(t, machines, options = {}, lastOptions = {}) {
   const path = folder(t);

@@ -83,7 +83,7 @@ test('what a worker leaves open when it ends, or is terminated, can be opened at
     await each.terminate();
     const tookMs = performance.now() - begun;
     if (await opens()) return true;
-    // On a busy machine, closing may take longer than a worker waits for it.
+    // On a busy host, closing may take longer than a worker waits for it.
     assert.ok(tookMs >= END_TIMEOUT_MS, `the worker did not wait for its node after: ${rest}`);
     await eventually('the node is closed', opens);
     return false;

@@ -82,7 +82,7 @@ pub fn pem(value: &Bound<'_, PyAny>, what: &str) -> PyResult<String> {
         if content.contains("-----BEGIN") {
             return Ok(content.into_owned());
         }
-        // The core would take it for a path, and might show a key in its error.
+        // The core would mistake it for a path, and might show a key in its error.
         let message = format!("{what} is not the content of a PEM file: it has no `-----BEGIN`");
         return Err(to_exception(py, &Error::rejected(Code::InvalidArgument, message)));
     }

@@ -24,7 +24,7 @@ const BETWEEN_SIGNAL_CHECKS: Duration = Duration::from_millis(100);
 /// From this number of waiters on, a call looks for cancelled ones and removes them.
 const FORGET_AFTER: usize = 32;
 
-/// What a call completes with when it succeeds.
+/// The result of a successful call.
 pub enum Value {
     Completion(libraft::Completion),
     Batch(Vec<Result<libraft::Completion, Error>>),

@@ -20,7 +20,7 @@ pub struct Entry {
     /// The bytes that were proposed.
     #[pyo3(get)]
     data: Py<PyBytes>,
-    /// The version of the state machine that is in force: see `machine_version` of a group.
+    /// The active version of the state machine: see `machine_version` of a group.
     #[pyo3(get)]
     machine_version: u64,
 }

@@ -12,8 +12,8 @@ use crate::error::OrRaise;
 use crate::future::Future;
 use crate::{interface, interpreter};
 
-/// How many events may wait for one listener. It misses those that follow, but can still read the
-/// group's status.
+/// How many events may wait for one listener. Further events are dropped, but the listener can
+/// still read the group's status.
 const EVENTS_MAX: usize = 1024;
 
 /// Passes a group's events to all listeners in the program. The core has only this one listener.
@@ -86,7 +86,7 @@ impl EventHub {
     }
 }
 
-/// Ends the events of a listener, and wakes its waiters for good.
+/// Ends the events of a listener, and wakes its waiters permanently.
 fn end(listener: &Listener) {
     listener.close();
     listener.waker().wake();

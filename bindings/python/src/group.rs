@@ -111,7 +111,7 @@ impl Group {
     ///
     /// Either all entries are accepted or none. Returns a Future of a list with a Completion or an
     /// Error for each entry. Check each one: some entries of an accepted batch may still fail, for
-    /// example with Code.BUSY when the leader has too much to do.
+    /// example with Code.BUSY when the leader is overloaded.
     ///
     /// The call itself raises the same errors as `propose`.
     fn propose_batch(&self, py: Python<'_>, entries: &Bound<'_, PyAny>) -> PyResult<Future> {
@@ -149,10 +149,10 @@ impl Group {
     /// Changes the membership. All steps take effect together.
     ///
     /// Call this on the leader. Nodes to be added must be running. The change waits until it is
-    /// safe: until the new voters have caught up, and a majority of the future voters answers. The
-    /// timeout does not run while the new voters catch up.
+    /// safe: until the new voters have caught up, and a majority of the future voters responds. The
+    /// timeout is paused while the new voters catch up.
     ///
-    /// Returns a Future of the index from which on the new membership is in force.
+    /// Returns a Future of the index at which the new membership takes effect.
     ///
     /// Raises:
     ///     NotLeaderError: Another node leads; `leader` says which, if it is known.
@@ -177,13 +177,13 @@ impl Group {
         self.start(py, index_of, self.group.take_snapshot())
     }
 
-    /// Backs up the state of this node to `archive`, a Storage, while the group goes on.
+    /// Backs up the state of this node to `archive`, a Storage, while the group keeps running.
     ///
-    /// You can call this on any member. Only the parts of the state are written that the archive
-    /// does not have yet. An archive may have backups of many groups.
+    /// You can call this on any member. Only the parts of the state that the archive lacks are
+    /// written. An archive may hold backups of many groups.
     ///
-    /// Returns a Future of a Backup, which is done when the backup is durable. A backup that fails
-    /// does no harm to the group, and the next one goes on from what the archive has.
+    /// Returns a Future of a Backup, which is done when the backup is durable. A failed backup does
+    /// not affect the group, and the next one resumes from what the archive already holds.
     ///
     /// Raises:
     ///     StateMachineError: `save_snapshot` or `prepare_snapshot` failed.

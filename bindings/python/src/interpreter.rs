@@ -35,7 +35,7 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
 pub fn drop_detached<T: Send>(value: T) {
     let mut value = Some(value);
     try_attach(|py| py.detach(|| drop(value.take())));
-    // If the interpreter is already ending, that thread sleeps for ever.
+    // If the interpreter is already ending, that thread sleeps forever.
     std::mem::forget(value);
 }
 
@@ -49,7 +49,7 @@ pub fn keep_out() {
 /// Up to version 3.13, an interpreter that is ending stops threads that return to it, for example
 /// from `time.sleep`. It calls `pthread_exit`, which unwinds the stack. Rust cannot unwind its
 /// frames this way and would abort the process. The unwinding reaches the guard first, which stops
-/// the thread there for good.
+/// the thread there permanently.
 pub fn call<'py>(
     callable: &Bound<'py, PyAny>,
     arguments: &Bound<'py, PyTuple>,
@@ -85,7 +85,7 @@ fn freeze() -> ! {
 }
 
 /// Registers a handler that notices forks. A child has none of the library's threads, and its locks
-/// may be held for ever.
+/// may be held forever.
 pub fn watch_forks() {
     extern "C" fn in_child() {
         FORKED.store(true, Ordering::Relaxed);

@@ -34,7 +34,7 @@ fn version() -> &'static str {
     env!("CARGO_PKG_VERSION")
 }
 
-/// Makes a new cluster key.
+/// Generates a new cluster key.
 ///
 /// Give the same key to all nodes of a cluster, in the option `cluster_key`, and keep it secret.
 #[pyfunction]

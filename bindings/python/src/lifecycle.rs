@@ -143,7 +143,7 @@ fn of_callback(failure: &Error) -> bool {
 
 impl Drop for OpenNode {
     fn drop(&mut self) {
-        // In a forked child there is nothing to close, and the lock may be held for ever.
+        // In a forked child there is nothing to close, and the lock may be held forever.
         if !interpreter::is_forked() {
             lock().open.remove(&self.number);
             begin_close(&self.node);

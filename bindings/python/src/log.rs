@@ -42,7 +42,7 @@ pub fn start() {
         }
     };
     let thread = std::thread::Builder::new().name("libraft-log".to_string());
-    // If there is no memory for the thread, there is no log. The node works all the same.
+    // If there is no memory for the thread, there is no log. The node works anyway.
     if with_signals_blocked(|| thread.spawn(deliver)).is_err() {
         return;
     }

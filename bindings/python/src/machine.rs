@@ -184,7 +184,7 @@ impl RequestHandler for PythonMachine {
 
     fn handle(&mut self, request: Request) {
         match request {
-            // Only on-disk machines have this callback.
+            // Only on-disk state machines have this callback.
             Request::Open(reply) if self.0.kind != MachineKind::OnDisk => {
                 reply.send(Ok(Opened::default()));
             }

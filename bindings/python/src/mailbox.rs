@@ -81,7 +81,7 @@ impl Mailbox {
 }
 
 /// Drops completions that wait for closed event loops. Such a completion may refer to its event
-/// loop, which would then stay in memory for ever.
+/// loop, which would then stay in memory forever.
 fn forget_closed(mailboxes: &Bound<'_, PyAny>) -> PyResult<()> {
     // Copy the items to a list, because the dictionary may change meanwhile.
     let known = PyList::empty(mailboxes.py());

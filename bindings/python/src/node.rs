@@ -73,7 +73,7 @@ impl Node {
     }
 
     #[doc = start_group_signature!()]
-    /// Starts a group on this node, or continues the one that is in its data directory.
+    /// Starts a group on this node, or resumes the one that is in its data directory.
     ///
     /// Returns at once. Later failures, such as a state machine that cannot `open`, are raised by
     /// `wait_ready` and by every other call of the group. If callbacks of the state machine are
@@ -128,9 +128,10 @@ impl Node {
         Ok(Future(call))
     }
 
-    /// Changes how many bytes of snapshots per second this node may send and receive, while it runs.
+    /// Changes how many bytes of snapshots per second this node may send and receive, while it
+    /// runs.
     ///
-    /// 0 means no limit. Transfers that have begun follow at once. The options
+    /// 0 means no limit. The limits apply immediately to transfers in progress. The options
     /// `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` are the limits at
     /// the start.
     #[pyo3(signature = (*, send_bytes_per_second, receive_bytes_per_second))]
@@ -147,7 +148,7 @@ impl Node {
         Ok(())
     }
 
-    /// What the node counts and measures, as text in the format of Prometheus.
+    /// The node's metrics in the Prometheus text format.
     ///
     /// Answer HTTP requests for `/metrics` with it, with the content type
     /// `text/plain; version=0.0.4`.
@@ -156,9 +157,9 @@ impl Node {
         self.open.node.metrics().or_raise(py)
     }
 
-    /// Whether the node serves, why not, and whether its groups go on without it.
+    /// Whether the node is healthy, why not, and whether its groups remain available without it.
     ///
-    /// Answer a readiness probe with it. Never blocks, and also works after the node was closed.
+    /// Use it for a readiness probe. Never blocks, and also works after the node was closed.
     fn health<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
         interpreter::check_process().or_raise(py)?;
@@ -168,14 +169,14 @@ impl Node {
 
     /// Replaces the cluster key, or the certificate, while the node runs.
     ///
-    /// Nodes that are no longer accepted are disconnected. The connections to all others are renewed
-    /// one after another, without an election.
+    /// Nodes that are no longer accepted are disconnected. The connections to all others are
+    /// renewed one after another, without an election.
     ///
     /// Args:
     ///     credentials: A `ClusterKey` or a `Certificate`.
     ///
     /// Raises:
-    ///     UsageError: The credentials cannot work, or the node was opened without any.
+    ///     UsageError: The credentials are invalid, or the node was opened without any.
     ///         Then nothing changes.
     fn set_credentials(&self, py: Python<'_>, credentials: &Bound<'_, PyAny>) -> PyResult<()> {
         let parts = credentials.call_method0("_parts").map_err(|_| {
@@ -212,7 +213,7 @@ impl Node {
     /// UsageError: use `aclose` there.
     ///
     /// If a failed callback has stopped a group and no call has raised the failure, this raises it.
-    /// The node is closed all the same.
+    /// The node is closed anyway.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         self.close_and_wait(py, false)
     }

@@ -94,7 +94,7 @@ fn check_saved(value: &Bound<'_, PyAny>) -> PyResult<()> {
     Ok(())
 }
 
-/// Whether a callback returned an awaitable. For the usual return values, a look at the type is
+/// Whether a callback returned an awaitable. For the usual return values, checking the type is
 /// enough.
 pub fn is_awaitable(value: &Bound<'_, PyAny>) -> bool {
     let usual = value.is_none() || value.is_exact_instance_of::<PyList>();
@@ -111,7 +111,7 @@ pub fn await_on(
     static START: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     let py = awaitable.py();
     let Some(event_loop) = event_loop else {
-        // Close the coroutine, or Python warns that nobody awaited it.
+        // Close the coroutine, or Python warns that it was never awaited.
         let _ = awaitable.call_method0("close");
         let error = PyRuntimeError::new_err(
             "a callback returned an awaitable, but start_group was not called from a coroutine: \

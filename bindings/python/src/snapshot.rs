@@ -45,7 +45,7 @@ impl NativeWriter {
         self.writer.lock().is_comparison()
     }
 
-    /// Whether nobody waits for the snapshot any more.
+    /// Whether the snapshot was cancelled.
     fn cancelled(&self) -> bool {
         self.cancellation.is_cancelled()
     }
@@ -91,7 +91,7 @@ impl NativeReader {
         py.detach(|| folder::read_folder(&mut *self.reader.lock(), &folder)).map_err(raised)
     }
 
-    /// Whether nobody waits for the restore any more.
+    /// Whether the restore was cancelled.
     fn cancelled(&self) -> bool {
         self.cancellation.is_cancelled()
     }

@@ -109,7 +109,7 @@ impl PythonStorage {
         let storage = self.storage.as_ref().map(|storage| storage.bind(py));
         let returned = call(&storage.unwrap_or(py.None().bind(py)).getattr(method)?, &arguments)?;
         if is_awaitable(&returned) {
-            // Close the coroutine, or Python warns that nobody awaited it.
+            // Close the coroutine, or Python warns that it was never awaited.
             let _ = returned.call_method0("close");
             return Err(invalid(py, not_async(&self.class, method)));
         }
@@ -218,7 +218,7 @@ impl NativeStorage {
         Ok(NativeStorage(Arc::new(opened.or_raise(py)?)))
     }
 
-    /// Whether nobody waits any more for the call of a storage that runs on this thread.
+    /// Whether the storage call on this thread was cancelled.
     #[staticmethod]
     fn is_call_cancelled() -> bool {
         Cancellation::of_storage_call().is_cancelled()
@@ -252,7 +252,7 @@ impl NativeStorage {
         py.detach(|| self.0.list(prefix)).or_raise(py)
     }
 
-    /// Makes durable what was put and removed.
+    /// Makes all earlier puts and removals durable.
     fn sync(&self, py: Python<'_>) -> PyResult<()> {
         check_process().or_raise(py)?;
         py.detach(|| self.0.sync()).or_raise(py)

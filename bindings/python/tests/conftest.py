@@ -81,7 +81,7 @@ def counter() -> Counter:
 
 @pytest.fixture
 def group(open_node: OpenNode, counter: Counter) -> libraft.Group:
-    """A group with one member, whose machine is `counter`."""
+    """A group with one member, whose state machine is `counter`."""
     group = open_node().start_group(1, counter, initial_members=ALONE, proposal_timeout_ms=60_000)
     group.wait_ready(TIMEOUT_S).result()
     return group

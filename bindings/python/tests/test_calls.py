@@ -147,7 +147,7 @@ def test_a_signal_ends_a_wait(group: libraft.Group, counter: Counter) -> None:
     counter.before_apply = lambda: held.wait(TIMEOUT_S)
     future = group.propose(b"x")
     begun = time.monotonic()
-    # On a slow machine the signal may come before the wait, but still inside the block.
+    # On a slow host the signal may come before the wait, but still inside the block.
     with pytest.raises(KeyboardInterrupt):
         threading.Timer(0.05, os.kill, (os.getpid(), signal.SIGINT)).start()
         future.result(TIMEOUT_S)

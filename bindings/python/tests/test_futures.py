@@ -270,7 +270,7 @@ def test_asking_again_and_again_leaves_nothing_behind(
         for _ in range(500):
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(future, 0.0001)
-            # There is an event after a while: a warning that the machine applies nothing.
+            # There is an event after a while: a warning that the state machine applies nothing.
             with contextlib.suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(events.__anext__(), 0.0001)
         gc.collect()

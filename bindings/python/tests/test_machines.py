@@ -1,4 +1,4 @@
-"""State machines of the three kinds, their callbacks, and what becomes of what they raise."""
+"""State machines of the three kinds, their callbacks, and the handling of their exceptions."""
 
 import asyncio
 import gc

@@ -16,7 +16,7 @@ KEY = libraft.generate_cluster_key()
 
 class Member:
     def __init__(self, open_node: OpenNode, node_id: int) -> None:
-        # 20 s, so that a busy machine or a slow sync does not move the leadership.
+        # 20 s, so that a busy host or a slow sync does not move the leadership.
         self.node = open_node(node_id, election_ticks=1000, cluster_key=KEY)
         self.machine = Counter()
         self.group: libraft.Group

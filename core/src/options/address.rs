@@ -50,8 +50,8 @@ pub fn check_dialable(address: &str) -> Result<()> {
     }
 }
 
-/// Checks an address to listen on. Unlike [`check_dialable`] it allows port 0, with which the system chooses
-/// a port.
+/// Checks an address to listen on. Unlike [`check_dialable`] it allows port 0, with which the
+/// system chooses a port.
 ///
 /// **Errors**: `AddressInvalid`.
 pub fn check(address: &str) -> Result<()> {

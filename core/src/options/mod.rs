@@ -1,8 +1,8 @@
 //! The options of nodes and groups: the source of these options in every language.
 //!
-//! `make generate` reads this file and writes the options of C, C++, Python, Node.js and Java from it: names,
-//! texts, defaults and ranges. To add an option, add a field at the end of its struct, its default, and its
-//! range. `docs/interface.md` says more.
+//! `make generate` reads this file and writes the options of C, C++, Python, Node.js and Java from
+//! it: names, texts, defaults and ranges. To add an option, add a field at the end of its struct,
+//! its default, and its range. See `docs/interface.md`.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -21,81 +21,91 @@ pub(crate) mod address;
 #[derive(Clone)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct NodeOptions {
-    /// The name of the cluster, 1 to 128 bytes of UTF-8. Nodes refuse connections from nodes of other
-    /// clusters.
+    /// The name of the cluster, 1 to 128 bytes of UTF-8. Nodes refuse connections from nodes of
+    /// other clusters.
     pub cluster: String,
     /// The id of this node, unique within the cluster.
     pub node_id: NodeId,
     /// The data directory. The library creates it if it does not exist. Each node needs its own.
     pub directory: PathBuf,
-    /// The directory for snapshots, for example on another disk. By default, snapshots are kept in the data
-    /// directory.
+    /// The directory for snapshots, for example on another disk. By default, snapshots are kept in
+    /// the data directory.
     pub snapshot_directory: Option<PathBuf>,
-    /// The address to listen on, as `host:port` or `[ipv6]:port`. With port 0, the system chooses a free
-    /// port.
+    /// The address to listen on, as `host:port` or `[ipv6]:port`. With port 0, the system chooses a
+    /// free port.
     pub listen_address: String,
-    /// The address that other nodes connect to, if it differs from the address that this node listens on.
+    /// The address that other nodes connect to, if it differs from the address that this node
+    /// listens on.
     pub advertised_address: String,
     /// The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks.
     pub tick_ms: u64,
-    /// How many ticks a follower waits for a heartbeat before it starts an election. The actual time is
-    /// random, between this value and twice this value, so that followers do not all start elections at once.
+    /// How many ticks a follower waits for a heartbeat before it starts an election. The actual
+    /// time is random, between this value and twice this value, so that followers do not all start
+    /// elections at once.
     pub election_ticks: u64,
     /// How many ticks pass between two heartbeats of a leader. Must be less than `election_ticks`.
     pub heartbeat_ticks: u64,
-    /// How many threads call the state machines that are not quick. While callbacks block all of these
-    /// threads, the library starts more.
+    /// The number of threads that call state machines that are not quick. If callbacks block all of
+    /// these threads, the library starts more.
     pub apply_threads: u64,
-    /// The largest size of a journal segment. The journal holds the log of all groups, and a segment is one
-    /// of its files. Segments are smaller while the log is small, and on a small disk.
+    /// The maximum size of a journal segment. The journal holds the log of all groups, and a
+    /// segment is one of its files. Segments are smaller while the log is small, and on a small
+    /// disk.
     pub segment_bytes: u64,
-    /// How many journal segments may be in use. Above that, the library moves the entries that are still
-    /// needed from the oldest segment to the checkpoint store, and uses the segment again.
+    /// How many journal segments may be in use. Above that, the library moves the entries that are
+    /// still needed from the oldest segment to the checkpoint store, and reuses the segment.
     pub segments_max: u64,
-    /// How much free space the log leaves on its disk. On a small disk it leaves an eighth of the disk, but
-    /// at least 36 MiB. Proposals that would use this space fail with [`Code::NoSpace`]. The disk must have
-    /// at least 64 MiB.
+    /// How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
+    /// disk, but at least 36 MiB. Proposals that would use this space fail with [`Code::NoSpace`].
+    /// The disk must have at least 64 MiB.
     pub free_bytes_min: u64,
-    /// Allows the node to listen on an address that is not loopback without `cluster_key` or `certificate`.
-    /// Then connections are neither encrypted nor authenticated: anybody who can reach the port can read and
-    /// change the data.
+    /// Allows the node to listen on an address that is not loopback without `cluster_key` or
+    /// `certificate`. Then connections are neither encrypted nor authenticated: anyone who can
+    /// reach the port can read and change the data.
     pub insecure_transport: bool,
-    /// Where snapshots are kept, in place of `snapshot_directory`: a database, a bucket, or whatever you write a
-    /// storage for. Nodes may share a storage, since each has names of its own in it.
+    /// The storage for snapshots, instead of `snapshot_directory`: a database, a bucket, or any
+    /// other storage that you implement. Nodes may share a storage, since each uses its own object
+    /// names.
     pub snapshot_storage: Option<Arc<dyn Storage>>,
-    /// How many bytes of snapshots per second this node may send, to all members together. 0 means no limit.
+    /// How many bytes of snapshots per second this node may send, to all members together. 0 means
+    /// no limit.
     pub snapshot_send_bytes_per_second: u64,
     /// How many bytes of snapshots per second this node may receive. 0 means no limit.
     pub snapshot_receive_bytes_per_second: u64,
-    /// The directory for the log, for example on a faster disk. By default, the log is kept in the data directory.
-    /// To move it, stop the node, and move (do not copy) the folder `log` of the data directory.
+    /// The directory for the log, for example on a faster disk. By default, the log is kept in the
+    /// data directory. To move it, stop the node, and move (do not copy) the folder `log` of the
+    /// data directory.
     pub log_directory: Option<PathBuf>,
-    /// The secret that all nodes of the cluster share. With it, connections between nodes are encrypted, and only
-    /// nodes that have it can connect. `raftctl cluster-key` makes one. To change the key while the cluster runs,
-    /// see `cluster_keys`. This text may list several keys too, separated by spaces.
+    /// The secret that all nodes of the cluster share. With it, connections between nodes are
+    /// encrypted, and only nodes that have it can connect. `raftctl cluster-key` generates one. To
+    /// change the key while the cluster runs, see `cluster_keys`. The value may also list several
+    /// keys, separated by spaces.
     #[doc(hidden)]
     pub cluster_key: String,
-    /// In place of `cluster_key`: the certificate of this node, from an authority of your own. This is the path of
-    /// a PEM file, or its content. Set `private_key` and `authorities` too.
+    /// An alternative to `cluster_key`: this node's certificate, issued by your own certificate
+    /// authority. This is the path of a PEM file, or its content. Set `private_key` and
+    /// `authorities` too.
     #[doc(hidden)]
     pub certificate: String,
     /// The private key of `certificate`: the path of a PEM file, or its content.
     #[doc(hidden)]
     pub private_key: String,
-    /// The authorities whose certificates this node accepts: the path of a PEM file, or its content.
+    /// The certificate authorities whose certificates this node accepts: the path of a PEM file, or
+    /// its content.
     #[doc(hidden)]
     pub authorities: String,
-    /// How certificates name the nodes of this cluster: a URI with `{node_id}` in the place of the node's id, for
-    /// example `spiffe://example.org/database/{node_id}`. By default it is `libraft://{cluster}/node/{node_id}`.
+    /// How certificates name the nodes of this cluster: a URI with `{node_id}` as a placeholder for
+    /// the node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
+    /// `libraft://{cluster}/node/{node_id}`.
     pub certificate_name: String,
-    /// In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves itself with the
+    /// Replaces `cluster_key` during key rotation: up to 16 keys. The node authenticates with the
     /// first, and accepts nodes that have any of them.
     #[doc(hidden)]
     pub cluster_keys: Vec<String>,
 }
 
 impl NodeOptions {
-    /// The options that every node needs, with defaults for all others.
+    /// Takes the required options, and uses defaults for all others.
     pub fn new(
         cluster: impl Into<String>,
         node_id: NodeId,
@@ -129,7 +139,7 @@ impl NodeOptions {
     }
 }
 
-/// Keys must not get into logs, so this shows only what identifies the node.
+/// Keys must not appear in logs, so this shows only what identifies the node.
 impl fmt::Debug for NodeOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NodeOptions")
@@ -189,89 +199,97 @@ impl InitialMember {
     }
 }
 
-/// The options of a group on one node. Set `group_id`, and set `initial_members` to form a new group; all
-/// others have defaults.
+/// The options of a group on one node. Set `group_id`, and set `initial_members` to form a new
+/// group; all others have defaults.
 #[derive(Clone, Debug)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct GroupOptions {
     /// The group's id within the cluster.
     pub group_id: GroupId,
-    /// The members that form the group. Give each of them the same full list, in any order, at every start.
-    /// The group serves no calls until all of them have started. A list of one is for a group that stays on
-    /// one node: it refuses further members, and a group that has other members does not start with it. To
-    /// grow such a group, start it without a list. With an empty list, the group continues with what the data
-    /// directory holds, or waits until another member adds this node. Once the group has formed, the data
-    /// directory says who its members are, and this list only helps to find them: this way, all nodes can move
-    /// to new addresses at the same time.
+    /// The members that form the group. Give each of them the same full list, in any order, at
+    /// every start. The group serves no calls until all of them have started. A single-member list
+    /// is for a group that stays on one node: it refuses further members, and a group that has
+    /// other members does not start with it. To grow such a group, start it without a list. With an
+    /// empty list, the group resumes from the data directory, or waits until another member adds
+    /// this node. Once the group has formed, its membership comes from the data directory, and this
+    /// list only helps to locate the members. This way, all nodes can move to new addresses at the
+    /// same time.
     pub initial_members: Vec<InitialMember>,
-    /// The largest size of a proposal.
+    /// The maximum size of a proposal.
     pub proposal_bytes_max: u64,
-    /// How many bytes of this node's proposals may be pending. Above that, calls fail with [`Code::Busy`].
-    pub pending_bytes_max: u64,
-    /// How many calls of this node may be pending: proposals, reads and others. Above that, calls fail with
+    /// How many bytes of this node's proposals may be pending. Above that, calls fail with
     /// [`Code::Busy`].
+    pub pending_bytes_max: u64,
+    /// How many calls of this node may be pending: proposals, reads and others. Above that, calls
+    /// fail with [`Code::Busy`].
     pub pending_count_max: u64,
-    /// How many bytes of committed entries the leader's state machine may still have to apply. Above that,
-    /// the leader refuses proposals with [`Code::Busy`].
+    /// How many bytes of committed entries may wait to be applied on the leader. Above that, the
+    /// leader refuses proposals with [`Code::Busy`].
     pub unapplied_bytes_max: u64,
-    /// How many bytes of entries the leader may send to a member before the member acknowledges them.
+    /// How many bytes of entries the leader may send to a member before the member acknowledges
+    /// them.
     pub inflight_bytes_max: u64,
     /// How many bytes of entries are kept in memory, for followers and for the state machine.
     pub entry_cache_bytes: u64,
-    /// An automatic snapshot is taken after this many entries. 0 means that the number of entries never
-    /// starts one.
+    /// An automatic snapshot is taken after this many entries. 0 means that the entry count never
+    /// triggers one.
     pub snapshot_entries: u64,
-    /// An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter of the
-    /// journal (`segment_bytes` times `segments_max`), and less on a small disk. 0 means that the size of the
-    /// log never starts one.
+    /// An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter
+    /// of the journal (`segment_bytes` times `segments_max`), and less on a small disk. 0 means
+    /// that the size of the log never triggers one.
     pub snapshot_log_bytes: u64,
-    /// How many entries stay in the log after a snapshot covers them, so that a follower that lags a little
-    /// needs no snapshot. They take no more than `snapshot_log_bytes`.
+    /// How many entries stay in the log after a snapshot covers them, so that a slightly lagging
+    /// follower needs no snapshot. Their size is limited to `snapshot_log_bytes`.
     pub retained_entries: u64,
-    /// How long a proposal or a read may be pending before it fails with [`Code::Timeout`]. A membership
-    /// change has as much time, which does not run while new voters catch up.
+    /// How long a proposal or a read may be pending before it fails with [`Code::Timeout`]. A
+    /// membership change has the same timeout, which is paused while new voters catch up.
     pub proposal_timeout_ms: u64,
-    /// How long the transfer of a snapshot to another member may go without progress. After that, it is begun
-    /// again, and goes on where it stopped. A transfer that makes progress may take any time.
+    /// How long a snapshot transfer to another member may make no progress. After that, the
+    /// transfer is retried, and resumes where it stopped. A transfer that makes progress has no
+    /// time limit.
     pub snapshot_transfer_timeout_ms: u64,
-    /// How long `restore_snapshot` may go on without reading from the snapshot. After that, the group stops on this
-    /// node with [`Code::RestoreFailed`]. A restore that goes on reading may take any time.
+    /// How long `restore_snapshot` may run without reading from the snapshot. After that, the group
+    /// stops on this node with [`Code::RestoreFailed`]. A restore that keeps reading has no time
+    /// limit.
     pub snapshot_restore_timeout_ms: u64,
-    /// The leader hands leadership to the member with the highest priority, as soon as that member is healthy
-    /// and has caught up.
+    /// The leader transfers leadership to the member with the highest priority, as soon as that
+    /// member is healthy and has caught up.
     pub priority: i64,
-    /// A new group begins with the state of a backup in this archive. Give all initial members the same backup: one
-    /// that was given another, or none, is refused. Members that are added later get the state from the group.
-    /// Ignored if the data directory holds the group already.
+    /// A new group starts from a backup in this archive. Give all initial members the same backup:
+    /// a member with a different backup, or none, is refused. Members that are added later receive
+    /// the state from the group. Ignored if the data directory already holds the group.
     pub restore_from: Option<Arc<dyn Storage>>,
     /// The index of the backup in `restore_from`. 0 means the newest one.
     pub restore_index: Index,
-    /// An automatic snapshot is taken when the last one is this old and entries were applied since. 0 means that time
-    /// never starts one. Whatever starts them: automatic snapshots of a state machine that applies nothing while it is
-    /// saved take at most a tenth of the time, as long as the log has room.
+    /// An automatic snapshot is taken when the last one is this old and entries have been applied
+    /// since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
+    /// block `apply` take at most a tenth of the time, as long as the log has room.
     pub snapshot_interval_ms: u64,
-    /// How often the members compare their states, if entries were applied since. 0 means never. Use it only if state
-    /// machines with equal states write equal snapshots: a map without an order does not. Each member writes its state
-    /// as for a snapshot, and only its hash is kept. A state machine that applies nothing meanwhile stands still for
-    /// at most a tenth of the time. Set the same value on all members.
+    /// How often the members compare their states, if entries have been applied since the last
+    /// comparison. 0 means never. Use it only if equal states produce identical snapshots, which is
+    /// not true of an unordered map. Each member writes its state as for a snapshot, and only the
+    /// hash is kept. If saving blocks `apply`, comparisons take at most a tenth of the time. Set
+    /// the same value on all members.
     pub state_comparison_interval_ms: u64,
-    /// Only for an on-disk state machine: before this member receives a snapshot, it saves the state that it has, and
-    /// then gets only what differs. This pays where the network is slower than the disk, and needs space for the old
-    /// state in the snapshot directory.
+    /// For on-disk state machines only: before this member receives a snapshot, it saves its
+    /// current state, so that only the differences are transferred. This pays off if the network is
+    /// slower than the disk, and needs space for the old state in the snapshot directory.
     pub snapshot_reuse_state: bool,
-    /// Leaves it to a person to replace a member whose data directory was emptied. Otherwise the group takes its node back, if
-    /// connections are protected (`cluster_key` or `certificate`): as a new member, which gets the state, and then the vote
-    /// of the old one.
+    /// Requires an operator to replace a member whose data directory was emptied. Otherwise, if
+    /// connections are authenticated (`cluster_key` or `certificate`), the group readmits the node
+    /// as a new member, which receives the state and then replaces the old member as a voter.
     pub refuse_emptied_nodes: bool,
-    /// A learner that has caught up takes the vote of a member that the leader has not heard of for this long. That one is a
-    /// learner then, and stands by in turn when it returns. 0 means never.
+    /// If the leader has not heard from a voter for this long, a learner that has caught up
+    /// replaces it. The voter is demoted to a learner, and serves as a standby when it returns. 0
+    /// means never.
     pub standby_after_ms: u64,
-    /// A text of the application that all members of the group can read, such as the address of its HTTP server: then a follower
-    /// can send clients to the leader. At most 256 bytes.
+    /// Application-defined text that all members of the group can read, such as the address of an
+    /// HTTP server, so that a follower can redirect clients to the leader. At most 256 bytes.
     pub member_text: String,
-    /// The newest version of itself that the state machine understands. The version in force rises once all members understand it,
-    /// at one index on all of them, and `apply` finds it at each entry. So a new program can be installed on one member after the
-    /// other, and do new things only when all can. A member that is too old for the version in force is refused.
+    /// The newest version that this state machine supports. The active version rises once all
+    /// members support it, at the same index on all of them, and `apply` sees it with each entry.
+    /// This allows a rolling upgrade that enables new behaviour only when all members are ready. A
+    /// member that does not support the active version is refused.
     pub machine_version: u64,
 }
 
@@ -322,12 +340,13 @@ impl Default for GroupOptions {
     }
 }
 
-/// The options that every program must set. The generator reads this list: languages with constructors take
-/// these options as arguments of the constructor.
+/// The options that every program must set. The generator reads this list: languages with
+/// constructors take these options as arguments of the constructor.
 #[allow(dead_code)]
 const REQUIRED: &[&str] = &["cluster", "node_id", "directory", "group_id"];
 
-/// Writes `check_ranges`, which refuses a number outside its range. The generator reads the same table.
+/// Generates `check_ranges`, which refuses a number outside its range. The generator reads the same
+/// table.
 macro_rules! ranges {
     ($options:ident { $($name:ident: $range:expr,)* }) => {
         impl $options {
@@ -339,7 +358,7 @@ macro_rules! ranges {
     };
 }
 
-// An option that is not here may have any value.
+// An option that is not listed here may have any value.
 ranges!(NodeOptions {
     node_id: 1..=ID_MAX,
     tick_ms: 1..=60_000,
@@ -369,21 +388,21 @@ const DAY_MS: u64 = 86_400_000;
 /// Long enough to mean forever, and short enough that a deadline never overflows the clock.
 const YEAR_MS: u64 = 365 * DAY_MS;
 const MACHINE_VERSION_MAX: u64 = (1 << 32) - 1;
-/// The longest `member_text`: each change of the membership has the texts of all members.
+/// The longest `member_text`: each membership change carries the texts of all members.
 pub(crate) const MEMBER_TEXT_BYTES_MAX: usize = 256;
-/// The most initial members that a group may have.
+/// The maximum number of initial members of a group.
 const MEMBERS_MAX: usize = 64;
-/// However long the election timeout is, a connection that says nothing is closed after this.
+/// However long the election timeout is, a silent connection is closed after this time.
 const HANDSHAKE_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 impl NodeOptions {
-    /// How long a new connection has for its handshake. A long election timeout says that links or machines are slow. If the
-    /// handshake never fitted into its limit, their nodes would never connect.
+    /// The handshake timeout of a new connection. A long election timeout indicates slow links or
+    /// hosts, whose nodes would never connect if the handshake always timed out.
     pub(crate) fn handshake_timeout(&self, min: Duration) -> Duration {
         Duration::from_millis(self.tick_ms * self.election_ticks).clamp(min, HANDSHAKE_TIMEOUT_MAX)
     }
 
-    /// Returns an error if these options cannot work. Its message says what would.
+    /// Returns an error if these options are invalid. Its message says how to correct them.
     pub fn check(&self) -> Result<()> {
         self.check_ranges()?;
         if self.directory.as_os_str().is_empty() {
@@ -405,9 +424,10 @@ impl NodeOptions {
 }
 
 impl NodeOptions {
-    /// What the node proves itself with; `None` if its connections are plain.
+    /// The node's credentials; `None` if its connections are unencrypted.
     ///
-    /// **Errors**: `InvalidArgument` if the options ask for two things at once, or one of `cluster_keys` is no key.
+    /// **Errors**: `InvalidArgument` if the options conflict, or one of `cluster_keys` is not a
+    /// valid key.
     pub fn credentials(&self) -> Result<Option<Credentials>> {
         if !self.cluster_keys.is_empty() {
             return self.credentials_of_cluster_keys().map(Some);
@@ -444,7 +464,7 @@ impl NodeOptions {
 }
 
 impl GroupOptions {
-    /// Returns an error if these options cannot work. Its message says what would.
+    /// Returns an error if these options are invalid. Its message says how to correct them.
     pub fn check(&self) -> Result<()> {
         self.check_ranges()?;
         if self.pending_bytes_max < self.proposal_bytes_max {

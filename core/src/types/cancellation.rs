@@ -1,10 +1,10 @@
-//! Tells code of the program that nobody waits for its answer any more.
+//! Signals to application code that its result is no longer needed.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
-/// Whether the answer to a request is still wanted. Clones share the state.
+/// Whether a request has been cancelled. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Cancellation(Arc<AtomicBool>);
 
@@ -21,12 +21,13 @@ impl Cancellation {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// That of the call of a [`Storage`](crate::Storage) which runs on this thread. Clone it to look at it on other threads.
+    /// The cancellation of the [`Storage`](crate::Storage) call that runs on this thread. Clone it
+    /// to check it from other threads.
     pub fn of_storage_call() -> Cancellation {
         STORAGE_CALL.with(|call| call.borrow().clone())
     }
 
-    /// Calls a storage on this thread.
+    /// Runs a storage call on this thread, with this cancellation.
     pub(crate) fn during<T>(&self, body: impl FnOnce() -> T) -> T {
         STORAGE_CALL.with(|call| call.replace(self.clone()));
         let result = body();

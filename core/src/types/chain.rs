@@ -1,17 +1,18 @@
 //! A chain: a sequence of bytes in pieces, of which the long ones are shared instead of copied.
 //!
-//! Most of what goes to a peer or into the journal is the data of entries, which is in memory already. With
-//! entries of 16 KiB, copying it each time was a third of a leader's work.
+//! Most of what goes to a peer or into the journal is the data of entries, which is in memory
+//! already. With entries of 16 KiB, copying it each time was a third of a leader's work.
 
 use std::borrow::Cow;
 
 use bytes::Bytes;
 
-/// Shorter pieces are copied, because that is faster than passing each of them to the system separately.
+/// Shorter pieces are copied, because that is faster than passing each of them to the system
+/// separately.
 pub const SHARED_BYTES_MIN: usize = 4096;
 
-/// A sequence of copied and shared bytes. **Memory**: a shared piece keeps the whole allocation alive that it
-/// is a part of.
+/// A sequence of copied and shared bytes.
+/// **Memory**: a shared piece keeps its whole underlying allocation alive.
 #[derive(Debug, Default)]
 pub struct Chain {
     /// All copied bytes, in order.
@@ -21,7 +22,7 @@ pub struct Chain {
     shared_bytes: usize,
 }
 
-/// A place in a chain. The default is the beginning.
+/// A position in a chain. The default is the beginning.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Place {
     copied: usize,
@@ -71,7 +72,7 @@ impl Chain {
         }
     }
 
-    /// Overwrites copied bytes from this place on.
+    /// Overwrites copied bytes starting at `place`.
     pub fn overwrite(&mut self, place: Place, bytes: &[u8]) {
         self.copied[place.copied..place.copied + bytes.len()].copy_from_slice(bytes);
     }
@@ -89,8 +90,8 @@ impl Chain {
         self.shared_bytes = 0;
     }
 
-    /// Empties the chain, and returns the memory of the copied bytes, so that it can be freed on another
-    /// thread.
+    /// Empties the chain, and returns the memory of the copied bytes, so that it can be freed on
+    /// another thread.
     pub fn release(&mut self) -> Vec<u8> {
         self.clear();
         std::mem::take(&mut self.copied)
@@ -105,8 +106,8 @@ impl Chain {
         self.slices_from(Place::default(), 0)
     }
 
-    /// The pieces that were appended after `place`, without their first `skip` bytes, which must be copied
-    /// ones.
+    /// The pieces that were appended after `place`, without their first `skip` bytes, which must be
+    /// copied ones.
     pub fn slices_from(&self, place: Place, skip: usize) -> impl Iterator<Item = &[u8]> + Clone {
         let mut from = place.copied + skip;
         let shared = self.shared[place.shared..].iter();
@@ -119,7 +120,7 @@ impl Chain {
         pieces.filter(|piece| !piece.is_empty())
     }
 
-    /// All pieces, of which only the shared ones are not copied.
+    /// All pieces. Shared pieces are not copied; the others are.
     pub fn pieces(&self) -> impl Iterator<Item = Bytes> + '_ {
         let mut from = 0;
         let shared = self.shared.iter().flat_map(move |(to, bytes)| {
@@ -130,7 +131,7 @@ impl Chain {
         shared.chain(std::iter::once(Bytes::copy_from_slice(&self.copied[last..])))
     }
 
-    /// All of it in one piece.
+    /// The whole chain as one contiguous slice.
     pub fn flat(&self) -> Cow<'_, [u8]> {
         match self.shared[..] {
             [] => Cow::Borrowed(&self.copied),

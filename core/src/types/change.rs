@@ -65,14 +65,15 @@ pub struct Change {
     pub kind: ChangeKind,
     /// The node that is added, changed or removed.
     pub node_id: NodeId,
-    /// The address that the node advertises, for steps that add a node or set its address; otherwise empty.
+    /// The address that the node advertises, for steps that add a node or set its address;
+    /// otherwise empty.
     pub address: String,
-    /// Which data directory of the node is meant; nil if only one of them is a member. A node whose directory
-    /// was emptied is two members until the old one is removed. A step must then name one of the two: if the
-    /// call were made again, it could otherwise change the other one.
+    /// Selects the incarnation (data directory) of the node; nil if only one is a member. A node
+    /// whose directory was emptied appears as two members until the old one is removed. A step must
+    /// then name one of the two, or a retry of the call could change the other.
     pub incarnation: Uuid,
-    /// Makes the change even if fewer than a majority of the new voters answer and have caught up. Such a
-    /// change can stop the group: force it only if the missing members are lost for good.
+    /// Makes the change even if fewer than a majority of the new voters respond and have caught up.
+    /// Such a change can stop the group: force it only if the missing members are permanently lost.
     pub force: bool,
 }
 
@@ -105,7 +106,7 @@ impl Change {
         Change { address: address.into(), ..Change::new(ChangeKind::SetAddress, node_id) }
     }
 
-    /// The same step, for this data directory of the node.
+    /// The same step, for this incarnation of the node.
     pub fn of(self, incarnation: Uuid) -> Change {
         Change { incarnation, ..self }
     }

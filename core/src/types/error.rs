@@ -20,8 +20,8 @@ pub enum Code {
     InvalidArgument = 101,
     /// A handle was freed, was never valid, or is of another kind. Only C has handles.
     InvalidHandle = 102,
-    /// The size in a struct is invalid, or the struct uses fields that this version of the library does not
-    /// know. Only C has such structs.
+    /// The size in a struct is invalid, or the struct uses fields that this version of the library
+    /// does not know. Only C has such structs.
     InvalidSize = 103,
     /// A string is not valid UTF-8.
     InvalidUtf8 = 104,
@@ -29,37 +29,39 @@ pub enum Code {
     EmptyProposal = 105,
     /// A proposal, or the result that the state machine returned for it, is larger than allowed.
     TooLarge = 106,
-    /// A call that blocks was made in a callback, or on another thread of the library. It would wait for
-    /// itself.
+    /// A blocking call was made in a callback, or on another thread of the library, where it would
+    /// deadlock.
     WouldDeadlock = 107,
-    /// This process was forked from one that had opened a node. It cannot use that node, nor open another
-    /// one. Fork before you open a node, or call exec in the child.
+    /// This process was forked from one that had opened a node. It cannot use that node, nor open
+    /// another one. Fork before you open a node, or call exec in the child.
     Forked = 108,
-    /// The address to listen on is not loopback, and connections are neither encrypted nor authenticated. Set
-    /// `insecure_transport` to allow this.
+    /// The address to listen on is not loopback, and connections are neither encrypted nor
+    /// authenticated. Set `insecure_transport` to allow this.
     InsecureAddress = 109,
     /// This kind of state machine, or this build of the library, does not support the operation.
     Unsupported = 110,
 
     // 2xx: the group cannot serve the call now.
-    /// Only the leader can do this, and this replica is not the leader. The error names the leader if it is
-    /// known.
+    /// Only the leader can do this, and this replica is not the leader. The error names the leader
+    /// if it is known.
     NotLeader = 201,
-    /// The group has no leader at present. A majority of its voters must run and reach each other to elect
-    /// one.
+    /// The group has no leader at present. A majority of its voters must run and reach each other
+    /// to elect one.
     NoLeader = 202,
-    /// Too much is pending, uncommitted or not applied yet. Wait for completions, then try again.
+    /// Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then
+    /// try again.
     Busy = 203,
-    /// The call took longer than its timeout. A proposal may still be applied later: the outcome says whether
-    /// that is possible.
+    /// The call took longer than its timeout. A proposal may still be applied later: the outcome
+    /// says whether that is possible.
     Timeout = 204,
-    /// A new leader took over before the membership change was committed, so the change was not made. Ask the
-    /// new leader to make it.
+    /// A new leader took over before the membership change was committed, so the change was not
+    /// made. Retry it on the new leader.
     Overwritten = 205,
-    /// This replica cannot know what became of the proposal, because it received a snapshot instead of the
-    /// entries. The proposal may have been applied.
+    /// This replica cannot determine the outcome of the proposal, because it received a snapshot
+    /// instead of the entries. The proposal may have been applied.
     OutcomeLost = 206,
-    /// The group is still forming: some of its initial members have not connected to each other yet.
+    /// The group is still forming: some of its initial members have not connected to each other
+    /// yet.
     Forming = 207,
 
     // 3xx: groups and membership.
@@ -67,24 +69,27 @@ pub enum Code {
     GroupNotFound = 301,
     /// The group already runs on this node.
     GroupExists = 302,
-    /// The membership change is impossible. For example, it would leave no voter, or add a member twice.
+    /// The membership change is impossible. For example, it would leave no voter, or add a member
+    /// twice.
     MembershipInvalid = 303,
     /// Another membership change is still in progress.
     MembershipBusy = 304,
     /// The node is not a member of the group.
     UnknownMember = 305,
-    /// The initial members do not include this node, or they contradict what the data directory holds.
-    /// Or they name only this node, and the group has other members, or is asked to add one.
+    /// The only initial member is another node, or the initial members contradict the data
+    /// directory. Or they name only this node, and the group has other members, or is asked to add
+    /// one.
     InitialMembersConflict = 306,
-    /// This replica was removed from the group. If its node is added again, the replica resumes by itself.
+    /// This replica was removed from the group. If its node is added again, the replica resumes
+    /// automatically.
     Removed = 307,
 
     // 4xx: the disk.
     /// A file could not be read or written.
     Io = 401,
-    /// The disk is full. Service resumes by itself when there is space again.
+    /// The disk is full. Service resumes automatically when space is available.
     NoSpace = 402,
-    /// A file is damaged. The message names the file and the place.
+    /// A file is damaged. The message names the file and the position.
     Corrupted = 403,
     /// Another process, or another node of this process, has the data directory open.
     DirectoryInUse = 404,
@@ -94,22 +99,23 @@ pub enum Code {
     NewerFormat = 406,
     /// This user may not read or write the data directory.
     PermissionDenied = 407,
-    /// Data could not be written durably. The node no longer votes or acknowledges entries: close it, and
-    /// check the disk.
+    /// Data could not be written durably. The node no longer votes or acknowledges entries: close
+    /// it, and check the disk.
     StorageFailed = 408,
-    /// The storage has no object of this name, or the archive no such backup.
+    /// The storage has no object with this name, or the archive has no such backup.
     NotFound = 409,
 
     // 5xx: the application's state machine.
-    /// `apply` failed, and the group stopped on this node. Every member applies the same entry, so `apply`
-    /// fails on all of them, and again after a restart. Check a command before you propose it, and let
-    /// `apply` return errors as results.
+    /// `apply` failed, and the group stopped on this node. Every member applies the same entry, so
+    /// `apply` fails on all of them, and again after a restart. Check a command before you propose
+    /// it, and let `apply` return errors as results.
     ApplyFailed = 501,
     /// `open` of the state machine failed, so the group did not start on this node.
     OpenFailed = 502,
     /// The state machine has applied entries that this node's log does not hold.
     MachineAhead = 503,
-    /// `prepare_snapshot` or `save_snapshot` failed, so there is no new snapshot. The group continues.
+    /// `prepare_snapshot` or `save_snapshot` failed, so there is no new snapshot. The group
+    /// continues.
     SaveFailed = 504,
     /// `restore_snapshot` failed, or took too long. The group stopped on this node.
     RestoreFailed = 505,
@@ -123,7 +129,8 @@ pub enum Code {
     AddressInvalid = 602,
     /// Another node could not be reached. The call had no effect.
     Unreachable = 603,
-    /// A connection was refused because the nodes do not belong together. The message says why.
+    /// A connection was refused during the handshake, because the nodes do not belong together. The
+    /// message says why.
     HandshakeRefused = 604,
 
     // 7xx: life cycle.
@@ -133,8 +140,8 @@ pub enum Code {
     Stopped = 702,
 
     // 9xx: the library.
-    /// The library panicked, which is a defect. The call failed, or the group is out of service. Please
-    /// report it.
+    /// The library panicked, which is a defect. The call failed, or the group is out of service.
+    /// Please report it.
     Panicked = 901,
     /// The library detected a state that should be impossible, which is a defect. Please report it.
     Internal = 902,
@@ -146,13 +153,15 @@ pub enum Code {
 pub enum Outcome {
     /// The proposal was committed and applied. An error never has this outcome.
     Applied = 0,
-    /// The call had no effect, and never will have one. It is safe to make it again.
+    /// The call had no effect, and never will have one. It is safe to retry.
     Rejected = 1,
-    /// The call may have taken effect, or may still do so. Ask the state machine before you make it again.
+    /// The call may have taken effect, or may still do so. Check the state machine before you
+    /// retry.
     Unknown = 2,
 }
 
-/// What the caller does about an error. Python, Java and C++ have one exception class for each.
+/// What the caller should do about an error. Python, Java and C++ have one exception class for
+/// each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
@@ -205,8 +214,8 @@ pub struct Error {
     pub code: Code,
     /// Whether the call had an effect, or may still have one.
     pub outcome: Outcome,
-    /// What happened, to what, and what to do about it. The message is for people and may change between
-    /// versions: do not parse it.
+    /// What happened, to what, and what to do about it. The message is human-readable and may
+    /// change between versions: do not parse it.
     pub message: String,
     /// The leader, if the error is about leadership and the leader is known.
     pub leader: Option<Leader>,
@@ -215,19 +224,19 @@ pub struct Error {
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
-    /// What to do about a node that has lost data that it had acknowledged. The advice must not make anybody
-    /// delete the last copy of something.
+    /// Advice for a node that has lost acknowledged data. It must never lead an operator to delete
+    /// the last copy.
     pub(crate) const REPLACE_NODE: &'static str =
         "If its groups have a leader without this node, empty its directories and start it (with \
         protected connections it is taken back; with plain ones use `raftctl replace`); else delete nothing";
 
-    /// What becomes of a node whose data directory was emptied or replaced.
+    /// Explains what happens to a node whose data directory was emptied or replaced.
     pub(crate) const TAKEN_BACK: &'static str =
         "Its groups take it back by themselves if they have a leader and connections are protected \
          (`cluster_key`); else add it to them as a new member, and remove the old one";
 
-    /// An error for a file on this node that is damaged or missing, and cannot be repaired. `what` is a
-    /// sentence without its full stop.
+    /// An error for a file on this node that is damaged or missing, and cannot be repaired. `what`
+    /// is a sentence without its full stop.
     pub(crate) fn damaged(what: impl std::fmt::Display) -> Error {
         Error::rejected(Code::Corrupted, format!("{what}. {}", Error::REPLACE_NODE))
     }
@@ -237,7 +246,7 @@ impl Error {
         Error { code, outcome: Outcome::Rejected, message: message.into(), leader: None }
     }
 
-    /// The error of a membership change whose caller has gone.
+    /// The error of a membership change that its caller has cancelled.
     pub(crate) fn cancelled() -> Error {
         Error::rejected(Code::Stopped, "the change was given up, since its caller has gone")
     }
@@ -247,8 +256,9 @@ impl Error {
         Error { code, outcome: Outcome::Unknown, message: message.into(), leader: None }
     }
 
-    /// An error of the operating system: `action` failed on `place`, as in "cannot `action` `place`". `place`
-    /// is a path that a person can find. A full disk and missing permissions have codes of their own.
+    /// An error of the operating system: `action` failed on `place`, as in "cannot `action`
+    /// `place`". `place` is a path that an operator can locate. A full disk and missing permissions
+    /// have codes of their own.
     pub fn from_io(action: &str, place: impl fmt::Display, error: &io::Error) -> Error {
         let (code, advice) = match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
@@ -272,9 +282,9 @@ impl Error {
         self
     }
 
-    /// The message as another language spells it. Messages name options and callbacks in backticks, as Rust
-    /// spells them: `listen_address`. `spell` returns the name in the other language, or None for a word that
-    /// stays as it is.
+    /// The message as another language spells it. Messages name options and callbacks in backticks,
+    /// as Rust spells them: `listen_address`. `spell` returns the name in the other language, or
+    /// None for a word that stays as it is.
     #[doc(hidden)]
     pub fn message_spelled(&self, spell: impl Fn(&str) -> Option<&'static str>) -> String {
         let mut message = String::with_capacity(self.message.len());
@@ -289,7 +299,8 @@ impl Error {
         message
     }
 
-    /// Whether the same call may succeed if it is made again, without the risk of applying anything twice.
+    /// Whether the same call may succeed if it is retried, without the risk of applying anything
+    /// twice.
     pub fn retriable(&self) -> bool {
         matches!(self.kind(), ErrorKind::Unavailable | ErrorKind::NotLeader)
     }

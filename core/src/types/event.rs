@@ -1,6 +1,7 @@
 //! Events of a group: the source of these events in every language.
 //!
-//! `make generate` reads this file and writes the events of C, C++, Python, Node.js and Java from it.
+//! `make generate` reads this file and writes the events of C, C++, Python, Node.js and Java from
+//! it.
 
 use crate::types::error::Code;
 use crate::types::ids::{Index, NodeId, Term};
@@ -15,7 +16,7 @@ pub enum GroupEvent {
     Role { role: Role, term: Term } = 1,
     /// The group has a new leader, or none that this replica knows of.
     Leader { node_id: Option<NodeId>, term: Term } = 2,
-    /// A new membership is in force.
+    /// A new membership has taken effect.
     Membership { index: Index } = 3,
     /// This node took a snapshot of its state machine.
     SnapshotTaken { index: Index, bytes: u64 } = 4,
@@ -23,30 +24,30 @@ pub enum GroupEvent {
     SnapshotInstalled { index: Index } = 5,
     /// The group is out of service on this node. The group's status says why.
     Failed = 6,
-    /// This node sends a snapshot to another node. The event comes at the beginning of the transfer, then after
-    /// every 16 MiB, and at the end.
+    /// This node is sending a snapshot to another node. The event is emitted at the start of the
+    /// transfer, then after every 16 MiB, and at the end.
     SnapshotSending { node_id: NodeId, index: Index, bytes: u64, total_bytes: u64 } = 7,
-    /// This node receives a snapshot from another node. The event comes at the beginning of the transfer, then
-    /// after every 16 MiB, and at the end.
+    /// This node is receiving a snapshot from another node. The event is emitted at the start of
+    /// the transfer, then after every 16 MiB, and at the end.
     SnapshotReceiving { node_id: NodeId, index: Index, bytes: u64, total_bytes: u64 } = 8,
-    /// The warning in the group's status appeared, changed or disappeared. A warning is a problem that keeps
-    /// this replica from working normally.
+    /// The warning in the group's status appeared, changed or disappeared. A warning is a problem
+    /// that keeps this replica from working normally.
     Warning = 9,
-    /// No byte of a snapshot that this node sends or receives has moved for 10 seconds. The transfer goes on if
-    /// the other node answers within `snapshot_transfer_timeout_ms`.
+    /// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues
+    /// if the other node responds within `snapshot_transfer_timeout_ms`.
     SnapshotStalled { node_id: NodeId, index: Index, bytes: u64, total_bytes: u64 } = 10,
-    /// A snapshot did not reach the other node, or did not arrive here. The leader tries again, and the transfer
-    /// goes on from what has arrived.
+    /// A snapshot transfer to or from this node failed. The leader retries, and the transfer
+    /// resumes from the data already received.
     SnapshotInterrupted { node_id: NodeId, index: Index, bytes: u64, total_bytes: u64, code: Code } =
         11,
-    /// The state machine of this member has another state than those of other members, after it has applied the same
-    /// entries. Without a majority of equal states, the event comes for each member. See
+    /// This member's state differs from that of other members after applying the same entries. If
+    /// no majority has equal states, the event is emitted for each member. See
     /// `state_comparison_interval_ms`.
     StateDiffers { node_id: NodeId, index: Index } = 12,
 }
 
-/// The fields of events, with their texts. Where all events share one flat struct, as in C, it has the fields
-/// in this order: add new fields at the end.
+/// The fields of events, with their documentation. Where all events share one flat struct, as in C,
+/// it has the fields in this order: add new fields at the end.
 #[allow(dead_code)] // Only the generator reads it.
 const EVENT_FIELDS: &[(&str, &str)] = &[
     ("role", "The replica's new role."),

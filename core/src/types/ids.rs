@@ -5,39 +5,41 @@ use std::str::FromStr;
 
 use crate::types::error::{Code, Error, Result};
 
-/// Identifies a node within its cluster. The user chooses it; it is never 0, and stays the same when the node
-/// is wiped.
+/// Identifies a node within its cluster. The user chooses it; it is never 0, and stays the same
+/// when the node is wiped.
 pub type NodeId = u64;
 /// Identifies a group within its cluster. The user chooses it; it is never 0.
 pub type GroupId = u64;
-/// Identifies a replica within its group; raft-rs knows members by this id. It comes from the group's
-/// replicated counter, is never 0 and never used twice: a wiped node comes back with a new one.
+/// Identifies a replica within its group; raft-rs knows members by this id. It comes from the
+/// group's replicated counter, is never 0 and never reused: a wiped node comes back with a new one.
 pub type RaftId = u64;
-/// A position in a group's log. The first entry a fresh group can hold has index 2 (see `docs/format.md`).
+/// A position in a group's log. The first entry a fresh group can hold has index 2 (see
+/// `docs/format.md`).
 pub type Index = u64;
 /// A Raft term.
 pub type Term = u64;
 
-/// Indexes and terms at or above this limit (2^62) are refused, wherever they come from, so that arithmetic
-/// on them cannot overflow.
+/// Indexes and terms at or above this limit (2^62) are refused, wherever they come from, so that
+/// arithmetic on them cannot overflow.
 pub const NUMBER_LIMIT: u64 = 1 << 62;
-/// A message is refused if its term exceeds the replica's own by more than this. A term can never decrease,
-/// so a forged one close to [`NUMBER_LIMIT`] would stop the group for good. Real elections stay below this
-/// step, even at one every 100 ms for ten years.
+/// A message is refused if its term exceeds the replica's own by more than this. A term can never
+/// decrease, so a forged one close to [`NUMBER_LIMIT`] would stop the group permanently. Real
+/// elections stay below this step, even at one every 100 ms for ten years.
 pub const TERM_STEP_MAX: u64 = 1 << 32;
-/// The newest feature of this build. Each addition to the log's records or to the messages between members
-/// has a number. A group uses an addition only once all its members understand it: see `docs/format.md`.
+/// The feature level of this build. Each addition to the log's records or to the messages between
+/// members has a number. A group uses an addition only once all its members understand it: see
+/// `docs/format.md`.
 pub const FEATURE_LEVEL: u32 = 2;
 /// The feature level of skipped entries, versions of the state machine, and texts of members.
 pub const FEATURE_LEVEL_SKIPS_AND_VERSIONS: u32 = 2;
 /// The feature level of the first version, with which every new group starts.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
-/// The longest address of a node in bytes. A host name (253) and a port need fewer; C has 264 bytes,
-/// including the NUL.
+/// The longest address of a node in bytes. A host name (253) and a port need fewer; C has 264
+/// bytes, including the NUL.
 pub const ADDRESS_BYTES_MAX: usize = 263;
 
-/// Sixteen bytes that identify one thing for ever: an incarnation of a data directory, a formation of a
-/// group, or a snapshot.
+/// Sixteen bytes that permanently identify one thing: an incarnation of a data directory, a
+/// formation of a group, or a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
 pub struct Uuid(pub [u8; 16]);
 
@@ -52,8 +54,9 @@ impl Uuid {
         bytes.try_into().ok().map(Uuid)
     }
 
-    /// Whether this incarnation of a node was made before `other`. The random ones of earlier builds (version 4) have no time, and
-    /// precede all others. Nil, and what stands for a member whose log is lost, precede none.
+    /// Whether this incarnation of a node was created before `other`. The random ones of earlier
+    /// builds (version 4) have no timestamp, and precede all others. Nil, and the placeholder for a
+    /// member whose log is lost, precede none.
     pub(crate) fn precedes(self, other: Uuid) -> bool {
         let age = |id: Uuid| (id.0[6] >> 4 != 4).then_some(id);
         self.0[..8] != [0; 8] && age(self) < age(other)

@@ -1,5 +1,6 @@
-//! What passes between the layers: messages between the replicas of a group, entries for a state machine, and results of
-//! calls. The layers that make, carry and use these types import them from here, and not from each other.
+//! The data that passes between the layers: messages between the replicas of a group, entries for a
+//! state machine, and results of calls. The layers that create, carry and use these types import
+//! them from here, and not from each other.
 
 use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
@@ -7,7 +8,7 @@ use raft::eraftpb::{Message, MessageType};
 use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
-/// The node at the other end of a connection, as its handshake has proved it.
+/// The node at the other end of a connection, as identified by the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeerIdentity {
     pub node_id: NodeId,
@@ -23,9 +24,9 @@ pub struct Envelope {
     pub formation: Uuid,
     pub from: RaftId,
     pub to: RaftId,
-    /// The incarnation of `to` in the sender's membership; nil while the group forms. A replica refuses
-    /// messages for another incarnation of its node. A replica that waits to be added recognizes its own
-    /// incarnation here, and learns that `to` is its raft id.
+    /// The incarnation of `to` in the sender's membership; nil while the group forms. A replica
+    /// refuses messages for another incarnation of its node. A replica that waits to be added
+    /// recognizes its own incarnation here, and learns that `to` is its raft id.
     pub to_incarnation: Uuid,
     pub body: PeerMessage,
 }
@@ -45,9 +46,9 @@ pub enum PeerMessage {
     /// A message of raft-rs; never one of its local types, never `MsgPropose`, `MsgReadIndex` or
     /// `MsgSnapshot`.
     Raft(Message),
-    /// A follower sends proposals to the leader of `term`. Each is the data of an entry, with its id (see
-    /// `entry.rs`). They are appended in that term or never. So once an entry of a later term is applied, it
-    /// is settled whether they were.
+    /// A follower sends proposals to the leader of `term`. Each is the data of an entry, with its
+    /// id (see `entry.rs`). They are appended in that term or never. So once an entry of a later
+    /// term is applied, their outcome is known.
     Propose {
         term: Term,
         proposals: Vec<Bytes>,
@@ -73,25 +74,26 @@ pub enum PeerMessage {
         sequence: u64,
         code: Code,
     },
-    /// A member whose machine lost its state asks for a snapshot of `index` or later.
+    /// A member whose state machine lost its state requests a snapshot at `index` or later.
     StateWanted {
         index: Index,
     },
-    /// The member that was asked for a snapshot has none to give.
+    /// The member that was asked for a snapshot has none.
     NoState,
     /// The hash of the sender's state at an index at which all members compare theirs.
     StateHash {
         index: Index,
         hash: [u8; 32],
-        /// The sender has not heard the receiver's.
+        /// The sender has not received the receiver's hash yet.
         answer_wanted: bool,
     },
-    /// A member tells the leader its `member_text` and `machine_version`, until the membership has them.
+    /// A member sends the leader its `member_text` and `machine_version`, until the membership
+    /// records them.
     Introduction {
         text: String,
         machine_version: u64,
     },
-    /// An initial member tells another one its incarnation, and the incarnations that it has stored
+    /// An initial member sends another one its incarnation, and the incarnations that it has stored
     /// durably (see `members/formation.rs`).
     Formation {
         members: Uuid,
@@ -101,7 +103,8 @@ pub enum PeerMessage {
         /// The `machine_version` with which the sender began to form the group.
         machine_version: u64,
     },
-    /// The sender and the receiver are not the members that they take each other for. The message is for people, at most 512 bytes.
+    /// The sender and the receiver disagree about each other's identity. The message is
+    /// human-readable, at most 512 bytes.
     ///
     /// | code | meaning |
     /// |---|---|
@@ -117,11 +120,12 @@ pub enum PeerMessage {
     },
 }
 
-/// What a call completes with when it succeeds.
+/// The result of a successful call.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Completion {
-    /// The index of the entry. For a read, an index up to which the state machine has applied the log.
+    /// The index of the entry. For a read, an index up to which the state machine has applied the
+    /// log.
     pub index: Index,
     /// The entry's term; 0 for a read.
     pub term: Term,
@@ -135,7 +139,7 @@ pub struct Completion {
 pub struct AppliedEntry {
     pub index: Index,
     pub term: Term,
-    /// The version of the state machine that is in force, the same on all members: see `machine_version` in
+    /// The active version of the state machine, the same on all members: see `machine_version` in
     /// [`GroupOptions`](crate::GroupOptions).
     pub machine_version: u64,
     pub data: Bytes,

@@ -1,21 +1,22 @@
 //! The statuses of nodes and groups: the source of these statuses in every language.
 //!
-//! `make generate` reads this file and writes the structs, enums and texts of C, C++, Python, Node.js and
-//! Java from it. Add new fields at the end of their struct. Numbers may be added but never changed: C
-//! programs are compiled with them.
+//! `make generate` reads this file and writes the structs, enums and texts of C, C++, Python,
+//! Node.js and Java from it. Add new fields at the end of their struct. Numbers may be added but
+//! never changed: C programs are compiled with them.
 
 use crate::types::error::{Error, Leader};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
-/// Whether a node serves, and why not. `raftctl health` gives the same answer.
+/// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Health {
-    /// Whether the node and all of its groups serve. Then it can take the place of another one in a rolling restart.
+    /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed
+    /// to the next node.
     pub healthy: bool,
-    /// Whether every group of the node goes on if the node stops now.
+    /// Whether every group of the node remains available if the node stops now.
     pub can_stop: bool,
-    /// Why the node is not healthy: one sentence for each cause, for people.
+    /// Why the node is not healthy: one human-readable sentence for each cause.
     pub problems: Vec<String>,
 }
 
@@ -27,7 +28,8 @@ pub struct NodeStatus {
     pub cluster: String,
     /// This node's id.
     pub node_id: NodeId,
-    /// Identifies this data directory. After the directory was emptied, the node has another incarnation.
+    /// Identifies this data directory. If the directory is emptied, the node gets a new
+    /// incarnation.
     pub incarnation: Uuid,
     /// How many times the data directory has been opened.
     pub boot_counter: u64,
@@ -43,7 +45,8 @@ pub struct NodeStatus {
     pub refused_connections: u64,
     /// The size of the journal's files in bytes.
     pub journal_bytes: u64,
-    /// The size of the checkpoint store in bytes. It holds the entries that were moved out of the journal.
+    /// The size of the checkpoint store in bytes. It holds the entries that were moved out of the
+    /// journal.
     pub checkpoint_bytes: u64,
     /// How many journal segments are in use.
     pub segments: u64,
@@ -53,15 +56,16 @@ pub struct NodeStatus {
     pub failure: Option<Error>,
     /// Free space on the disk of the log in bytes, as last measured.
     pub free_bytes: u64,
-    /// The free space that the log leaves on its disk, in bytes. New entries are refused if they would use
-    /// it.
+    /// The free space that the log leaves on its disk, in bytes. New entries are refused if they
+    /// would use it.
     pub free_bytes_min: u64,
     /// The size of the snapshots in bytes.
     pub snapshot_bytes: u64,
-    /// How long the current write to the disk has taken so far, in milliseconds. 0 if there is none.
+    /// How long the current write to the disk has taken so far, in milliseconds. 0 if there is
+    /// none.
     pub disk_wait_ms: u64,
-    /// When the certificate of this node expires, in seconds since the beginning of 1970. 0 if it never does, as
-    /// with `cluster_key`.
+    /// When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
+    /// does, as with `cluster_key`.
     pub certificate_expires_seconds: u64,
 }
 
@@ -71,10 +75,11 @@ pub struct NodeStatus {
 pub struct GroupStatus {
     /// The group's id.
     pub group_id: GroupId,
-    /// This replica's number within the group, which is never reused. 0 while the node waits to be added.
+    /// This replica's number within the group, which is never reused. 0 while the node waits to be
+    /// added.
     pub raft_id: RaftId,
-    /// Identifies this formation of the group. A group that was formed anew has another one. Zero while the
-    /// group forms.
+    /// Identifies this formation of the group. A group that is formed again gets a new one. Zero
+    /// while the group forms.
     pub formation: Uuid,
     /// The current term.
     pub term: Term,
@@ -98,30 +103,35 @@ pub struct GroupStatus {
     pub role: Role,
     /// The error that stopped the group on this node, if there is one.
     pub failure: Option<Error>,
-    /// A problem that keeps this replica from working normally, if there is one. The replica goes on, and the
-    /// warning disappears when the problem is over.
+    /// A problem that keeps this replica from working normally, if there is one. The replica keeps
+    /// running, and the warning clears when the problem is resolved.
     pub warning: Option<Error>,
-    /// How many bytes of a snapshot this node has received from another member so far. 0 if it receives none.
+    /// How many bytes of a snapshot this node has received from another member so far. 0 if no
+    /// transfer is in progress.
     pub received_snapshot_bytes: u64,
-    /// The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine writes it
-    /// while it is sent.
+    /// The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
+    /// writes it while it is sent.
     pub received_snapshot_total_bytes: u64,
-    /// The last index at which the states of all members were compared and found equal. 0 if they were not.
+    /// The last index at which the states of all members were compared and found equal. 0 if there
+    /// is none.
     pub compared_index: Index,
-    /// The version of the state machine that is in force: see `machine_version`.
+    /// The active version of the state machine: see `machine_version`.
     pub machine_version: u64,
-    /// Which additions to the log and to the messages between members the group uses. It rises when the group first
-    /// needs a newer one, and the libraft of every member understands it.
+    /// The feature level of the group: which extensions of the log and message formats it uses. It
+    /// rises when the group first needs a newer one, and every member's libraft supports it.
     pub feature_level: u64,
-    /// How many more voters may fail before the group stops, as the leader last said. 0 if there is no leader.
+    /// How many more voters may fail before the group becomes unavailable, as last reported by the
+    /// leader. 0 if there is no leader.
     pub failures_tolerated: u64,
-    /// Whether this replica serves: it is a member, has a working leader, has caught up, and has no warning. The
-    /// health of the node says why not.
+    /// Whether this replica is in service: it is a member, has a working leader, has caught up, and
+    /// has no warning. If not, the node's health gives the reason.
     pub healthy: bool,
-    /// Whether the group goes on if this replica stops now. Not for a voter that knows no leader.
+    /// Whether the group remains available if this replica stops now. False for a voter that knows
+    /// no leader.
     pub can_stop: bool,
-    /// The membership changes that this node was asked for or has decided on, and what they wait for, as text for
-    /// people. Empty if there are none. Only a leader has any.
+    /// A human-readable description of the membership changes that were requested on this node or
+    /// initiated by it, and of what they are waiting for. Empty if there are none. Only a leader
+    /// has any.
     pub pending_change: String,
 }
 
@@ -155,39 +165,41 @@ pub struct Member {
     pub raft_id: RaftId,
     /// The node's id.
     pub node_id: NodeId,
-    /// Identifies the node's data directory. After the directory was emptied, the node has another
+    /// Identifies the node's data directory. If the directory is emptied, the node gets a new
     /// incarnation.
     pub incarnation: Uuid,
     /// The address that the node advertises.
     pub address: String,
     /// Whether the member votes.
     pub role: MemberRole,
-    /// The index of the last entry that is known to be in the member's log. Only the leader knows it; on
-    /// other members it is 0.
+    /// The index of the last entry that is known to be in the member's log. Only the leader knows
+    /// it; on other members it is 0.
     pub match_index: Index,
-    /// The index up to which the member's state machine has applied the log, as the member last reported.
-    /// Only the leader knows it; on other members it is 0.
+    /// The index up to which the member's state machine has applied the log, as the member last
+    /// reported. Only the leader knows it; on other members it is 0.
     pub applied_index: Index,
-    /// How long ago the leader last heard from the member, in milliseconds. Only the leader knows it; on
-    /// other members it is 0.
+    /// How long ago the leader last heard from the member, in milliseconds. Only the leader knows
+    /// it; on other members it is 0.
     pub last_contact_ms: u64,
-    /// How many bytes of a snapshot this node has sent to the member so far. 0 if it sends none.
+    /// How many bytes of a snapshot this node has sent to the member so far. 0 if no transfer is in
+    /// progress.
     pub sent_snapshot_bytes: u64,
-    /// The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine writes it
-    /// while it is sent.
+    /// The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
+    /// writes it while it is sent.
     pub sent_snapshot_total_bytes: u64,
-    /// The index at which the member's state machine was last found to have another state than those of other
-    /// members. 0 if it was not.
+    /// The index at which the member's state was last found to differ from that of other members. 0
+    /// if there is none.
     pub different_at_index: Index,
-    /// What the application of the member says about itself: its `member_text`.
+    /// The application-defined text of the member: its `member_text`.
     pub text: String,
-    /// The newest version of the state machine that the member understands, as it last told: its `machine_version`.
+    /// The newest version of the state machine that the member supports, as it last reported: its
+    /// `machine_version`.
     pub machine_version: u64,
-    /// The highest feature level that the member's libraft understands, as the member last reported. Only the
-    /// leader knows it; on other members it is 0.
+    /// The highest feature level that the member's libraft supports, as the member last reported.
+    /// Only the leader knows it; on other members it is 0.
     pub feature_level: u64,
-    /// What is wrong with the member, as words for people that follow its name: "has a full disk". Empty if nothing
-    /// is. Only the leader knows it; on other members it is empty.
+    /// The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+    /// Empty if there is none. Only the leader knows it; on other members it is empty.
     pub problem: String,
 }
 

@@ -17,8 +17,8 @@ pub const LIBRAFT_ERR_INVALID_UTF8: i32 = 104;
 pub const LIBRAFT_ERR_EMPTY_PROPOSAL: i32 = 105;
 /// A proposal, or the result that the state machine returned for it, is larger than allowed.
 pub const LIBRAFT_ERR_TOO_LARGE: i32 = 106;
-/// A call that blocks was made in a callback, or on another thread of the library. It would wait
-/// for itself.
+/// A blocking call was made in a callback, or on another thread of the library, where it would
+/// deadlock.
 pub const LIBRAFT_ERR_WOULD_DEADLOCK: i32 = 107;
 /// This process was forked from one that had opened a node. It cannot use that node, nor open
 /// another one. Fork before you open a node, or call exec in the child.
@@ -34,16 +34,17 @@ pub const LIBRAFT_ERR_NOT_LEADER: i32 = 201;
 /// The group has no leader at present. A majority of its voters must run and reach each other to
 /// elect one.
 pub const LIBRAFT_ERR_NO_LEADER: i32 = 202;
-/// Too much is pending, uncommitted or not applied yet. Wait for completions, then try again.
+/// Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then try
+/// again.
 pub const LIBRAFT_ERR_BUSY: i32 = 203;
 /// The call took longer than its timeout. A proposal may still be applied later: the outcome says
 /// whether that is possible.
 pub const LIBRAFT_ERR_TIMEOUT: i32 = 204;
 /// A new leader took over before the membership change was committed, so the change was not made.
-/// Ask the new leader to make it.
+/// Retry it on the new leader.
 pub const LIBRAFT_ERR_OVERWRITTEN: i32 = 205;
-/// This replica cannot know what became of the proposal, because it received a snapshot instead of
-/// the entries. The proposal may have been applied.
+/// This replica cannot determine the outcome of the proposal, because it received a snapshot
+/// instead of the entries. The proposal may have been applied.
 pub const LIBRAFT_ERR_OUTCOME_LOST: i32 = 206;
 /// The group is still forming: some of its initial members have not connected to each other yet.
 pub const LIBRAFT_ERR_FORMING: i32 = 207;
@@ -58,17 +59,17 @@ pub const LIBRAFT_ERR_MEMBERSHIP_INVALID: i32 = 303;
 pub const LIBRAFT_ERR_MEMBERSHIP_BUSY: i32 = 304;
 /// The node is not a member of the group.
 pub const LIBRAFT_ERR_UNKNOWN_MEMBER: i32 = 305;
-/// The initial members do not include this node, or they contradict what the data directory holds.
+/// The only initial member is another node, or the initial members contradict the data directory.
 /// Or they name only this node, and the group has other members, or is asked to add one.
 pub const LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT: i32 = 306;
-/// This replica was removed from the group. If its node is added again, the replica resumes by
-/// itself.
+/// This replica was removed from the group. If its node is added again, the replica resumes
+/// automatically.
 pub const LIBRAFT_ERR_REMOVED: i32 = 307;
 /// A file could not be read or written.
 pub const LIBRAFT_ERR_IO: i32 = 401;
-/// The disk is full. Service resumes by itself when there is space again.
+/// The disk is full. Service resumes automatically when space is available.
 pub const LIBRAFT_ERR_NO_SPACE: i32 = 402;
-/// A file is damaged. The message names the file and the place.
+/// A file is damaged. The message names the file and the position.
 pub const LIBRAFT_ERR_CORRUPTED: i32 = 403;
 /// Another process, or another node of this process, has the data directory open.
 pub const LIBRAFT_ERR_DIRECTORY_IN_USE: i32 = 404;
@@ -81,7 +82,7 @@ pub const LIBRAFT_ERR_PERMISSION_DENIED: i32 = 407;
 /// Data could not be written durably. The node no longer votes or acknowledges entries: close it,
 /// and check the disk.
 pub const LIBRAFT_ERR_STORAGE_FAILED: i32 = 408;
-/// The storage has no object of this name, or the archive no such backup.
+/// The storage has no object with this name, or the archive has no such backup.
 pub const LIBRAFT_ERR_NOT_FOUND: i32 = 409;
 /// `apply` failed, and the group stopped on this node. Every member applies the same entry, so
 /// `apply` fails on all of them, and again after a restart. Check a command before you propose it,
@@ -103,7 +104,8 @@ pub const LIBRAFT_ERR_ADDRESS_IN_USE: i32 = 601;
 pub const LIBRAFT_ERR_ADDRESS_INVALID: i32 = 602;
 /// Another node could not be reached. The call had no effect.
 pub const LIBRAFT_ERR_UNREACHABLE: i32 = 603;
-/// A connection was refused because the nodes do not belong together. The message says why.
+/// A connection was refused during the handshake, because the nodes do not belong together. The
+/// message says why.
 pub const LIBRAFT_ERR_HANDSHAKE_REFUSED: i32 = 604;
 /// The node is closed, or was closed while the call was pending.
 pub const LIBRAFT_ERR_CLOSED: i32 = 701;
@@ -117,10 +119,9 @@ pub const LIBRAFT_ERR_INTERNAL: i32 = 902;
 
 /// The proposal was committed and applied. An error never has this outcome.
 pub const LIBRAFT_OUTCOME_APPLIED: i32 = 0;
-/// The call had no effect, and never will have one. It is safe to make it again.
+/// The call had no effect, and never will have one. It is safe to retry.
 pub const LIBRAFT_OUTCOME_REJECTED: i32 = 1;
-/// The call may have taken effect, or may still do so. Ask the state machine before you make it
-/// again.
+/// The call may have taken effect, or may still do so. Check the state machine before you retry.
 pub const LIBRAFT_OUTCOME_UNKNOWN: i32 = 2;
 
 /// Every code of the core with its name.

@@ -7,7 +7,7 @@ use libraft::GroupEvent;
 pub const LIBRAFT_EVENT_ROLE: i32 = 1;
 /// The group has a new leader, or none that this replica knows of. See `node_id` and `term`.
 pub const LIBRAFT_EVENT_LEADER: i32 = 2;
-/// A new membership is in force. See `index`.
+/// A new membership has taken effect. See `index`.
 pub const LIBRAFT_EVENT_MEMBERSHIP: i32 = 3;
 /// This node took a snapshot of its state machine. See `index` and `bytes`.
 pub const LIBRAFT_EVENT_SNAPSHOT_TAKEN: i32 = 4;
@@ -15,27 +15,27 @@ pub const LIBRAFT_EVENT_SNAPSHOT_TAKEN: i32 = 4;
 pub const LIBRAFT_EVENT_SNAPSHOT_INSTALLED: i32 = 5;
 /// The group is out of service on this node. The group's status says why.
 pub const LIBRAFT_EVENT_FAILED: i32 = 6;
-/// This node sends a snapshot to another node. The event comes at the beginning of the transfer,
-/// then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and `total_bytes`.
+/// This node is sending a snapshot to another node. The event is emitted at the start of the
+/// transfer, then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and
+/// `total_bytes`.
 pub const LIBRAFT_EVENT_SNAPSHOT_SENDING: i32 = 7;
-/// This node receives a snapshot from another node. The event comes at the beginning of the
+/// This node is receiving a snapshot from another node. The event is emitted at the start of the
 /// transfer, then after every 16 MiB, and at the end. See `node_id`, `index`, `bytes` and
 /// `total_bytes`.
 pub const LIBRAFT_EVENT_SNAPSHOT_RECEIVING: i32 = 8;
 /// The warning in the group's status appeared, changed or disappeared. A warning is a problem that
 /// keeps this replica from working normally.
 pub const LIBRAFT_EVENT_WARNING: i32 = 9;
-/// No byte of a snapshot that this node sends or receives has moved for 10 seconds. The transfer
-/// goes on if the other node answers within `snapshot_transfer_timeout_ms`. See `node_id`, `index`,
-/// `bytes` and `total_bytes`.
+/// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if
+/// the other node responds within `snapshot_transfer_timeout_ms`. See `node_id`, `index`, `bytes`
+/// and `total_bytes`.
 pub const LIBRAFT_EVENT_SNAPSHOT_STALLED: i32 = 10;
-/// A snapshot did not reach the other node, or did not arrive here. The leader tries again, and the
-/// transfer goes on from what has arrived. See `node_id`, `index`, `bytes`, `total_bytes` and
-/// `code`.
+/// A snapshot transfer to or from this node failed. The leader retries, and the transfer resumes
+/// from the data already received. See `node_id`, `index`, `bytes`, `total_bytes` and `code`.
 pub const LIBRAFT_EVENT_SNAPSHOT_INTERRUPTED: i32 = 11;
-/// The state machine of this member has another state than those of other members, after it has
-/// applied the same entries. Without a majority of equal states, the event comes for each member.
-/// See `state_comparison_interval_ms`. See `node_id` and `index`.
+/// This member's state differs from that of other members after applying the same entries. If no
+/// majority has equal states, the event is emitted for each member. See
+/// `state_comparison_interval_ms`. See `node_id` and `index`.
 pub const LIBRAFT_EVENT_STATE_DIFFERS: i32 = 12;
 
 /// Something that happened to a group on this node. Fields that do not belong to this kind of event

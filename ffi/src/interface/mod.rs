@@ -1,4 +1,4 @@
-//! What `make generate` writes from the plain Rust of the core: see `docs/interface.md`.
+//! The code that `make generate` derives from the core: see `docs/interface.md`.
 
 mod code;
 mod event;

@@ -41,15 +41,15 @@ pub struct libraft_node_options {
     /// How many ticks pass between two heartbeats of a leader. Must be less than `election_ticks`.
     /// By default 1; from 1 to 10,000.
     pub heartbeat_ticks: u64,
-    /// How many threads call the state machines that are not quick. While callbacks block all of
+    /// The number of threads that call state machines that are not quick. If callbacks block all of
     /// these threads, the library starts more. By default 2; from 1 to 1,024.
     pub apply_threads: u64,
-    /// The largest size of a journal segment. The journal holds the log of all groups, and a
+    /// The maximum size of a journal segment. The journal holds the log of all groups, and a
     /// segment is one of its files. Segments are smaller while the log is small, and on a small
     /// disk. By default 64 MiB; from 1 MiB to 1 GiB.
     pub segment_bytes: u64,
     /// How many journal segments may be in use. Above that, the library moves the entries that are
-    /// still needed from the oldest segment to the checkpoint store, and uses the segment again. By
+    /// still needed from the oldest segment to the checkpoint store, and reuses the segment. By
     /// default 8; from 2 to 4,096.
     pub segments_max: u64,
     /// How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
@@ -57,14 +57,14 @@ pub struct libraft_node_options {
     /// LIBRAFT_ERR_NO_SPACE. The disk must have at least 64 MiB. By default 64 MiB.
     pub free_bytes_min: u64,
     /// Allows the node to listen on an address that is not loopback without `cluster_key` or
-    /// `certificate`. Then connections are neither encrypted nor authenticated: anybody who can
+    /// `certificate`. Then connections are neither encrypted nor authenticated: anyone who can
     /// reach the port can read and change the data. 1 for yes, 0 for no, which is the default.
     pub insecure_transport: i32,
     /// Zero.
     pub reserved0: i32,
-    /// Where snapshots are kept, in place of `snapshot_directory`: a database, a bucket, or
-    /// whatever you write a storage for. Nodes may share a storage, since each has names of its own
-    /// in it. NULL by default. You may free the handle after the call.
+    /// The storage for snapshots, instead of `snapshot_directory`: a database, a bucket, or any
+    /// other storage that you implement. Nodes may share a storage, since each uses its own object
+    /// names. NULL by default. You may free the handle after the call.
     pub snapshot_storage: *mut libraft_storage,
     /// How many bytes of snapshots per second this node may send, to all members together. 0 means
     /// no limit. By default 0.
@@ -77,25 +77,25 @@ pub struct libraft_node_options {
     /// data directory. NULL by default.
     pub log_directory: *const c_char,
     /// The secret that all nodes of the cluster share. With it, connections between nodes are
-    /// encrypted, and only nodes that have it can connect. `raftctl cluster-key` makes one. To
-    /// change the key while the cluster runs, see `cluster_keys`. This text may list several keys
-    /// too, separated by spaces. NULL by default.
+    /// encrypted, and only nodes that have it can connect. `raftctl cluster-key` generates one. To
+    /// change the key while the cluster runs, see `cluster_keys`. The value may also list several
+    /// keys, separated by spaces. NULL by default.
     pub cluster_key: *const c_char,
-    /// In place of `cluster_key`: the certificate of this node, from an authority of your own. This
-    /// is the path of a PEM file, or its content. Set `private_key` and `authorities` too. NULL by
-    /// default.
+    /// An alternative to `cluster_key`: this node's certificate, issued by your own certificate
+    /// authority. This is the path of a PEM file, or its content. Set `private_key` and
+    /// `authorities` too. NULL by default.
     pub certificate: *const c_char,
     /// The private key of `certificate`: the path of a PEM file, or its content. NULL by default.
     pub private_key: *const c_char,
-    /// The authorities whose certificates this node accepts: the path of a PEM file, or its
-    /// content. NULL by default.
+    /// The certificate authorities whose certificates this node accepts: the path of a PEM file, or
+    /// its content. NULL by default.
     pub authorities: *const c_char,
-    /// How certificates name the nodes of this cluster: a URI with `{node_id}` in the place of the
-    /// node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
+    /// How certificates name the nodes of this cluster: a URI with `{node_id}` as a placeholder for
+    /// the node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
     /// `libraft://{cluster}/node/{node_id}`. NULL by default.
     pub certificate_name: *const c_char,
-    /// In place of `cluster_key`, while the key is being changed: up to 16 keys. The node proves
-    /// itself with the first, and accepts nodes that have any of them.
+    /// Replaces `cluster_key` during key rotation: up to 16 keys. The node authenticates with the
+    /// first, and accepts nodes that have any of them.
     pub cluster_keys: *const *const c_char,
     /// How many `cluster_keys` there are.
     pub cluster_keys_count: usize,
@@ -206,17 +206,17 @@ pub struct libraft_group_options {
     /// The group's id within the cluster. From 1 to 2^62 - 1.
     pub group_id: u64,
     /// The members that form the group. Give each of them the same full list, in any order, at
-    /// every start. The group serves no calls until all of them have started. A list of one is for
-    /// a group that stays on one node: it refuses further members, and a group that has other
-    /// members does not start with it. To grow such a group, start it without a list. With an empty
-    /// list, the group continues with what the data directory holds, or waits until another member
-    /// adds this node. Once the group has formed, the data directory says who its members are, and
-    /// this list only helps to find them: this way, all nodes can move to new addresses at the same
-    /// time.
+    /// every start. The group serves no calls until all of them have started. A single-member list
+    /// is for a group that stays on one node: it refuses further members, and a group that has
+    /// other members does not start with it. To grow such a group, start it without a list. With an
+    /// empty list, the group resumes from the data directory, or waits until another member adds
+    /// this node. Once the group has formed, its membership comes from the data directory, and this
+    /// list only helps to locate the members. This way, all nodes can move to new addresses at the
+    /// same time.
     pub initial_members: *const libraft_initial_member,
     /// How many `initial_members` there are.
     pub initial_members_count: usize,
-    /// The largest size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
+    /// The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
     pub proposal_bytes_max: u64,
     /// How many bytes of this node's proposals may be pending. Above that, calls fail with
     /// LIBRAFT_ERR_BUSY. By default 256 MiB; from 1 byte to 1 TiB.
@@ -224,8 +224,8 @@ pub struct libraft_group_options {
     /// How many calls of this node may be pending: proposals, reads and others. Above that, calls
     /// fail with LIBRAFT_ERR_BUSY. By default 1,048,576; from 1 to 4,294,967,296.
     pub pending_count_max: u64,
-    /// How many bytes of committed entries the leader's state machine may still have to apply.
-    /// Above that, the leader refuses proposals with LIBRAFT_ERR_BUSY. By default 256 MiB.
+    /// How many bytes of committed entries may wait to be applied on the leader. Above that, the
+    /// leader refuses proposals with LIBRAFT_ERR_BUSY. By default 256 MiB.
     pub unapplied_bytes_max: u64,
     /// How many bytes of entries the leader may send to a member before the member acknowledges
     /// them. By default 16 MiB; from 64 KiB to 1 TiB.
@@ -233,72 +233,72 @@ pub struct libraft_group_options {
     /// How many bytes of entries are kept in memory, for followers and for the state machine. By
     /// default 32 MiB.
     pub entry_cache_bytes: u64,
-    /// An automatic snapshot is taken after this many entries. 0 means that the number of entries
-    /// never starts one. By default 100,000.
+    /// An automatic snapshot is taken after this many entries. 0 means that the entry count never
+    /// triggers one. By default 100,000.
     pub snapshot_entries: u64,
     /// An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter
     /// of the journal (`segment_bytes` times `segments_max`), and less on a small disk. 0 means
-    /// that the size of the log never starts one. By default 128 MiB.
+    /// that the size of the log never triggers one. By default 128 MiB.
     pub snapshot_log_bytes: u64,
-    /// How many entries stay in the log after a snapshot covers them, so that a follower that lags
-    /// a little needs no snapshot. They take no more than `snapshot_log_bytes`. By default 10,000.
+    /// How many entries stay in the log after a snapshot covers them, so that a slightly lagging
+    /// follower needs no snapshot. Their size is limited to `snapshot_log_bytes`. By default
+    /// 10,000.
     pub retained_entries: u64,
     /// How long a proposal or a read may be pending before it fails with LIBRAFT_ERR_TIMEOUT. A
-    /// membership change has as much time, which does not run while new voters catch up. By default
-    /// 10 s; from 1 ms to 1 day.
+    /// membership change has the same timeout, which is paused while new voters catch up. By
+    /// default 10 s; from 1 ms to 1 day.
     pub proposal_timeout_ms: u64,
-    /// How long the transfer of a snapshot to another member may go without progress. After that,
-    /// it is begun again, and goes on where it stopped. A transfer that makes progress may take any
-    /// time. By default 10 min; from 1 ms to 365 days.
+    /// How long a snapshot transfer to another member may make no progress. After that, the
+    /// transfer is retried, and resumes where it stopped. A transfer that makes progress has no
+    /// time limit. By default 10 min; from 1 ms to 365 days.
     pub snapshot_transfer_timeout_ms: u64,
-    /// How long `restore_snapshot` may go on without reading from the snapshot. After that, the
-    /// group stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore that goes on reading may
-    /// take any time. By default 10 min; from 1 ms to 365 days.
+    /// How long `restore_snapshot` may run without reading from the snapshot. After that, the group
+    /// stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore that keeps reading has no time
+    /// limit. By default 10 min; from 1 ms to 365 days.
     pub snapshot_restore_timeout_ms: u64,
-    /// The leader hands leadership to the member with the highest priority, as soon as that member
-    /// is healthy and has caught up. By default 0.
+    /// The leader transfers leadership to the member with the highest priority, as soon as that
+    /// member is healthy and has caught up. By default 0.
     pub priority: i64,
-    /// A new group begins with the state of a backup in this archive. Give all initial members the
-    /// same backup: one that was given another, or none, is refused. Members that are added later
-    /// get the state from the group. Ignored if the data directory holds the group already. NULL by
+    /// A new group starts from a backup in this archive. Give all initial members the same backup:
+    /// a member with a different backup, or none, is refused. Members that are added later receive
+    /// the state from the group. Ignored if the data directory already holds the group. NULL by
     /// default. You may free the handle after the call.
     pub restore_from: *mut libraft_storage,
     /// The index of the backup in `restore_from`. 0 means the newest one. By default 0.
     pub restore_index: u64,
-    /// An automatic snapshot is taken when the last one is this old and entries were applied since.
-    /// 0 means that time never starts one. Whatever starts them: automatic snapshots of a state
-    /// machine that applies nothing while it is saved take at most a tenth of the time, as long as
-    /// the log has room. By default 0.
+    /// An automatic snapshot is taken when the last one is this old and entries have been applied
+    /// since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
+    /// block `apply` take at most a tenth of the time, as long as the log has room. By default 0.
     pub snapshot_interval_ms: u64,
-    /// How often the members compare their states, if entries were applied since. 0 means never.
-    /// Use it only if state machines with equal states write equal snapshots: a map without an
-    /// order does not. Each member writes its state as for a snapshot, and only its hash is kept. A
-    /// state machine that applies nothing meanwhile stands still for at most a tenth of the time.
-    /// Set the same value on all members. By default 0.
+    /// How often the members compare their states, if entries have been applied since the last
+    /// comparison. 0 means never. Use it only if equal states produce identical snapshots, which is
+    /// not true of an unordered map. Each member writes its state as for a snapshot, and only the
+    /// hash is kept. If saving blocks `apply`, comparisons take at most a tenth of the time. Set
+    /// the same value on all members. By default 0.
     pub state_comparison_interval_ms: u64,
-    /// Only for an on-disk state machine: before this member receives a snapshot, it saves the
-    /// state that it has, and then gets only what differs. This pays where the network is slower
-    /// than the disk, and needs space for the old state in the snapshot directory. 1 for yes, 0 for
-    /// no, which is the default.
+    /// For on-disk state machines only: before this member receives a snapshot, it saves its
+    /// current state, so that only the differences are transferred. This pays off if the network is
+    /// slower than the disk, and needs space for the old state in the snapshot directory. 1 for
+    /// yes, 0 for no, which is the default.
     pub snapshot_reuse_state: i32,
-    /// Leaves it to a person to replace a member whose data directory was emptied. Otherwise the
-    /// group takes its node back, if connections are protected (`cluster_key` or `certificate`): as
-    /// a new member, which gets the state, and then the vote of the old one. 1 for yes, 0 for no,
-    /// which is the default.
+    /// Requires an operator to replace a member whose data directory was emptied. Otherwise, if
+    /// connections are authenticated (`cluster_key` or `certificate`), the group readmits the node
+    /// as a new member, which receives the state and then replaces the old member as a voter. 1 for
+    /// yes, 0 for no, which is the default.
     pub refuse_emptied_nodes: i32,
-    /// A learner that has caught up takes the vote of a member that the leader has not heard of for
-    /// this long. That one is a learner then, and stands by in turn when it returns. 0 means never.
-    /// By default 0.
+    /// If the leader has not heard from a voter for this long, a learner that has caught up
+    /// replaces it. The voter is demoted to a learner, and serves as a standby when it returns. 0
+    /// means never. By default 0.
     pub standby_after_ms: u64,
-    /// A text of the application that all members of the group can read, such as the address of its
-    /// HTTP server: then a follower can send clients to the leader. At most 256 bytes. NULL by
-    /// default.
+    /// Application-defined text that all members of the group can read, such as the address of an
+    /// HTTP server, so that a follower can redirect clients to the leader. At most 256 bytes. NULL
+    /// by default.
     pub member_text: *const c_char,
-    /// The newest version of itself that the state machine understands. The version in force rises
-    /// once all members understand it, at one index on all of them, and `apply` finds it at each
-    /// entry. So a new program can be installed on one member after the other, and do new things
-    /// only when all can. A member that is too old for the version in force is refused. By default
-    /// 0; from 0 to 4,294,967,295.
+    /// The newest version that this state machine supports. The active version rises once all
+    /// members support it, at the same index on all of them, and `apply` sees it with each entry.
+    /// This allows a rolling upgrade that enables new behaviour only when all members are ready. A
+    /// member that does not support the active version is refused. By default 0; from 0 to
+    /// 4,294,967,295.
     pub machine_version: u64,
 }
 

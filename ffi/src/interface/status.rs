@@ -39,7 +39,7 @@ pub struct libraft_node_status {
     pub cluster: [c_char; 264],
     /// This node's id.
     pub node_id: u64,
-    /// Identifies this data directory. After the directory was emptied, the node has another
+    /// Identifies this data directory. If the directory is emptied, the node gets a new
     /// incarnation.
     pub incarnation: [u8; 16],
     /// How many times the data directory has been opened.
@@ -76,8 +76,8 @@ pub struct libraft_node_status {
     /// How long the current write to the disk has taken so far, in milliseconds. 0 if there is
     /// none.
     pub disk_wait_ms: u64,
-    /// When the certificate of this node expires, in seconds since the beginning of 1970. 0 if it
-    /// never does, as with `cluster_key`.
+    /// When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
+    /// does, as with `cluster_key`.
     pub certificate_expires_seconds: u64,
 }
 
@@ -125,7 +125,7 @@ pub struct libraft_group_status {
     /// This replica's number within the group, which is never reused. 0 while the node waits to be
     /// added.
     pub raft_id: u64,
-    /// Identifies this formation of the group. A group that was formed anew has another one. Zero
+    /// Identifies this formation of the group. A group that is formed again gets a new one. Zero
     /// while the group forms.
     pub formation: [u8; 16],
     /// The current term.
@@ -153,37 +153,38 @@ pub struct libraft_group_status {
     /// The error that stopped the group on this node, if there is one. One of LIBRAFT_ERR_..., or
     /// LIBRAFT_OK. libraft_group_failure has it in full.
     pub failure_code: i32,
-    /// A problem that keeps this replica from working normally, if there is one. The replica goes
-    /// on, and the warning disappears when the problem is over. One of LIBRAFT_ERR_..., or
+    /// A problem that keeps this replica from working normally, if there is one. The replica keeps
+    /// running, and the warning clears when the problem is resolved. One of LIBRAFT_ERR_..., or
     /// LIBRAFT_OK. libraft_group_warning has it in full.
     pub warning_code: i32,
     /// Zero.
     pub reserved0: i32,
-    /// How many bytes of a snapshot this node has received from another member so far. 0 if it
-    /// receives none.
+    /// How many bytes of a snapshot this node has received from another member so far. 0 if no
+    /// transfer is in progress.
     pub received_snapshot_bytes: u64,
-    /// The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
+    /// The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
     /// writes it while it is sent.
     pub received_snapshot_total_bytes: u64,
-    /// The last index at which the states of all members were compared and found equal. 0 if they
-    /// were not.
+    /// The last index at which the states of all members were compared and found equal. 0 if there
+    /// is none.
     pub compared_index: u64,
-    /// The version of the state machine that is in force: see `machine_version`.
+    /// The active version of the state machine: see `machine_version`.
     pub machine_version: u64,
-    /// Which additions to the log and to the messages between members the group uses. It rises when
-    /// the group first needs a newer one, and the libraft of every member understands it.
+    /// The feature level of the group: which extensions of the log and message formats it uses. It
+    /// rises when the group first needs a newer one, and every member's libraft supports it.
     pub feature_level: u64,
-    /// How many more voters may fail before the group stops, as the leader last said. 0 if there is
-    /// no leader.
+    /// How many more voters may fail before the group becomes unavailable, as last reported by the
+    /// leader. 0 if there is no leader.
     pub failures_tolerated: u64,
-    /// Whether this replica serves: it is a member, has a working leader, has caught up, and has no
-    /// warning. The health of the node says why not. 1 for yes, 0 for no.
+    /// Whether this replica is in service: it is a member, has a working leader, has caught up, and
+    /// has no warning. If not, the node's health gives the reason. 1 for yes, 0 for no.
     pub healthy: i32,
-    /// Whether the group goes on if this replica stops now. Not for a voter that knows no leader. 1
-    /// for yes, 0 for no.
+    /// Whether the group remains available if this replica stops now. False for a voter that knows
+    /// no leader. 1 for yes, 0 for no.
     pub can_stop: i32,
-    /// The membership changes that this node was asked for or has decided on, and what they wait
-    /// for, as text for people. Empty if there are none. Only a leader has any. Ends with a NUL.
+    /// A human-readable description of the membership changes that were requested on this node or
+    /// initiated by it, and of what they are waiting for. Empty if there are none. Only a leader
+    /// has any. Ends with a NUL.
     pub pending_change: [c_char; 264],
 }
 

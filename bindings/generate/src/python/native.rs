@@ -1,4 +1,5 @@
-//! The native half: keyword arguments become options of the core, and its statuses, errors and events become objects.
+//! The native half: keyword arguments become options of the core, and its statuses, errors and
+//! events become objects.
 
 use super::{calls, default, is_pem, Call};
 use crate::model::{Enum, Events, Field, Interface, Kind, Struct};

@@ -1,8 +1,8 @@
-//! Attaches the library's threads to the virtual machine, so that they can call Java.
+//! Attaches the library's threads to the JVM, so that they can call Java.
 //!
-//! They are attached as daemons, so that they do not keep the virtual machine alive, and detach
-//! themselves when they end. The `jni` crate attaches threads that do keep it alive, so this module
-//! makes the call itself.
+//! They are attached as daemons, so that they do not keep the JVM alive, and detach themselves when
+//! they end. The `jni` crate attaches threads that do keep it alive, so this module makes the call
+//! itself.
 
 use std::ffi::{c_void, CString};
 use std::ptr;
@@ -17,10 +17,10 @@ static VM: OnceLock<JavaVM> = OnceLock::new();
 /// How many local references a call to Java may use. No call needs so many.
 const LOCAL_REFERENCES: usize = 16;
 
-/// Called by the virtual machine when it loads the library.
+/// Called by the JVM when it loads the library.
 ///
 /// # Safety
-/// `vm` is the running virtual machine.
+/// `vm` is the running JVM.
 #[no_mangle]
 pub unsafe extern "system" fn JNI_OnLoad(vm: *mut RawVm, _reserved: *mut c_void) -> jint {
     // SAFETY: the caller guarantees it.
@@ -47,8 +47,7 @@ fn attach(vm: &JavaVM) -> Result<()> {
     };
     let mut env: *mut c_void = ptr::null_mut();
     let raw = vm.get_raw();
-    // SAFETY: `raw` is the running virtual machine; the arguments outlive the call, which copies
-    // the name.
+    // SAFETY: `raw` is the running JVM; the arguments outlive the call, which copies the name.
     let attached = unsafe {
         ((**raw).v1_4.AttachCurrentThreadAsDaemon)(raw, &mut env, (&raw mut arguments).cast())
     };

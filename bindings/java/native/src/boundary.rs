@@ -2,7 +2,7 @@
 //!
 //! The answer of a native method is a `byte[]`: null for success without data; otherwise a zero and
 //! the data, or a one and the error. Panics are caught here. A native method throws only what the
-//! virtual machine itself throws, for example when it has no memory for an array.
+//! JVM itself throws, for example when it has no memory for an array.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
@@ -136,7 +136,7 @@ pub fn into_pointer<T>(object: T) -> u64 {
 }
 
 /// # Safety
-/// The same as for [`borrow`]. In addition, nobody may use the pointer afterwards.
+/// The same as for [`borrow`]. In addition, the pointer must not be used afterwards.
 pub unsafe fn take_back<T>(pointer: i64) -> Box<T> {
     // SAFETY: the caller guarantees it.
     unsafe { Box::from_raw(pointer as *mut T) }

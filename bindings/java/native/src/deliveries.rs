@@ -103,8 +103,8 @@ impl Deliveries {
         });
     }
 
-    /// Announces that a close or a stop will report its end. Returns false if nobody would receive
-    /// it, because the node is closed.
+    /// Announces that a close or a stop will report its end. Returns false if it could not be
+    /// delivered, because the node is closed.
     pub fn expect_done(&self) -> bool {
         let mut state = self.state.lock();
         state.expected += usize::from(!state.gone);

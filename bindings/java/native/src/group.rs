@@ -74,7 +74,7 @@ pub extern "system" fn Java_io_libraft_NativeGroup_own<'local>(
     this: JObject<'local>,
     pointer: i64,
 ) {
-    // SAFETY: the object calls this once, in its constructor, before anybody else knows the
+    // SAFETY: the object calls this once, in its constructor, before any other code knows the
     // pointer.
     boundary::run(env, |env| unsafe { owned::give::<JavaGroup>(env, &this, pointer) });
 }

@@ -56,7 +56,7 @@ impl JavaObject {
 impl Drop for JavaObject {
     fn drop(&mut self) {
         // Deleting the reference needs an attached thread. The `jni` crate would attach it in a way
-        // that keeps the virtual machine alive.
+        // that keeps the JVM alive.
         let _ = attach::with_env(|_| Ok(()));
     }
 }

@@ -108,7 +108,7 @@ pub struct JavaMachine {
     bridge: Arc<Bridge>,
     kind: MachineKind,
     quick: bool,
-    /// The storages in the options of the group, which ends with its machine.
+    /// The storages in the options of the group, which ends with its state machine.
     pub storages: OptionStorages,
 }
 
@@ -140,7 +140,7 @@ impl RequestHandler for JavaMachine {
 
     fn handle(&mut self, request: Request) {
         match request {
-            // Only on-disk machines have this callback.
+            // Only on-disk state machines have this callback.
             Request::Open(reply) if self.kind != MachineKind::OnDisk => {
                 reply.send(Ok(Opened::default()));
             }
@@ -149,7 +149,8 @@ impl RequestHandler for JavaMachine {
     }
 }
 
-/// The number of entries; the index, term, end and machine version of each; then the payloads, concatenated.
+/// The number of entries; the index, term, end and machine version of each; then the payloads,
+/// concatenated.
 fn flatten(entries: &[AppliedEntry]) -> Vec<u8> {
     let payloads: usize = entries.iter().map(|entry| entry.data.len()).sum();
     let table = entries.len() * 28;

@@ -97,7 +97,7 @@ pub extern "system" fn Java_io_libraft_NativeNode_own<'local>(
     this: JObject<'local>,
     pointer: i64,
 ) {
-    // SAFETY: the object calls this once, in its constructor, before anybody else knows the
+    // SAFETY: the object calls this once, in its constructor, before any other code knows the
     // pointer.
     boundary::run(env, |env| unsafe { owned::give::<JavaNode>(env, &this, pointer) });
 }
@@ -227,7 +227,7 @@ pub extern "system" fn Java_io_libraft_NativeNode_status<'local>(
     })
 }
 
-/// Makes a new cluster key.
+/// Generates a new cluster key.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_NativeNode_generateClusterKey<'local>(
     env: EnvUnowned<'local>,

@@ -145,7 +145,7 @@ pub extern "system" fn Java_io_libraft_SnapshotWriter_isComparison<'local>(
     boundary::run(env, |env| unsafe { with_stream(env, pointer, look) })
 }
 
-/// Returns 1 if nobody waits for the snapshot any more.
+/// Returns 1 if the snapshot was cancelled.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_SnapshotWriter_isCancelled<'local>(
     env: EnvUnowned<'local>,
@@ -155,7 +155,7 @@ pub extern "system" fn Java_io_libraft_SnapshotWriter_isCancelled<'local>(
     is_cancelled(env, pointer)
 }
 
-/// Returns 1 if nobody waits for the restore any more.
+/// Returns 1 if the restore was cancelled.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_SnapshotReader_isCancelled<'local>(
     env: EnvUnowned<'local>,

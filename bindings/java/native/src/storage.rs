@@ -174,7 +174,7 @@ impl Storage for OptionStorage {
     }
 }
 
-/// Returns 1 if nobody waits any more for the call of a storage that runs on this thread.
+/// Returns 1 if the storage call on this thread was cancelled.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_NativeNode_isStorageCallCancelled<'local>(
     env: EnvUnowned<'local>,
@@ -207,7 +207,7 @@ pub extern "system" fn Java_io_libraft_DirectoryStorage_own<'local>(
     this: JObject<'local>,
     pointer: i64,
 ) {
-    // SAFETY: the object calls this once, in its constructor, before anybody else knows the
+    // SAFETY: the object calls this once, in its constructor, before any other code knows the
     // pointer.
     boundary::run(env, |env| unsafe { owned::give::<Arc<DirectoryStorage>>(env, &this, pointer) });
 }

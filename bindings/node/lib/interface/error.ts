@@ -18,8 +18,8 @@ export const Code = {
   /** A proposal, or the result that the state machine returned for it, is larger than allowed. */
   TOO_LARGE: 'TOO_LARGE',
   /**
-   * A call that blocks was made in a callback, or on another thread of the library. It would wait
-   * for itself.
+   * A blocking call was made in a callback, or on another thread of the library, where it would
+   * deadlock.
    */
   WOULD_DEADLOCK: 'WOULD_DEADLOCK',
   /**
@@ -44,7 +44,10 @@ export const Code = {
    * elect one.
    */
   NO_LEADER: 'NO_LEADER',
-  /** Too much is pending, uncommitted or not applied yet. Wait for completions, then try again. */
+  /**
+   * Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then try
+   * again.
+   */
   BUSY: 'BUSY',
   /**
    * The call took longer than its timeout. A proposal may still be applied later: the outcome says
@@ -53,12 +56,12 @@ export const Code = {
   TIMEOUT: 'TIMEOUT',
   /**
    * A new leader took over before the membership change was committed, so the change was not made.
-   * Ask the new leader to make it.
+   * Retry it on the new leader.
    */
   OVERWRITTEN: 'OVERWRITTEN',
   /**
-   * This replica cannot know what became of the proposal, because it received a snapshot instead of
-   * the entries. The proposal may have been applied.
+   * This replica cannot determine the outcome of the proposal, because it received a snapshot
+   * instead of the entries. The proposal may have been applied.
    */
   OUTCOME_LOST: 'OUTCOME_LOST',
   /**
@@ -79,20 +82,20 @@ export const Code = {
   /** The node is not a member of the group. */
   UNKNOWN_MEMBER: 'UNKNOWN_MEMBER',
   /**
-   * The initial members do not include this node, or they contradict what the data directory holds.
+   * The only initial member is another node, or the initial members contradict the data directory.
    * Or they name only this node, and the group has other members, or is asked to add one.
    */
   INITIAL_MEMBERS_CONFLICT: 'INITIAL_MEMBERS_CONFLICT',
   /**
-   * This replica was removed from the group. If its node is added again, the replica resumes by
-   * itself.
+   * This replica was removed from the group. If its node is added again, the replica resumes
+   * automatically.
    */
   REMOVED: 'REMOVED',
   /** A file could not be read or written. */
   IO: 'IO',
-  /** The disk is full. Service resumes by itself when there is space again. */
+  /** The disk is full. Service resumes automatically when space is available. */
   NO_SPACE: 'NO_SPACE',
-  /** A file is damaged. The message names the file and the place. */
+  /** A file is damaged. The message names the file and the position. */
   CORRUPTED: 'CORRUPTED',
   /** Another process, or another node of this process, has the data directory open. */
   DIRECTORY_IN_USE: 'DIRECTORY_IN_USE',
@@ -107,7 +110,7 @@ export const Code = {
    * and check the disk.
    */
   STORAGE_FAILED: 'STORAGE_FAILED',
-  /** The storage has no object of this name, or the archive no such backup. */
+  /** The storage has no object with this name, or the archive has no such backup. */
   NOT_FOUND: 'NOT_FOUND',
   /**
    * `apply` failed, and the group stopped on this node. Every member applies the same entry, so
@@ -133,7 +136,10 @@ export const Code = {
   ADDRESS_INVALID: 'ADDRESS_INVALID',
   /** Another node could not be reached. The call had no effect. */
   UNREACHABLE: 'UNREACHABLE',
-  /** A connection was refused because the nodes do not belong together. The message says why. */
+  /**
+   * A connection was refused during the handshake, because the nodes do not belong together. The
+   * message says why.
+   */
   HANDSHAKE_REFUSED: 'HANDSHAKE_REFUSED',
   /** The node is closed, or was closed while the call was pending. */
   CLOSED: 'CLOSED',
@@ -206,9 +212,9 @@ export const NUMBERS: Record<Code, number> = {
 /**
  * Whether a call had an effect.
  *
- * - `'rejected'`: The call had no effect, and never will have one. It is safe to make it again.
- * - `'unknown'`: The call may have taken effect, or may still do so. Ask the state machine before
- *   you make it again.
+ * - `'rejected'`: The call had no effect, and never will have one. It is safe to retry.
+ * - `'unknown'`: The call may have taken effect, or may still do so. Check the state machine before
+ *   you retry.
  */
 export type Outcome = 'rejected' | 'unknown';
 

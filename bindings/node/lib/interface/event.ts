@@ -39,7 +39,7 @@ export interface LeaderEvent {
   term: bigint;
 }
 
-/** A new membership is in force. */
+/** A new membership has taken effect. */
 export interface MembershipEvent {
   kind: 'membership';
   /**
@@ -77,8 +77,8 @@ export interface FailedEvent {
 }
 
 /**
- * This node sends a snapshot to another node. The event comes at the beginning of the transfer,
- * then after every 16 MiB, and at the end.
+ * This node is sending a snapshot to another node. The event is emitted at the start of the
+ * transfer, then after every 16 MiB, and at the end.
  */
 export interface SnapshotSendingEvent {
   kind: 'snapshot-sending';
@@ -99,7 +99,7 @@ export interface SnapshotSendingEvent {
 }
 
 /**
- * This node receives a snapshot from another node. The event comes at the beginning of the
+ * This node is receiving a snapshot from another node. The event is emitted at the start of the
  * transfer, then after every 16 MiB, and at the end.
  */
 export interface SnapshotReceivingEvent {
@@ -129,8 +129,8 @@ export interface WarningEvent {
 }
 
 /**
- * No byte of a snapshot that this node sends or receives has moved for 10 seconds. The transfer
- * goes on if the other node answers within `snapshotTransferTimeoutMs`.
+ * A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if the
+ * other node responds within `snapshotTransferTimeoutMs`.
  */
 export interface SnapshotStalledEvent {
   kind: 'snapshot-stalled';
@@ -151,8 +151,8 @@ export interface SnapshotStalledEvent {
 }
 
 /**
- * A snapshot did not reach the other node, or did not arrive here. The leader tries again, and the
- * transfer goes on from what has arrived.
+ * A snapshot transfer to or from this node failed. The leader retries, and the transfer resumes
+ * from the data already received.
  */
 export interface SnapshotInterruptedEvent {
   kind: 'snapshot-interrupted';
@@ -175,9 +175,8 @@ export interface SnapshotInterruptedEvent {
 }
 
 /**
- * The state machine of this member has another state than those of other members, after it has
- * applied the same entries. Without a majority of equal states, the event comes for each member.
- * See `stateComparisonIntervalMs`.
+ * This member's state differs from that of other members after applying the same entries. If no
+ * majority has equal states, the event is emitted for each member. See `stateComparisonIntervalMs`.
  */
 export interface StateDiffersEvent {
   kind: 'state-differs';

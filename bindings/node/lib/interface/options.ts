@@ -46,19 +46,19 @@ export interface NodeOptions {
    */
   heartbeatTicks?: number | undefined;
   /**
-   * How many threads call the state machines that are not quick. While callbacks block all of these
-   * threads, the library starts more. By default 2; from 1 to 1,024.
+   * The number of threads that call state machines that are not quick. If callbacks block all of
+   * these threads, the library starts more. By default 2; from 1 to 1,024.
    */
   applyThreads?: number | undefined;
   /**
-   * The largest size of a journal segment. The journal holds the log of all groups, and a segment
+   * The maximum size of a journal segment. The journal holds the log of all groups, and a segment
    * is one of its files. Segments are smaller while the log is small, and on a small disk. By
    * default 64 MiB; from 1 MiB to 1 GiB.
    */
   segmentBytes?: number | undefined;
   /**
    * How many journal segments may be in use. Above that, the library moves the entries that are
-   * still needed from the oldest segment to the checkpoint store, and uses the segment again. By
+   * still needed from the oldest segment to the checkpoint store, and reuses the segment. By
    * default 8; from 2 to 4,096.
    */
   segmentsMax?: number | undefined;
@@ -70,13 +70,13 @@ export interface NodeOptions {
   freeBytesMin?: number | undefined;
   /**
    * Allows the node to listen on an address that is not loopback without `clusterKey` or
-   * `certificate`. Then connections are neither encrypted nor authenticated: anybody who can reach
+   * `certificate`. Then connections are neither encrypted nor authenticated: anyone who can reach
    * the port can read and change the data. By default false.
    */
   insecureTransport?: boolean | undefined;
   /**
-   * Where snapshots are kept, in place of `snapshotDirectory`: a database, a bucket, or whatever
-   * you write a storage for. Nodes may share a storage, since each has names of its own in it.
+   * The storage for snapshots, instead of `snapshotDirectory`: a database, a bucket, or any other
+   * storage that you implement. Nodes may share a storage, since each uses its own object names.
    */
   snapshotStorage?: Storage | undefined;
   /**
@@ -96,31 +96,33 @@ export interface NodeOptions {
   logDirectory?: string | undefined;
   /**
    * The secret that all nodes of the cluster share. With it, connections between nodes are
-   * encrypted, and only nodes that have it can connect. `raftctl cluster-key` makes one. To change
-   * the key while the cluster runs, see `clusterKeys`. This text may list several keys too,
+   * encrypted, and only nodes that have it can connect. `raftctl cluster-key` generates one. To
+   * change the key while the cluster runs, see `clusterKeys`. The value may also list several keys,
    * separated by spaces.
    */
   clusterKey?: string | undefined;
   /**
-   * In place of `clusterKey`: the certificate of this node, from an authority of your own. This is
-   * the path of a PEM file, or its content. Set `privateKey` and `authorities` too.
+   * An alternative to `clusterKey`: this node's certificate, issued by your own certificate
+   * authority. This is the path of a PEM file, or its content. Set `privateKey` and `authorities`
+   * too.
    */
   certificate?: string | undefined;
   /** The private key of `certificate`: the path of a PEM file, or its content. */
   privateKey?: string | undefined;
   /**
-   * The authorities whose certificates this node accepts: the path of a PEM file, or its content.
+   * The certificate authorities whose certificates this node accepts: the path of a PEM file, or
+   * its content.
    */
   authorities?: string | undefined;
   /**
-   * How certificates name the nodes of this cluster: a URI with `{node_id}` in the place of the
-   * node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
+   * How certificates name the nodes of this cluster: a URI with `{node_id}` as a placeholder for
+   * the node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
    * `libraft://{cluster}/node/{node_id}`.
    */
   certificateName?: string | undefined;
   /**
-   * In place of `clusterKey`, while the key is being changed: up to 16 keys. The node proves itself
-   * with the first, and accepts nodes that have any of them.
+   * Replaces `clusterKey` during key rotation: up to 16 keys. The node authenticates with the
+   * first, and accepts nodes that have any of them.
    */
   clusterKeys?: readonly string[] | undefined;
 }
@@ -134,15 +136,15 @@ export interface GroupOptions {
   groupId: Id;
   /**
    * The members that form the group. Give each of them the same full list, in any order, at every
-   * start. The group serves no calls until all of them have started. A list of one is for a group
-   * that stays on one node: it refuses further members, and a group that has other members does not
-   * start with it. To grow such a group, start it without a list. With an empty list, the group
-   * continues with what the data directory holds, or waits until another member adds this node.
-   * Once the group has formed, the data directory says who its members are, and this list only
-   * helps to find them: this way, all nodes can move to new addresses at the same time.
+   * start. The group serves no calls until all of them have started. A single-member list is for a
+   * group that stays on one node: it refuses further members, and a group that has other members
+   * does not start with it. To grow such a group, start it without a list. With an empty list, the
+   * group resumes from the data directory, or waits until another member adds this node. Once the
+   * group has formed, its membership comes from the data directory, and this list only helps to
+   * locate the members. This way, all nodes can move to new addresses at the same time.
    */
   initialMembers?: readonly InitialMember[] | undefined;
-  /** The largest size of a proposal. By default 8 MiB; from 1 byte to 32 MiB. */
+  /** The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB. */
   proposalBytesMax?: number | undefined;
   /**
    * How many bytes of this node's proposals may be pending. Above that, calls fail with `BUSY`. By
@@ -155,8 +157,8 @@ export interface GroupOptions {
    */
   pendingCountMax?: number | undefined;
   /**
-   * How many bytes of committed entries the leader's state machine may still have to apply. Above
-   * that, the leader refuses proposals with `BUSY`. By default 256 MiB.
+   * How many bytes of committed entries may wait to be applied on the leader. Above that, the
+   * leader refuses proposals with `BUSY`. By default 256 MiB.
    */
   unappliedBytesMax?: number | undefined;
   /**
@@ -170,96 +172,95 @@ export interface GroupOptions {
    */
   entryCacheBytes?: number | undefined;
   /**
-   * An automatic snapshot is taken after this many entries. 0 means that the number of entries
-   * never starts one. By default 100,000.
+   * An automatic snapshot is taken after this many entries. 0 means that the entry count never
+   * triggers one. By default 100,000.
    */
   snapshotEntries?: number | undefined;
   /**
    * An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter of
    * the journal (`segmentBytes` times `segmentsMax`), and less on a small disk. 0 means that the
-   * size of the log never starts one. By default 128 MiB.
+   * size of the log never triggers one. By default 128 MiB.
    */
   snapshotLogBytes?: number | undefined;
   /**
-   * How many entries stay in the log after a snapshot covers them, so that a follower that lags a
-   * little needs no snapshot. They take no more than `snapshotLogBytes`. By default 10,000.
+   * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
+   * follower needs no snapshot. Their size is limited to `snapshotLogBytes`. By default 10,000.
    */
   retainedEntries?: number | undefined;
   /**
    * How long a proposal or a read may be pending before it fails with `TIMEOUT`. A membership
-   * change has as much time, which does not run while new voters catch up. By default 10 s; from 1
+   * change has the same timeout, which is paused while new voters catch up. By default 10 s; from 1
    * ms to 1 day.
    */
   proposalTimeoutMs?: number | undefined;
   /**
-   * How long the transfer of a snapshot to another member may go without progress. After that, it
-   * is begun again, and goes on where it stopped. A transfer that makes progress may take any time.
-   * By default 10 min; from 1 ms to 365 days.
+   * How long a snapshot transfer to another member may make no progress. After that, the transfer
+   * is retried, and resumes where it stopped. A transfer that makes progress has no time limit. By
+   * default 10 min; from 1 ms to 365 days.
    */
   snapshotTransferTimeoutMs?: number | undefined;
   /**
-   * How long `restoreSnapshot` may go on without reading from the snapshot. After that, the group
-   * stops on this node with `RESTORE_FAILED`. A restore that goes on reading may take any time. By
+   * How long `restoreSnapshot` may run without reading from the snapshot. After that, the group
+   * stops on this node with `RESTORE_FAILED`. A restore that keeps reading has no time limit. By
    * default 10 min; from 1 ms to 365 days.
    */
   snapshotRestoreTimeoutMs?: number | undefined;
   /**
-   * The leader hands leadership to the member with the highest priority, as soon as that member is
-   * healthy and has caught up. By default 0.
+   * The leader transfers leadership to the member with the highest priority, as soon as that member
+   * is healthy and has caught up. By default 0.
    */
   priority?: number | undefined;
   /**
-   * A new group begins with the state of a backup in this archive. Give all initial members the
-   * same backup: one that was given another, or none, is refused. Members that are added later get
-   * the state from the group. Ignored if the data directory holds the group already.
+   * A new group starts from a backup in this archive. Give all initial members the same backup: a
+   * member with a different backup, or none, is refused. Members that are added later receive the
+   * state from the group. Ignored if the data directory already holds the group.
    */
   restoreFrom?: Storage | undefined;
   /** The index of the backup in `restoreFrom`. 0 means the newest one. By default 0. */
   restoreIndex?: Id | undefined;
   /**
-   * An automatic snapshot is taken when the last one is this old and entries were applied since. 0
-   * means that time never starts one. Whatever starts them: automatic snapshots of a state machine
-   * that applies nothing while it is saved take at most a tenth of the time, as long as the log has
-   * room. By default 0.
+   * An automatic snapshot is taken when the last one is this old and entries have been applied
+   * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
+   * block `apply` take at most a tenth of the time, as long as the log has room. By default 0.
    */
   snapshotIntervalMs?: number | undefined;
   /**
-   * How often the members compare their states, if entries were applied since. 0 means never. Use
-   * it only if state machines with equal states write equal snapshots: a map without an order does
-   * not. Each member writes its state as for a snapshot, and only its hash is kept. A state machine
-   * that applies nothing meanwhile stands still for at most a tenth of the time. Set the same value
-   * on all members. By default 0.
+   * How often the members compare their states, if entries have been applied since the last
+   * comparison. 0 means never. Use it only if equal states produce identical snapshots, which is
+   * not true of an unordered map. Each member writes its state as for a snapshot, and only the hash
+   * is kept. If saving blocks `apply`, comparisons take at most a tenth of the time. Set the same
+   * value on all members. By default 0.
    */
   stateComparisonIntervalMs?: number | undefined;
   /**
-   * Only for an on-disk state machine: before this member receives a snapshot, it saves the state
-   * that it has, and then gets only what differs. This pays where the network is slower than the
-   * disk, and needs space for the old state in the snapshot directory. By default false.
+   * For on-disk state machines only: before this member receives a snapshot, it saves its current
+   * state, so that only the differences are transferred. This pays off if the network is slower
+   * than the disk, and needs space for the old state in the snapshot directory. By default false.
    */
   snapshotReuseState?: boolean | undefined;
   /**
-   * Leaves it to a person to replace a member whose data directory was emptied. Otherwise the group
-   * takes its node back, if connections are protected (`clusterKey` or `certificate`): as a new
-   * member, which gets the state, and then the vote of the old one. By default false.
+   * Requires an operator to replace a member whose data directory was emptied. Otherwise, if
+   * connections are authenticated (`clusterKey` or `certificate`), the group readmits the node as a
+   * new member, which receives the state and then replaces the old member as a voter. By default
+   * false.
    */
   refuseEmptiedNodes?: boolean | undefined;
   /**
-   * A learner that has caught up takes the vote of a member that the leader has not heard of for
-   * this long. That one is a learner then, and stands by in turn when it returns. 0 means never. By
-   * default 0.
+   * If the leader has not heard from a voter for this long, a learner that has caught up replaces
+   * it. The voter is demoted to a learner, and serves as a standby when it returns. 0 means never.
+   * By default 0.
    */
   standbyAfterMs?: number | undefined;
   /**
-   * A text of the application that all members of the group can read, such as the address of its
-   * HTTP server: then a follower can send clients to the leader. At most 256 bytes.
+   * Application-defined text that all members of the group can read, such as the address of an HTTP
+   * server, so that a follower can redirect clients to the leader. At most 256 bytes.
    */
   memberText?: string | undefined;
   /**
-   * The newest version of itself that the state machine understands. The version in force rises
-   * once all members understand it, at one index on all of them, and `apply` finds it at each
-   * entry. So a new program can be installed on one member after the other, and do new things only
-   * when all can. A member that is too old for the version in force is refused. By default 0; from
-   * 0 to 4,294,967,295.
+   * The newest version that this state machine supports. The active version rises once all members
+   * support it, at the same index on all of them, and `apply` sees it with each entry. This allows
+   * a rolling upgrade that enables new behaviour only when all members are ready. A member that
+   * does not support the active version is refused. By default 0; from 0 to 4,294,967,295.
    */
   machineVersion?: number | undefined;
 }

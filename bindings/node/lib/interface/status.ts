@@ -10,8 +10,7 @@ export interface NodeStatus {
   /** This node's id. */
   nodeId: bigint;
   /**
-   * Identifies this data directory. After the directory was emptied, the node has another
-   * incarnation.
+   * Identifies this data directory. If the directory is emptied, the node gets a new incarnation.
    */
   incarnation: string;
   /** How many times the data directory has been opened. */
@@ -53,8 +52,8 @@ export interface NodeStatus {
    */
   diskWaitMs: number;
   /**
-   * When the certificate of this node expires, in seconds since the beginning of 1970. 0 if it
-   * never does, as with `clusterKey`.
+   * When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never does,
+   * as with `clusterKey`.
    */
   certificateExpiresSeconds: number;
 }
@@ -69,8 +68,8 @@ export interface GroupStatus {
    */
   raftId: bigint;
   /**
-   * Identifies this formation of the group. A group that was formed anew has another one. Zero
-   * while the group forms.
+   * Identifies this formation of the group. A group that is formed again gets a new one. Zero while
+   * the group forms.
    */
   formation: string;
   /** The current term. */
@@ -96,47 +95,51 @@ export interface GroupStatus {
   /** The error that stopped the group on this node, if there is one. */
   failure?: LibraftError;
   /**
-   * A problem that keeps this replica from working normally, if there is one. The replica goes on,
-   * and the warning disappears when the problem is over.
+   * A problem that keeps this replica from working normally, if there is one. The replica keeps
+   * running, and the warning clears when the problem is resolved.
    */
   warning?: LibraftError;
   /**
-   * How many bytes of a snapshot this node has received from another member so far. 0 if it
-   * receives none.
+   * How many bytes of a snapshot this node has received from another member so far. 0 if no
+   * transfer is in progress.
    */
   receivedSnapshotBytes: number;
   /**
-   * The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
-   * writes it while it is sent.
+   * The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine writes
+   * it while it is sent.
    */
   receivedSnapshotTotalBytes: number;
   /**
-   * The last index at which the states of all members were compared and found equal. 0 if they were
-   * not.
+   * The last index at which the states of all members were compared and found equal. 0 if there is
+   * none.
    */
   comparedIndex: bigint;
-  /** The version of the state machine that is in force: see `machineVersion`. */
+  /** The active version of the state machine: see `machineVersion`. */
   machineVersion: number;
   /**
-   * Which additions to the log and to the messages between members the group uses. It rises when
-   * the group first needs a newer one, and the libraft of every member understands it.
+   * The feature level of the group: which extensions of the log and message formats it uses. It
+   * rises when the group first needs a newer one, and every member's libraft supports it.
    */
   featureLevel: number;
   /**
-   * How many more voters may fail before the group stops, as the leader last said. 0 if there is no
-   * leader.
+   * How many more voters may fail before the group becomes unavailable, as last reported by the
+   * leader. 0 if there is no leader.
    */
   failuresTolerated: number;
   /**
-   * Whether this replica serves: it is a member, has a working leader, has caught up, and has no
-   * warning. The health of the node says why not.
+   * Whether this replica is in service: it is a member, has a working leader, has caught up, and
+   * has no warning. If not, the node's health gives the reason.
    */
   healthy: boolean;
-  /** Whether the group goes on if this replica stops now. Not for a voter that knows no leader. */
+  /**
+   * Whether the group remains available if this replica stops now. False for a voter that knows no
+   * leader.
+   */
   canStop: boolean;
   /**
-   * The membership changes that this node was asked for or has decided on, and what they wait for,
-   * as text for people. Empty if there are none. Only a leader has any.
+   * A human-readable description of the membership changes that were requested on this node or
+   * initiated by it, and of what they are waiting for. Empty if there are none. Only a leader has
+   * any.
    */
   pendingChange: string;
 }
@@ -162,7 +165,7 @@ export interface Member {
   /** The node's id. */
   nodeId: bigint;
   /**
-   * Identifies the node's data directory. After the directory was emptied, the node has another
+   * Identifies the node's data directory. If the directory is emptied, the node gets a new
    * incarnation.
    */
   incarnation: string;
@@ -185,33 +188,36 @@ export interface Member {
    * on other members it is 0.
    */
   lastContactMs: number;
-  /** How many bytes of a snapshot this node has sent to the member so far. 0 if it sends none. */
+  /**
+   * How many bytes of a snapshot this node has sent to the member so far. 0 if no transfer is in
+   * progress.
+   */
   sentSnapshotBytes: number;
   /**
-   * The size of that snapshot in bytes. 0 if nobody knows it, because an on-disk state machine
-   * writes it while it is sent.
+   * The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine writes
+   * it while it is sent.
    */
   sentSnapshotTotalBytes: number;
   /**
-   * The index at which the member's state machine was last found to have another state than those
-   * of other members. 0 if it was not.
+   * The index at which the member's state was last found to differ from that of other members. 0 if
+   * there is none.
    */
   differentAtIndex: bigint;
-  /** What the application of the member says about itself: its `memberText`. */
+  /** The application-defined text of the member: its `memberText`. */
   text: string;
   /**
-   * The newest version of the state machine that the member understands, as it last told: its
+   * The newest version of the state machine that the member supports, as it last reported: its
    * `machineVersion`.
    */
   machineVersion: number;
   /**
-   * The highest feature level that the member's libraft understands, as the member last reported.
-   * Only the leader knows it; on other members it is 0.
+   * The highest feature level that the member's libraft supports, as the member last reported. Only
+   * the leader knows it; on other members it is 0.
    */
   featureLevel: number;
   /**
-   * What is wrong with the member, as words for people that follow its name: "has a full disk".
-   * Empty if nothing is. Only the leader knows it; on other members it is empty.
+   * The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+   * Empty if there is none. Only the leader knows it; on other members it is empty.
    */
   problem: string;
 }

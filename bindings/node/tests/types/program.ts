@@ -147,7 +147,7 @@ export async function mistakes(node: libraft.Node, group: libraft.Group): Promis
   await libraft.Node.open({ cluster: 'c', nodeId: 1n, directory: 'd', tickMilliseconds: 5 });
   // @ts-expect-error: a step that needs an address
   await group.changeMembership([{ kind: 'add-voter', nodeId: 1n }]);
-  // @ts-expect-error: a concurrent machine prepares its snapshots
+  // @ts-expect-error: a concurrent state machine prepares its snapshots
   await node.startGroup({ groupId: 1n }, { ...new Counter(), kind: 'concurrent' });
   // @ts-expect-error: a Map is no storage
   await libraft.Node.open({ cluster: 'c', nodeId: 1n, directory: 'd', snapshotStorage: new Map() });

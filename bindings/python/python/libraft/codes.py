@@ -25,9 +25,8 @@ class Code(enum.IntEnum):
     TOO_LARGE = 106
     """A proposal, or the result that the state machine returned for it, is larger than allowed."""
     WOULD_DEADLOCK = 107
-    """A call that blocks was made in a callback, or on another thread of the library.
-
-    It would wait for itself.
+    """A blocking call was made in a callback, or on another thread of the library, where it
+    would deadlock.
     """
     FORKED = 108
     """This process was forked from one that had opened a node.
@@ -54,7 +53,10 @@ class Code(enum.IntEnum):
     A majority of its voters must run and reach each other to elect one.
     """
     BUSY = 203
-    """Too much is pending, uncommitted or not applied yet. Wait for completions, then try again."""
+    """Too many calls or entries are pending, uncommitted or unapplied.
+
+    Wait for completions, then try again.
+    """
     TIMEOUT = 204
     """The call took longer than its timeout.
 
@@ -64,11 +66,11 @@ class Code(enum.IntEnum):
     """A new leader took over before the membership change was committed, so the change was not
     made.
 
-    Ask the new leader to make it.
+    Retry it on the new leader.
     """
     OUTCOME_LOST = 206
-    """This replica cannot know what became of the proposal, because it received a snapshot instead
-    of the entries.
+    """This replica cannot determine the outcome of the proposal, because it received a snapshot
+    instead of the entries.
 
     The proposal may have been applied.
     """
@@ -90,22 +92,22 @@ class Code(enum.IntEnum):
     UNKNOWN_MEMBER = 305
     """The node is not a member of the group."""
     INITIAL_MEMBERS_CONFLICT = 306
-    """The initial members do not include this node, or they contradict what the data directory
-    holds.
+    """The only initial member is another node, or the initial members contradict the data
+    directory.
 
     Or they name only this node, and the group has other members, or is asked to add one.
     """
     REMOVED = 307
     """This replica was removed from the group.
 
-    If its node is added again, the replica resumes by itself.
+    If its node is added again, the replica resumes automatically.
     """
     IO = 401
     """A file could not be read or written."""
     NO_SPACE = 402
-    """The disk is full. Service resumes by itself when there is space again."""
+    """The disk is full. Service resumes automatically when space is available."""
     CORRUPTED = 403
-    """A file is damaged. The message names the file and the place."""
+    """A file is damaged. The message names the file and the position."""
     DIRECTORY_IN_USE = 404
     """Another process, or another node of this process, has the data directory open."""
     WRONG_IDENTITY = 405
@@ -120,7 +122,7 @@ class Code(enum.IntEnum):
     The node no longer votes or acknowledges entries: close it, and check the disk.
     """
     NOT_FOUND = 409
-    """The storage has no object of this name, or the archive no such backup."""
+    """The storage has no object with this name, or the archive has no such backup."""
     APPLY_FAILED = 501
     """`apply` failed, and the group stopped on this node.
 
@@ -147,7 +149,10 @@ class Code(enum.IntEnum):
     UNREACHABLE = 603
     """Another node could not be reached. The call had no effect."""
     HANDSHAKE_REFUSED = 604
-    """A connection was refused because the nodes do not belong together. The message says why."""
+    """A connection was refused during the handshake, because the nodes do not belong together.
+
+    The message says why.
+    """
     CLOSED = 701
     """The node is closed, or was closed while the call was pending."""
     STOPPED = 702
@@ -170,11 +175,11 @@ class Outcome(str, enum.Enum):
     APPLIED = "applied"
     """The proposal was committed and applied. An error never has this outcome."""
     REJECTED = "rejected"
-    """The call had no effect, and never will have one. It is safe to make it again."""
+    """The call had no effect, and never will have one. It is safe to retry."""
     UNKNOWN = "unknown"
     """The call may have taken effect, or may still do so.
 
-    Ask the state machine before you make it again.
+    Check the state machine before you retry.
     """
 
     __str__ = str.__str__

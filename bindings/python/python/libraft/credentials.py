@@ -1,4 +1,4 @@
-"""What a node proves itself with to the other nodes of its cluster."""
+"""The credentials with which a node authenticates to the other nodes of its cluster."""
 
 import os
 from dataclasses import dataclass, field
@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 class ClusterKey:
     """One or more cluster keys, separated by spaces.
 
-    The node proves itself with the first, and accepts nodes that have any of them.
+    The node authenticates with the first, and accepts nodes that have any of them.
     """
 
     keys: str = field(repr=False)
@@ -19,13 +19,13 @@ class ClusterKey:
 
 @dataclass(frozen=True)
 class Certificate:
-    """A certificate of an authority of your own.
+    """A certificate issued by your own certificate authority.
 
     Each part is the path of a PEM file (str or os.PathLike), or its content (str or bytes).
     """
 
     certificate: str | bytes | os.PathLike[str]
-    """The node's certificate, followed by those between it and the authority."""
+    """The node's certificate, followed by any intermediate certificates."""
     private_key: str | bytes | os.PathLike[str] = field(repr=False)
     """The private key of the certificate."""
     authorities: str | bytes | os.PathLike[str]

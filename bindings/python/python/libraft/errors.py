@@ -26,7 +26,9 @@ class Error(Exception):
         self.code = code
         """The cause."""
         self.message = message
-        """What happened, to what, and what to do about it. Written for people: do not parse it."""
+        """What happened, to what, and what to do about it. The message is human-readable: do not
+        parse it.
+        """
         self.outcome = outcome
         """Whether the call may have taken effect, or may still do so."""
         self.retriable = retriable

@@ -16,7 +16,7 @@ class EventKind(str, enum.Enum):
     LEADER = "leader"
     """The group has a new leader, or none that this replica knows of. See `node_id` and `term`."""
     MEMBERSHIP = "membership"
-    """A new membership is in force. See `index`."""
+    """A new membership has taken effect. See `index`."""
     SNAPSHOT_TAKEN = "snapshot_taken"
     """This node took a snapshot of its state machine. See `index` and `bytes`."""
     SNAPSHOT_INSTALLED = "snapshot_installed"
@@ -27,15 +27,15 @@ class EventKind(str, enum.Enum):
     FAILED = "failed"
     """The group is out of service on this node. The group's status says why."""
     SNAPSHOT_SENDING = "snapshot_sending"
-    """This node sends a snapshot to another node.
+    """This node is sending a snapshot to another node.
 
-    The event comes at the beginning of the transfer, then after every 16 MiB, and at the end. See
+    The event is emitted at the start of the transfer, then after every 16 MiB, and at the end. See
     `node_id`, `index`, `bytes` and `total_bytes`.
     """
     SNAPSHOT_RECEIVING = "snapshot_receiving"
-    """This node receives a snapshot from another node.
+    """This node is receiving a snapshot from another node.
 
-    The event comes at the beginning of the transfer, then after every 16 MiB, and at the end. See
+    The event is emitted at the start of the transfer, then after every 16 MiB, and at the end. See
     `node_id`, `index`, `bytes` and `total_bytes`.
     """
     WARNING = "warning"
@@ -44,22 +44,21 @@ class EventKind(str, enum.Enum):
     A warning is a problem that keeps this replica from working normally.
     """
     SNAPSHOT_STALLED = "snapshot_stalled"
-    """No byte of a snapshot that this node sends or receives has moved for 10 seconds.
+    """A snapshot transfer to or from this node has made no progress for 10 seconds.
 
-    The transfer goes on if the other node answers within `snapshot_transfer_timeout_ms`. See
-    `node_id`, `index`, `bytes` and `total_bytes`.
+    It continues if the other node responds within `snapshot_transfer_timeout_ms`. See `node_id`,
+    `index`, `bytes` and `total_bytes`.
     """
     SNAPSHOT_INTERRUPTED = "snapshot_interrupted"
-    """A snapshot did not reach the other node, or did not arrive here.
+    """A snapshot transfer to or from this node failed.
 
-    The leader tries again, and the transfer goes on from what has arrived. See `node_id`, `index`,
-    `bytes`, `total_bytes` and `code`.
+    The leader retries, and the transfer resumes from the data already received. See `node_id`,
+    `index`, `bytes`, `total_bytes` and `code`.
     """
     STATE_DIFFERS = "state_differs"
-    """The state machine of this member has another state than those of other members, after it has
-    applied the same entries.
+    """This member's state differs from that of other members after applying the same entries.
 
-    Without a majority of equal states, the event comes for each member. See
+    If no majority has equal states, the event is emitted for each member. See
     `state_comparison_interval_ms`. See `node_id` and `index`.
     """
 

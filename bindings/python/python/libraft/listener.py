@@ -12,8 +12,8 @@ if TYPE_CHECKING:
 class Events:
     """The events of a group since the call of `Group.events`. Read them with `for` or `async for`.
 
-    The iteration ends when the group stops. Up to 1,024 unread events are kept; a program that does
-    not read them misses the ones that follow.
+    The iteration ends when the group stops. Up to 1,024 unread events are kept; further events are
+    dropped.
     """
 
     def __init__(self, queue: "EventQueue") -> None:

@@ -25,9 +25,8 @@ class _AnyStateMachine(abc.ABC):
     def apply(self, entries: "list[Entry]") -> Results | Awaitable[Results]:
         """Applies entries in order, and returns a list with one result (bytes or None) for each.
 
-        It may return None instead of the list if there are no results. It must do the same on every
-        member, so it must not use the clock or random numbers: the proposer puts such values into
-        the entry.
+        It may return None instead of the list if there are no results. It must be deterministic, so
+        it must not use the clock or random numbers: the proposer puts such values into the entry.
 
         An exception stops the group on this node, and sooner or later on every node, because all
         apply the same entries. So catch errors of a command here, and return them as results.
@@ -78,8 +77,8 @@ class OnDiskStateMachine(ConcurrentStateMachine[Prepared]):
       snapshot, too: after a restore, `open` must return the index of the restored state.
     - Automatic snapshots hold no state. They only let the log be compacted. The state is saved when
       another member needs it.
-    - A power cut may take what was applied since the last `sync`. The library then applies it
-      again.
+    - A power failure may lose the entries applied since the last `sync`. The library then reapplies
+      them.
     - `restore_snapshot` must make the new state durable before it returns.
     """
 
@@ -93,7 +92,7 @@ class OnDiskStateMachine(ConcurrentStateMachine[Prepared]):
 
     @abc.abstractmethod
     def sync(self) -> None | Awaitable[None]:
-        """Makes durable everything that was applied so far.
+        """Makes everything applied so far durable.
 
         Called before the library deletes applied entries from its log: when a snapshot is due or
         requested. Not called when the group stops. After the next start, `open` returns the index

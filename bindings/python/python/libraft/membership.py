@@ -18,7 +18,7 @@ class Change:
     is a member. A node whose directory was emptied has two until the old one is removed.
     """
     force: bool = False
-    """Makes the change even if too few of the new voters answer and have caught up."""
+    """Makes the change even if too few of the new voters respond and have caught up."""
 
     @classmethod
     def add_learner(cls, node_id: int, address: str) -> "Change":

@@ -41,10 +41,10 @@ class SnapshotWriter(io.RawIOBase):
 
     @property
     def cancelled(self) -> bool:
-        """Whether nobody waits for the snapshot any more: the group has stopped or the node closes.
+        """Whether the snapshot was cancelled: the group has stopped or the node is closing.
 
-        If `save_snapshot` takes long before it writes, it should look at this now and then, and
-        end. Writing fails by itself then.
+        A `save_snapshot` that runs long before it writes should poll this and return early. Writes
+        also fail once it is cancelled.
         """
         return self._native.cancelled()
 
@@ -61,11 +61,11 @@ class SnapshotWriter(io.RawIOBase):
 
 @dataclass(frozen=True)
 class SnapshotInfo:
-    """What is known of a snapshot before it is read."""
+    """Metadata of a snapshot, available before it is read."""
 
     index: int
-    """The state is that after the entry with this index. An on-disk machine may store it as the
-    index that `open` returns.
+    """The index of the last entry that the snapshot includes. An on-disk state machine may store it
+    as the index that `open` returns.
     """
     term: int
     """The term of that entry."""
@@ -91,10 +91,10 @@ class SnapshotReader(io.RawIOBase):
 
     @property
     def cancelled(self) -> bool:
-        """Whether nobody waits for the restore any more: the group has stopped or the node closes.
+        """Whether the restore was cancelled: the group has stopped or the node is closing.
 
-        If `restore_snapshot` takes long after it has read, it should look at this now and then, and
-        end. Reading fails by itself then.
+        A `restore_snapshot` that runs long after it has read should poll this and return early.
+        Reads also fail once it is cancelled.
         """
         return self._native.cancelled()
 
@@ -121,6 +121,6 @@ class SnapshotReader(io.RawIOBase):
         The folder must be empty, or not exist yet. After an error, delete what is in it. Do not
         read from an `io.BufferedReader` first: it takes more of the snapshot than it returns.
 
-        Raises OSError if a file cannot be written, or if no folder was written at this place.
+        Raises OSError if a file cannot be written, or if no folder was written at this position.
         """
         self._native.read_folder(path)

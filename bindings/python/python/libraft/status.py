@@ -53,7 +53,7 @@ class NodeStatus:
     incarnation: str
     """Identifies this data directory.
 
-    After the directory was emptied, the node has another incarnation.
+    If the directory is emptied, the node gets a new incarnation.
     """
     boot_counter: int
     """How many times the data directory has been opened."""
@@ -95,7 +95,7 @@ class NodeStatus:
     0 if there is none.
     """
     certificate_expires_seconds: int
-    """When the certificate of this node expires, in seconds since the beginning of 1970.
+    """When the certificate of this node expires, in seconds since the Unix epoch.
 
     0 if it never does, as with `cluster_key`.
     """
@@ -115,7 +115,7 @@ class GroupStatus:
     formation: str
     """Identifies this formation of the group.
 
-    A group that was formed anew has another one. Zero while the group forms.
+    A group that is formed again gets a new one. Zero while the group forms.
     """
     term: int
     """The current term."""
@@ -142,46 +142,50 @@ class GroupStatus:
     warning: Error | None
     """A problem that keeps this replica from working normally, if there is one.
 
-    The replica goes on, and the warning disappears when the problem is over.
+    The replica keeps running, and the warning clears when the problem is resolved.
     """
     received_snapshot_bytes: int
     """How many bytes of a snapshot this node has received from another member so far.
 
-    0 if it receives none.
+    0 if no transfer is in progress.
     """
     received_snapshot_total_bytes: int
     """The size of that snapshot in bytes.
 
-    0 if nobody knows it, because an on-disk state machine writes it while it is sent.
+    0 if it is unknown, because an on-disk state machine writes it while it is sent.
     """
     compared_index: int
     """The last index at which the states of all members were compared and found equal.
 
-    0 if they were not.
+    0 if there is none.
     """
     machine_version: int
-    """The version of the state machine that is in force: see `machine_version`."""
+    """The active version of the state machine: see `machine_version`."""
     feature_level: int
-    """Which additions to the log and to the messages between members the group uses.
+    """The feature level of the group: which extensions of the log and message formats it uses.
 
-    It rises when the group first needs a newer one, and the libraft of every member understands it.
+    It rises when the group first needs a newer one, and every member's libraft supports it.
     """
     failures_tolerated: int
-    """How many more voters may fail before the group stops, as the leader last said.
+    """How many more voters may fail before the group becomes unavailable, as last reported by the
+    leader.
 
     0 if there is no leader.
     """
     healthy: bool
-    """Whether this replica serves: it is a member, has a working leader, has caught up, and has no
-    warning.
+    """Whether this replica is in service: it is a member, has a working leader, has caught up, and
+    has no warning.
 
-    The health of the node says why not.
+    If not, the node's health gives the reason.
     """
     can_stop: bool
-    """Whether the group goes on if this replica stops now. Not for a voter that knows no leader."""
+    """Whether the group remains available if this replica stops now.
+
+    False for a voter that knows no leader.
+    """
     pending_change: str
-    """The membership changes that this node was asked for or has decided on, and what they wait
-    for, as text for people.
+    """A human-readable description of the membership changes that were requested on this node or
+    initiated by it, and of what they are waiting for.
 
     Empty if there are none. Only a leader has any.
     """
@@ -198,7 +202,7 @@ class Member:
     incarnation: str
     """Identifies the node's data directory.
 
-    After the directory was emptied, the node has another incarnation.
+    If the directory is emptied, the node gets a new incarnation.
     """
     address: str
     """The address that the node advertises."""
@@ -221,31 +225,33 @@ class Member:
     Only the leader knows it; on other members it is 0.
     """
     sent_snapshot_bytes: int
-    """How many bytes of a snapshot this node has sent to the member so far. 0 if it sends none."""
+    """How many bytes of a snapshot this node has sent to the member so far.
+
+    0 if no transfer is in progress.
+    """
     sent_snapshot_total_bytes: int
     """The size of that snapshot in bytes.
 
-    0 if nobody knows it, because an on-disk state machine writes it while it is sent.
+    0 if it is unknown, because an on-disk state machine writes it while it is sent.
     """
     different_at_index: int
-    """The index at which the member's state machine was last found to have another state than those
-    of other members.
+    """The index at which the member's state was last found to differ from that of other members.
 
-    0 if it was not.
+    0 if there is none.
     """
     text: str
-    """What the application of the member says about itself: its `member_text`."""
+    """The application-defined text of the member: its `member_text`."""
     machine_version: int
-    """The newest version of the state machine that the member understands, as it last told: its
+    """The newest version of the state machine that the member supports, as it last reported: its
     `machine_version`.
     """
     feature_level: int
-    """The highest feature level that the member's libraft understands, as the member last reported.
+    """The highest feature level that the member's libraft supports, as the member last reported.
 
     Only the leader knows it; on other members it is 0.
     """
     problem: str
-    """What is wrong with the member, as words for people that follow its name: "has a full disk".
+    """The member's problem, as a human-readable phrase that follows its name: "has a full disk".
 
-    Empty if nothing is. Only the leader knows it; on other members it is empty.
+    Empty if there is none. Only the leader knows it; on other members it is empty.
     """

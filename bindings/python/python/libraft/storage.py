@@ -1,7 +1,7 @@
 """Storages: where snapshots and backups are kept.
 
-To keep them where you like, in a database or a bucket, derive a class from `Storage`, and pass an
-object of it to `Node.open` as `snapshot_storage`. `DirectoryStorage` is the ready-made one.
+To keep them in a database or a bucket, derive a class from `Storage`, and pass an object of it to
+`Node.open` as `snapshot_storage`. `DirectoryStorage` is the ready-made one.
 """
 
 import abc
@@ -19,18 +19,18 @@ class Storage(abc.ABC):
 
     - Methods may be called on several threads at once, and may block. They cannot be coroutines.
     - An exception fails the snapshot that needed the object, whose error has the text of the
-      exception. Raise an OSError with `errno.ENOSPC` if there is no space: the library then
-      removes what it can spare, and tries again.
-    - A storage that fails, blocks or loses objects costs snapshots, but nothing else: the library
-      checks every object that it gets.
+      exception. Raise an OSError with `errno.ENOSPC` if there is no space: the library then removes
+      expendable objects, and tries again.
+    - A storage that fails, blocks or loses objects affects only snapshots: the library checks every
+      object that it gets.
     """
 
     @abc.abstractmethod
     def put(self, name: str, data: bytes) -> None:
         """Stores an object.
 
-        It must be there as a whole or not at all, even after a crash. The same object may be put
-        again.
+        It must be atomic: even after a crash, the object is either complete or absent. The same
+        object may be put again.
         """
 
     @abc.abstractmethod
@@ -46,17 +46,17 @@ class Storage(abc.ABC):
         """Returns the names of all objects that begin with `prefix`, which ends with a `/`."""
 
     def sync(self) -> None:
-        """Makes durable what was put and removed.
+        """Makes all earlier puts and removals durable.
 
-        Override this if it is not durable when `put` and `remove` return.
+        Override this unless they are already durable when `put` and `remove` return.
         """
 
     @staticmethod
     def call_cancelled() -> bool:
-        """Whether nobody waits any more for the call of a storage that runs on this thread.
+        """Whether the storage call on this thread was cancelled.
 
-        That is so when the call has taken too long, or the node has closed without it. A method
-        that waits or tries again should look at this now and then, and raise.
+        That happens when the call has timed out, or the node has closed. A method that waits or
+        retries should poll this, and raise.
         """
         return NativeStorage.is_call_cancelled()
 
@@ -87,5 +87,5 @@ class DirectoryStorage(Storage):
         return self._native.list(prefix)
 
     def sync(self) -> None:
-        """Makes durable what was put and removed."""
+        """Makes all earlier puts and removals durable."""
         self._native.sync()

@@ -46,26 +46,26 @@ macro_rules! open_options {
         that followers do not all start elections at once. By default 10; from 2 to 100,000.
     heartbeat_ticks: How many ticks pass between two heartbeats of a leader. Must be
         less than `election_ticks`. By default 1; from 1 to 10,000.
-    apply_threads: How many threads call the state machines that are not quick. While
+    apply_threads: The number of threads that call state machines that are not quick. If
         callbacks block all of these threads, the library starts more. By default 2; from 1
         to 1,024.
-    segment_bytes: The largest size of a journal segment. The journal holds the log of
+    segment_bytes: The maximum size of a journal segment. The journal holds the log of
         all groups, and a segment is one of its files. Segments are smaller while the log is
         small, and on a small disk. By default 64 MiB; from 1 MiB to 1 GiB.
     segments_max: How many journal segments may be in use. Above that, the library moves
         the entries that are still needed from the oldest segment to the checkpoint store,
-        and uses the segment again. By default 8; from 2 to 4,096.
+        and reuses the segment. By default 8; from 2 to 4,096.
     free_bytes_min: How much free space the log leaves on its disk. On a small disk it
         leaves an eighth of the disk, but at least 36 MiB. Proposals that would use this
         space fail with Code.NO_SPACE. The disk must have at least 64 MiB. By default 64
         MiB.
     insecure_transport: Allows the node to listen on an address that is not loopback
         without `cluster_key` or `certificate`. Then connections are neither encrypted nor
-        authenticated: anybody who can reach the port can read and change the data. By
+        authenticated: anyone who can reach the port can read and change the data. By
         default False.
-    snapshot_storage: Where snapshots are kept, in place of `snapshot_directory`: a
-        database, a bucket, or whatever you write a storage for. Nodes may share a storage,
-        since each has names of its own in it.
+    snapshot_storage: The storage for snapshots, instead of `snapshot_directory`: a
+        database, a bucket, or any other storage that you implement. Nodes may share a
+        storage, since each uses its own object names.
     snapshot_send_bytes_per_second: How many bytes of snapshots per second this node may
         send, to all members together. 0 means no limit. By default 0.
     snapshot_receive_bytes_per_second: How many bytes of snapshots per second this node
@@ -75,22 +75,21 @@ macro_rules! open_options {
         copy) the folder `log` of the data directory.
     cluster_key: The secret that all nodes of the cluster share. With it, connections
         between nodes are encrypted, and only nodes that have it can connect. `raftctl
-        cluster-key` makes one. To change the key while the cluster runs, see
-        `cluster_keys`. This text may list several keys too, separated by spaces.
-    certificate: In place of `cluster_key`: the certificate of this node, from an
-        authority of your own. This is the path of a PEM file, or its content. Set
+        cluster-key` generates one. To change the key while the cluster runs, see
+        `cluster_keys`. The value may also list several keys, separated by spaces.
+    certificate: An alternative to `cluster_key`: this node's certificate, issued by
+        your own certificate authority. This is the path of a PEM file, or its content. Set
         `private_key` and `authorities` too.
     private_key: The private key of `certificate`: the path of a PEM file, or its
         content.
-    authorities: The authorities whose certificates this node accepts: the path of a PEM
-        file, or its content.
+    authorities: The certificate authorities whose certificates this node accepts: the
+        path of a PEM file, or its content.
     certificate_name: How certificates name the nodes of this cluster: a URI with
-        `{node_id}` in the place of the node's id, for example
+        `{node_id}` as a placeholder for the node's id, for example
         `spiffe://example.org/database/{node_id}`. By default it is
         `libraft://{cluster}/node/{node_id}`.
-    cluster_keys: In place of `cluster_key`, while the key is being changed: up to 16
-        keys. The node proves itself with the first, and accepts nodes that have any of
-        them."
+    cluster_keys: Replaces `cluster_key` during key rotation: up to 16 keys. The node
+        authenticates with the first, and accepts nodes that have any of them."
     };
 }
 pub(crate) use open_options;
@@ -161,83 +160,83 @@ macro_rules! start_group_options {
         ConcurrentStateMachine or OnDiskStateMachine.
     initial_members: The members that form the group. Give each of them the same full
         list, in any order, at every start. The group serves no calls until all of them have
-        started. A list of one is for a group that stays on one node: it refuses further
-        members, and a group that has other members does not start with it. To grow such a
-        group, start it without a list. With an empty list, the group continues with what
-        the data directory holds, or waits until another member adds this node. Once the
-        group has formed, the data directory says who its members are, and this list only
-        helps to find them: this way, all nodes can move to new addresses at the same time.
-    proposal_bytes_max: The largest size of a proposal. By default 8 MiB; from 1 byte to
+        started. A single-member list is for a group that stays on one node: it refuses
+        further members, and a group that has other members does not start with it. To grow
+        such a group, start it without a list. With an empty list, the group resumes from
+        the data directory, or waits until another member adds this node. Once the group has
+        formed, its membership comes from the data directory, and this list only helps to
+        locate the members. This way, all nodes can move to new addresses at the same time.
+    proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to
         32 MiB.
     pending_bytes_max: How many bytes of this node's proposals may be pending. Above
         that, calls fail with Code.BUSY. By default 256 MiB; from 1 byte to 1 TiB.
     pending_count_max: How many calls of this node may be pending: proposals, reads and
         others. Above that, calls fail with Code.BUSY. By default 1,048,576; from 1 to
         4,294,967,296.
-    unapplied_bytes_max: How many bytes of committed entries the leader's state machine
-        may still have to apply. Above that, the leader refuses proposals with Code.BUSY. By
-        default 256 MiB.
+    unapplied_bytes_max: How many bytes of committed entries may wait to be applied on
+        the leader. Above that, the leader refuses proposals with Code.BUSY. By default 256
+        MiB.
     inflight_bytes_max: How many bytes of entries the leader may send to a member before
         the member acknowledges them. By default 16 MiB; from 64 KiB to 1 TiB.
     entry_cache_bytes: How many bytes of entries are kept in memory, for followers and
         for the state machine. By default 32 MiB.
     snapshot_entries: An automatic snapshot is taken after this many entries. 0 means
-        that the number of entries never starts one. By default 100,000.
+        that the entry count never triggers one. By default 100,000.
     snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. The
         limit is at most a quarter of the journal (`segment_bytes` times `segments_max`),
-        and less on a small disk. 0 means that the size of the log never starts one. By
+        and less on a small disk. 0 means that the size of the log never triggers one. By
         default 128 MiB.
     retained_entries: How many entries stay in the log after a snapshot covers them, so
-        that a follower that lags a little needs no snapshot. They take no more than
+        that a slightly lagging follower needs no snapshot. Their size is limited to
         `snapshot_log_bytes`. By default 10,000.
     proposal_timeout_ms: How long a proposal or a read may be pending before it fails
-        with Code.TIMEOUT. A membership change has as much time, which does not run while
+        with Code.TIMEOUT. A membership change has the same timeout, which is paused while
         new voters catch up. By default 10 s; from 1 ms to 1 day.
-    snapshot_transfer_timeout_ms: How long the transfer of a snapshot to another member
-        may go without progress. After that, it is begun again, and goes on where it
-        stopped. A transfer that makes progress may take any time. By default 10 min; from 1
-        ms to 365 days.
-    snapshot_restore_timeout_ms: How long `restore_snapshot` may go on without reading
+    snapshot_transfer_timeout_ms: How long a snapshot transfer to another member may
+        make no progress. After that, the transfer is retried, and resumes where it stopped.
+        A transfer that makes progress has no time limit. By default 10 min; from 1 ms to
+        365 days.
+    snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading
         from the snapshot. After that, the group stops on this node with
-        Code.RESTORE_FAILED. A restore that goes on reading may take any time. By default 10
+        Code.RESTORE_FAILED. A restore that keeps reading has no time limit. By default 10
         min; from 1 ms to 365 days.
-    priority: The leader hands leadership to the member with the highest priority, as
-        soon as that member is healthy and has caught up. By default 0.
-    restore_from: A new group begins with the state of a backup in this archive. Give
-        all initial members the same backup: one that was given another, or none, is
-        refused. Members that are added later get the state from the group. Ignored if the
-        data directory holds the group already.
+    priority: The leader transfers leadership to the member with the highest priority,
+        as soon as that member is healthy and has caught up. By default 0.
+    restore_from: A new group starts from a backup in this archive. Give all initial
+        members the same backup: a member with a different backup, or none, is refused.
+        Members that are added later receive the state from the group. Ignored if the data
+        directory already holds the group.
     restore_index: The index of the backup in `restore_from`. 0 means the newest one. By
         default 0.
     snapshot_interval_ms: An automatic snapshot is taken when the last one is this old
-        and entries were applied since. 0 means that time never starts one. Whatever starts
-        them: automatic snapshots of a state machine that applies nothing while it is saved
-        take at most a tenth of the time, as long as the log has room. By default 0.
+        and entries have been applied since. 0 means that age never triggers one. Whatever
+        the trigger, automatic snapshots that block `apply` take at most a tenth of the
+        time, as long as the log has room. By default 0.
     state_comparison_interval_ms: How often the members compare their states, if entries
-        were applied since. 0 means never. Use it only if state machines with equal states
-        write equal snapshots: a map without an order does not. Each member writes its state
-        as for a snapshot, and only its hash is kept. A state machine that applies nothing
-        meanwhile stands still for at most a tenth of the time. Set the same value on all
-        members. By default 0.
-    snapshot_reuse_state: Only for an on-disk state machine: before this member receives
-        a snapshot, it saves the state that it has, and then gets only what differs. This
-        pays where the network is slower than the disk, and needs space for the old state in
-        the snapshot directory. By default False.
-    refuse_emptied_nodes: Leaves it to a person to replace a member whose data directory
-        was emptied. Otherwise the group takes its node back, if connections are protected
-        (`cluster_key` or `certificate`): as a new member, which gets the state, and then
-        the vote of the old one. By default False.
-    standby_after_ms: A learner that has caught up takes the vote of a member that the
-        leader has not heard of for this long. That one is a learner then, and stands by in
-        turn when it returns. 0 means never. By default 0.
-    member_text: A text of the application that all members of the group can read, such
-        as the address of its HTTP server: then a follower can send clients to the leader.
-        At most 256 bytes.
-    machine_version: The newest version of itself that the state machine understands.
-        The version in force rises once all members understand it, at one index on all of
-        them, and `apply` finds it at each entry. So a new program can be installed on one
-        member after the other, and do new things only when all can. A member that is too
-        old for the version in force is refused. By default 0; from 0 to 4,294,967,295."
+        have been applied since the last comparison. 0 means never. Use it only if equal
+        states produce identical snapshots, which is not true of an unordered map. Each
+        member writes its state as for a snapshot, and only the hash is kept. If saving
+        blocks `apply`, comparisons take at most a tenth of the time. Set the same value on
+        all members. By default 0.
+    snapshot_reuse_state: For on-disk state machines only: before this member receives a
+        snapshot, it saves its current state, so that only the differences are transferred.
+        This pays off if the network is slower than the disk, and needs space for the old
+        state in the snapshot directory. By default False.
+    refuse_emptied_nodes: Requires an operator to replace a member whose data directory
+        was emptied. Otherwise, if connections are authenticated (`cluster_key` or
+        `certificate`), the group readmits the node as a new member, which receives the
+        state and then replaces the old member as a voter. By default False.
+    standby_after_ms: If the leader has not heard from a voter for this long, a learner
+        that has caught up replaces it. The voter is demoted to a learner, and serves as a
+        standby when it returns. 0 means never. By default 0.
+    member_text: Application-defined text that all members of the group can read, such
+        as the address of an HTTP server, so that a follower can redirect clients to the
+        leader. At most 256 bytes.
+    machine_version: The newest version that this state machine supports. The active
+        version rises once all members support it, at the same index on all of them, and
+        `apply` sees it with each entry. This allows a rolling upgrade that enables new
+        behaviour only when all members are ready. A member that does not support the active
+        version is refused. By default 0; from 0 to 4,294,967,295."
     };
 }
 pub(crate) use start_group_options;

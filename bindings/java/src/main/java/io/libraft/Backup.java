@@ -3,9 +3,9 @@ package io.libraft;
 import java.util.Optional;
 
 /**
- * A backup of a group in an archive, which {@link Group#backup} made. An archive is any {@link
- * Storage}, and may have backups of many groups. To begin a new group with a backup, pass the
- * archive to {@link GroupOptions#restoreFrom}.
+ * A backup of a group in an archive, which {@link Group#backup} created. An archive is any
+ * {@link Storage}, and may hold backups of many groups. To start a new group from a backup, pass
+ * the archive to {@link GroupOptions#restoreFrom}.
  *
  * @param groupId the group's id
  * @param index the index of the last entry that the state includes
@@ -39,8 +39,8 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
     }
 
     /**
-     * Removes a backup. Does nothing if there is none. What it has in common with other backups
-     * stays in the archive. Blocks until the removal is durable.
+     * Removes a backup. Does nothing if there is none. Blocks that it shares with other backups
+     * stay in the archive. Blocks until the removal is durable.
      *
      * @param archive where the backup is
      * @param groupId the group's id

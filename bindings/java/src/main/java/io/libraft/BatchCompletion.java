@@ -36,7 +36,7 @@ public final class BatchCompletion {
     /**
      * Returns the completion of one proposal.
      *
-     * @param position its place in the batch
+     * @param position its position in the batch
      * @return its completion
      * @throws LibraftException if that proposal was not applied, or may not have been
      */
@@ -50,7 +50,7 @@ public final class BatchCompletion {
     /**
      * Why one proposal failed.
      *
-     * @param position its place in the batch
+     * @param position its position in the batch
      * @return the error, or null if the proposal was applied
      */
     public LibraftException failure(int position) {

@@ -89,8 +89,8 @@ public final class Change {
     }
 
     /**
-     * Returns the same step for one data directory of the node. Needed only if two are members: a
-     * node whose directory was emptied has two until the old one is removed.
+     * Returns the same step for one incarnation (data directory) of the node. Needed only if two
+     * are members: a node whose directory was emptied has two until the old one is removed.
      *
      * @param directory the {@link Member#incarnation} of the data directory
      * @return the step
@@ -100,7 +100,7 @@ public final class Change {
     }
 
     /**
-     * Returns the same step, which is then made even if no majority of the new voters answers and
+     * Returns the same step, forced: it is made even if no majority of the new voters responds and
      * has caught up.
      *
      * @return the step

@@ -1,6 +1,6 @@
 package io.libraft;
 
-/** What a node proves itself with to the other nodes of its cluster. */
+/** The credentials with which a node authenticates to the other nodes of its cluster. */
 public final class Credentials {
     private final String clusterKey;
     private final String certificate;
@@ -16,7 +16,7 @@ public final class Credentials {
     }
 
     /**
-     * One or more cluster keys. The node proves itself with the first, and accepts nodes that have
+     * One or more cluster keys. The node authenticates with the first, and accepts nodes that have
      * any of them.
      *
      * @param keys the keys, separated by spaces
@@ -27,10 +27,10 @@ public final class Credentials {
     }
 
     /**
-     * A certificate of an authority of your own. Each text is the path of a PEM file, or its
-     * content.
+     * A certificate issued by your own certificate authority. Each argument is the path of a PEM
+     * file, or its content.
      *
-     * @param certificate the node's certificate, followed by those between it and the authority
+     * @param certificate the node's certificate, followed by any intermediate certificates
      * @param privateKey the private key of the certificate
      * @param authorities the authorities whose certificates are accepted
      * @return the credentials

@@ -10,7 +10,9 @@ import java.util.RandomAccess;
  * each {@link Entry} is a view of it.
  */
 public final class Entries extends AbstractList<Entry> implements RandomAccess {
-    /** Index, term, end and machine version of an entry: see {@code flatten} in {@code machine.rs}. */
+    /**
+     * Index, term, end and machine version of an entry: see {@code flatten} in {@code machine.rs}.
+     */
     private static final int LINE_BYTES = 28;
 
     private static final int TABLE_START = 4;

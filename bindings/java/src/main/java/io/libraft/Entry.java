@@ -45,7 +45,7 @@ public final class Entry {
     }
 
     /**
-     * The version of the state machine that is in force, the same on all members.
+     * The active version of the state machine, the same on all members.
      *
      * @return the version
      * @see GroupOptions#machineVersion

@@ -20,8 +20,8 @@ public enum ErrorCode {
     /** A proposal, or the result that the state machine returned for it, is larger than allowed. */
     TOO_LARGE(106),
     /**
-     * A call that blocks was made in a callback, or on another thread of the library. It would wait
-     * for itself.
+     * A blocking call was made in a callback, or on another thread of the library, where it would
+     * deadlock.
      */
     WOULD_DEADLOCK(107),
     /**
@@ -47,7 +47,8 @@ public enum ErrorCode {
      */
     NO_LEADER(202),
     /**
-     * Too much is pending, uncommitted or not applied yet. Wait for completions, then try again.
+     * Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then
+     * try again.
      */
     BUSY(203),
     /**
@@ -57,12 +58,12 @@ public enum ErrorCode {
     TIMEOUT(204),
     /**
      * A new leader took over before the membership change was committed, so the change was not
-     * made. Ask the new leader to make it.
+     * made. Retry it on the new leader.
      */
     OVERWRITTEN(205),
     /**
-     * This replica cannot know what became of the proposal, because it received a snapshot instead
-     * of the entries. The proposal may have been applied.
+     * This replica cannot determine the outcome of the proposal, because it received a snapshot
+     * instead of the entries. The proposal may have been applied.
      */
     OUTCOME_LOST(206),
     /**
@@ -83,20 +84,21 @@ public enum ErrorCode {
     /** The node is not a member of the group. */
     UNKNOWN_MEMBER(305),
     /**
-     * The initial members do not include this node, or they contradict what the data directory
-     * holds. Or they name only this node, and the group has other members, or is asked to add one.
+     * The only initial member is another node, or the initial members contradict the data
+     * directory. Or they name only this node, and the group has other members, or is asked to add
+     * one.
      */
     INITIAL_MEMBERS_CONFLICT(306),
     /**
-     * This replica was removed from the group. If its node is added again, the replica resumes by
-     * itself.
+     * This replica was removed from the group. If its node is added again, the replica resumes
+     * automatically.
      */
     REMOVED(307),
     /** A file could not be read or written. */
     IO(401),
-    /** The disk is full. Service resumes by itself when there is space again. */
+    /** The disk is full. Service resumes automatically when space is available. */
     NO_SPACE(402),
-    /** A file is damaged. The message names the file and the place. */
+    /** A file is damaged. The message names the file and the position. */
     CORRUPTED(403),
     /** Another process, or another node of this process, has the data directory open. */
     DIRECTORY_IN_USE(404),
@@ -111,7 +113,7 @@ public enum ErrorCode {
      * it, and check the disk.
      */
     STORAGE_FAILED(408),
-    /** The storage has no object of this name, or the archive no such backup. */
+    /** The storage has no object with this name, or the archive has no such backup. */
     NOT_FOUND(409),
     /**
      * {@code apply} failed, and the group stopped on this node. Every member applies the same
@@ -138,7 +140,10 @@ public enum ErrorCode {
     ADDRESS_INVALID(602),
     /** Another node could not be reached. The call had no effect. */
     UNREACHABLE(603),
-    /** A connection was refused because the nodes do not belong together. The message says why. */
+    /**
+     * A connection was refused during the handshake, because the nodes do not belong together. The
+     * message says why.
+     */
     HANDSHAKE_REFUSED(604),
     /** The node is closed, or was closed while the call was pending. */
     CLOSED(701),

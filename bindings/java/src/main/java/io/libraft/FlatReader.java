@@ -21,7 +21,7 @@ final class FlatReader {
 
     private final byte[] bytes;
 
-    /** Has the exceptions that callbacks threw, which are the causes of errors. May be null. */
+    /** Holds the exceptions that callbacks threw, which are the causes of errors. May be null. */
     private final MachineBridge machine;
 
     private int position;

@@ -62,7 +62,7 @@ final class FlatWriter {
         return writeInt(value.length).writeRaw(value);
     }
 
-    /** Refuses a text with half of a surrogate pair, which UTF-8 cannot encode. */
+    /** Refuses a text with an unpaired surrogate, which UTF-8 cannot encode. */
     FlatWriter writeText(String value, String name) {
         try {
             ByteBuffer encoded = StandardCharsets.UTF_8.newEncoder().encode(CharBuffer.wrap(value));

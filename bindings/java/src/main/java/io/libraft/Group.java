@@ -15,8 +15,8 @@ import java.util.function.IntFunction;
  *
  * <p><b>Futures.</b> Methods that return a future never block and never throw. Each future
  * completes exactly once, on the node's delivery thread or its {@linkplain Node#open(NodeOptions,
- * Executor) executor}. If it fails, it fails with a {@link LibraftException}, which says what
- * became of the call.
+ * Executor) executor}. If it fails, it fails with a {@link LibraftException}, which gives the
+ * outcome of the call.
  */
 public final class Group {
     private final Node node;
@@ -162,9 +162,9 @@ public final class Group {
 
     /**
      * Proposes several entries, which are either all accepted or all refused. Once they are
-     * accepted, each entry completes by itself. Some may still fail, for example with {@link
-     * ErrorCode#BUSY} when the leader has too much to do, so check each result. {@link
-     * #propose(byte[])} explains the errors.
+     * accepted, each entry completes independently. Some may still fail, for example with
+     * {@link ErrorCode#BUSY} when the leader is overloaded, so check each result.
+     * {@link #propose(byte[])} explains the errors.
      *
      * @param batch the payloads, each at least one byte; they are copied
      * @return completes when all are done, with the result or the error of each
@@ -220,12 +220,12 @@ public final class Group {
      * Changes the membership. All steps take effect together. Only the leader can do this.
      *
      * <p>The change waits until it is safe: until the new voters have caught up, and a majority of
-     * the future voters answers. The timeout does not run while the new voters catch up. If they
-     * stop catching up, the call fails with {@code TIMEOUT}, and the message names the members that
-     * are missing.
+     * the future voters responds. The timeout is paused while the new voters catch up. If they stop
+     * catching up, the call fails with {@code TIMEOUT}, and the message names the members that are
+     * missing.
      *
      * @param changes the steps
-     * @return completes with the index from which on the new membership is in force
+     * @return completes with the index at which the new membership takes effect
      */
     public CompletableFuture<Long> changeMembership(Change... changes) {
         if (changes == null) {
@@ -269,14 +269,14 @@ public final class Group {
     }
 
     /**
-     * Backs up the state of this replica to an archive, while the group goes on. Any replica will
-     * do. Only those parts of the state are written that the archive does not have yet. If nothing
-     * was applied since the last backup, the future completes with that one.
+     * Backs up the state of this replica to an archive, while the group keeps running. Any replica
+     * will do. Only the parts of the state that the archive lacks are written. If nothing was
+     * applied since the last backup, the future completes with that one.
      *
-     * <p>A backup that fails does no harm to the group. The next one goes on from what the archive
-     * has. {@link Backup#find} finds and checks backups.
+     * <p>A failed backup does not affect the group. The next one resumes from what the archive
+     * already holds. {@link Backup#find} finds and verifies backups.
      *
-     * @param archive where to write; may have backups of many groups
+     * @param archive where to write; may hold backups of many groups
      * @return completes with the backup when it is durable; fails with {@link ErrorCode#FORMING} if
      *     this replica has no state yet, with {@link ErrorCode#SAVE_FAILED}, or with the error of
      *     the archive

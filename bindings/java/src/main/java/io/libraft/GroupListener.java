@@ -31,7 +31,7 @@ public interface GroupListener {
     default void onLeader(OptionalLong nodeId, long term) {}
 
     /**
-     * A new membership is in force.
+     * A new membership has taken effect.
      *
      * @param index The index that the event is about: the snapshot's, the one since which the
      *     membership is in force, or the one at which states were compared.
@@ -59,8 +59,8 @@ public interface GroupListener {
     default void onFailed() {}
 
     /**
-     * This node sends a snapshot to another node. The event comes at the beginning of the transfer,
-     * then after every 16 MiB, and at the end.
+     * This node is sending a snapshot to another node. The event is emitted at the start of the
+     * transfer, then after every 16 MiB, and at the end.
      *
      * @param nodeId The leader; the node that sends or receives the snapshot; or the one whose
      *     state differs.
@@ -73,7 +73,7 @@ public interface GroupListener {
     default void onSnapshotSending(long nodeId, long index, long bytes, long totalBytes) {}
 
     /**
-     * This node receives a snapshot from another node. The event comes at the beginning of the
+     * This node is receiving a snapshot from another node. The event is emitted at the start of the
      * transfer, then after every 16 MiB, and at the end.
      *
      * @param nodeId The leader; the node that sends or receives the snapshot; or the one whose
@@ -93,8 +93,8 @@ public interface GroupListener {
     default void onWarning() {}
 
     /**
-     * No byte of a snapshot that this node sends or receives has moved for 10 seconds. The transfer
-     * goes on if the other node answers within {@code snapshotTransferTimeout}.
+     * A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if
+     * the other node responds within {@code snapshotTransferTimeout}.
      *
      * @param nodeId The leader; the node that sends or receives the snapshot; or the one whose
      *     state differs.
@@ -107,8 +107,8 @@ public interface GroupListener {
     default void onSnapshotStalled(long nodeId, long index, long bytes, long totalBytes) {}
 
     /**
-     * A snapshot did not reach the other node, or did not arrive here. The leader tries again, and
-     * the transfer goes on from what has arrived.
+     * A snapshot transfer to or from this node failed. The leader retries, and the transfer resumes
+     * from the data already received.
      *
      * @param nodeId The leader; the node that sends or receives the snapshot; or the one whose
      *     state differs.
@@ -123,9 +123,9 @@ public interface GroupListener {
             long nodeId, long index, long bytes, long totalBytes, ErrorCode code) {}
 
     /**
-     * The state machine of this member has another state than those of other members, after it has
-     * applied the same entries. Without a majority of equal states, the event comes for each
-     * member. See {@code stateComparisonInterval}.
+     * This member's state differs from that of other members after applying the same entries. If no
+     * majority has equal states, the event is emitted for each member. See {@code
+     * stateComparisonInterval}.
      *
      * @param nodeId The leader; the node that sends or receives the snapshot; or the one whose
      *     state differs.

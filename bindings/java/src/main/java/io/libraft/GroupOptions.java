@@ -25,12 +25,12 @@ public final class GroupOptions {
     /**
      * Adds one of the initial members: the members that form the group. Give each of them the same
      * full list, in any order, at every start. The group serves no calls until all of them have
-     * started. A list of one is for a group that stays on one node: it refuses further members, and
-     * a group that has other members does not start with it. To grow such a group, start it without
-     * a list. With an empty list, the group continues with what the data directory holds, or waits
-     * until another member adds this node. Once the group has formed, the data directory says who
-     * its members are, and this list only helps to find them: this way, all nodes can move to new
-     * addresses at the same time.
+     * started. A single-member list is for a group that stays on one node: it refuses further
+     * members, and a group that has other members does not start with it. To grow such a group,
+     * start it without a list. With an empty list, the group resumes from the data directory, or
+     * waits until another member adds this node. Once the group has formed, its membership comes
+     * from the data directory, and this list only helps to locate the members. This way, all nodes
+     * can move to new addresses at the same time.
      *
      * @param nodeId The node's id.
      * @param address The address that the node advertises.
@@ -42,7 +42,7 @@ public final class GroupOptions {
     }
 
     /**
-     * The largest size of a proposal.
+     * The maximum size of a proposal.
      *
      * @param proposalBytesMax By default 8 MiB; from 1 byte to 32 MiB.
      * @return this
@@ -77,8 +77,8 @@ public final class GroupOptions {
     }
 
     /**
-     * How many bytes of committed entries the leader's state machine may still have to apply. Above
-     * that, the leader refuses proposals with {@link ErrorCode#BUSY}.
+     * How many bytes of committed entries may wait to be applied on the leader. Above that, the
+     * leader refuses proposals with {@link ErrorCode#BUSY}.
      *
      * @param unappliedBytesMax By default 256 MiB.
      * @return this
@@ -112,8 +112,8 @@ public final class GroupOptions {
     }
 
     /**
-     * An automatic snapshot is taken after this many entries. 0 means that the number of entries
-     * never starts one.
+     * An automatic snapshot is taken after this many entries. 0 means that the entry count never
+     * triggers one.
      *
      * @param snapshotEntries By default 100,000.
      * @return this
@@ -126,7 +126,7 @@ public final class GroupOptions {
     /**
      * An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter
      * of the journal ({@code segmentBytes} times {@code segmentsMax}), and less on a small disk. 0
-     * means that the size of the log never starts one.
+     * means that the size of the log never triggers one.
      *
      * @param snapshotLogBytes By default 128 MiB.
      * @return this
@@ -137,8 +137,8 @@ public final class GroupOptions {
     }
 
     /**
-     * How many entries stay in the log after a snapshot covers them, so that a follower that lags a
-     * little needs no snapshot. They take no more than {@code snapshotLogBytes}.
+     * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
+     * follower needs no snapshot. Their size is limited to {@code snapshotLogBytes}.
      *
      * @param retainedEntries By default 10,000.
      * @return this
@@ -150,7 +150,7 @@ public final class GroupOptions {
 
     /**
      * How long a proposal or a read may be pending before it fails with {@link ErrorCode#TIMEOUT}.
-     * A membership change has as much time, which does not run while new voters catch up.
+     * A membership change has the same timeout, which is paused while new voters catch up.
      *
      * @param proposalTimeout By default 10 s; from 1 ms to 1 day.
      * @return this
@@ -161,9 +161,8 @@ public final class GroupOptions {
     }
 
     /**
-     * How long the transfer of a snapshot to another member may go without progress. After that, it
-     * is begun again, and goes on where it stopped. A transfer that makes progress may take any
-     * time.
+     * How long a snapshot transfer to another member may make no progress. After that, the transfer
+     * is retried, and resumes where it stopped. A transfer that makes progress has no time limit.
      *
      * @param snapshotTransferTimeout By default 10 min; from 1 ms to 365 days.
      * @return this
@@ -174,9 +173,9 @@ public final class GroupOptions {
     }
 
     /**
-     * How long {@code restoreSnapshot} may go on without reading from the snapshot. After that, the
-     * group stops on this node with {@link ErrorCode#RESTORE_FAILED}. A restore that goes on
-     * reading may take any time.
+     * How long {@code restoreSnapshot} may run without reading from the snapshot. After that, the
+     * group stops on this node with {@link ErrorCode#RESTORE_FAILED}. A restore that keeps reading
+     * has no time limit.
      *
      * @param snapshotRestoreTimeout By default 10 min; from 1 ms to 365 days.
      * @return this
@@ -187,8 +186,8 @@ public final class GroupOptions {
     }
 
     /**
-     * The leader hands leadership to the member with the highest priority, as soon as that member
-     * is healthy and has caught up.
+     * The leader transfers leadership to the member with the highest priority, as soon as that
+     * member is healthy and has caught up.
      *
      * @param priority By default 0.
      * @return this
@@ -199,9 +198,9 @@ public final class GroupOptions {
     }
 
     /**
-     * A new group begins with the state of a backup in this archive. Give all initial members the
-     * same backup: one that was given another, or none, is refused. Members that are added later
-     * get the state from the group. Ignored if the data directory holds the group already.
+     * A new group starts from a backup in this archive. Give all initial members the same backup: a
+     * member with a different backup, or none, is refused. Members that are added later receive the
+     * state from the group. Ignored if the data directory already holds the group.
      *
      * @param restoreFrom The storage.
      * @return this
@@ -223,10 +222,9 @@ public final class GroupOptions {
     }
 
     /**
-     * An automatic snapshot is taken when the last one is this old and entries were applied since.
-     * 0 means that time never starts one. Whatever starts them: automatic snapshots of a state
-     * machine that applies nothing while it is saved take at most a tenth of the time, as long as
-     * the log has room.
+     * An automatic snapshot is taken when the last one is this old and entries have been applied
+     * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
+     * block {@code apply} take at most a tenth of the time, as long as the log has room.
      *
      * @param snapshotInterval By default 0.
      * @return this
@@ -237,11 +235,11 @@ public final class GroupOptions {
     }
 
     /**
-     * How often the members compare their states, if entries were applied since. 0 means never. Use
-     * it only if state machines with equal states write equal snapshots: a map without an order
-     * does not. Each member writes its state as for a snapshot, and only its hash is kept. A state
-     * machine that applies nothing meanwhile stands still for at most a tenth of the time. Set the
-     * same value on all members.
+     * How often the members compare their states, if entries have been applied since the last
+     * comparison. 0 means never. Use it only if equal states produce identical snapshots, which is
+     * not true of an unordered map. Each member writes its state as for a snapshot, and only the
+     * hash is kept. If saving blocks {@code apply}, comparisons take at most a tenth of the time.
+     * Set the same value on all members.
      *
      * @param stateComparisonInterval By default 0.
      * @return this
@@ -252,9 +250,9 @@ public final class GroupOptions {
     }
 
     /**
-     * Only for an on-disk state machine: before this member receives a snapshot, it saves the state
-     * that it has, and then gets only what differs. This pays where the network is slower than the
-     * disk, and needs space for the old state in the snapshot directory.
+     * For on-disk state machines only: before this member receives a snapshot, it saves its current
+     * state, so that only the differences are transferred. This pays off if the network is slower
+     * than the disk, and needs space for the old state in the snapshot directory.
      *
      * @param snapshotReuseState By default false.
      * @return this
@@ -265,9 +263,10 @@ public final class GroupOptions {
     }
 
     /**
-     * Leaves it to a person to replace a member whose data directory was emptied. Otherwise the
-     * group takes its node back, if connections are protected ({@code clusterKey} or {@code
-     * certificate}): as a new member, which gets the state, and then the vote of the old one.
+     * Requires an operator to replace a member whose data directory was emptied. Otherwise, if
+     * connections are authenticated ({@code clusterKey} or {@code certificate}), the group readmits
+     * the node as a new member, which receives the state and then replaces the old member as a
+     * voter.
      *
      * @param refuseEmptiedNodes By default false.
      * @return this
@@ -278,8 +277,9 @@ public final class GroupOptions {
     }
 
     /**
-     * A learner that has caught up takes the vote of a member that the leader has not heard of for
-     * this long. That one is a learner then, and stands by in turn when it returns. 0 means never.
+     * If the leader has not heard from a voter for this long, a learner that has caught up replaces
+     * it. The voter is demoted to a learner, and serves as a standby when it returns. 0 means
+     * never.
      *
      * @param standbyAfter By default 0.
      * @return this
@@ -290,8 +290,8 @@ public final class GroupOptions {
     }
 
     /**
-     * A text of the application that all members of the group can read, such as the address of its
-     * HTTP server: then a follower can send clients to the leader. At most 256 bytes.
+     * Application-defined text that all members of the group can read, such as the address of an
+     * HTTP server, so that a follower can redirect clients to the leader. At most 256 bytes.
      *
      * @param memberText The text.
      * @return this
@@ -302,10 +302,10 @@ public final class GroupOptions {
     }
 
     /**
-     * The newest version of itself that the state machine understands. The version in force rises
-     * once all members understand it, at one index on all of them, and {@code apply} finds it at
-     * each entry. So a new program can be installed on one member after the other, and do new
-     * things only when all can. A member that is too old for the version in force is refused.
+     * The newest version that this state machine supports. The active version rises once all
+     * members support it, at the same index on all of them, and {@code apply} sees it with each
+     * entry. This allows a rolling upgrade that enables new behaviour only when all members are
+     * ready. A member that does not support the active version is refused.
      *
      * @param machineVersion By default 0; from 0 to 4,294,967,295.
      * @return this

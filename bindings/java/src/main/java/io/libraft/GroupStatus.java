@@ -11,7 +11,7 @@ import java.util.UUID;
  * @param groupId The group's id.
  * @param raftId This replica's number within the group, which is never reused. 0 while the node
  *     waits to be added.
- * @param formation Identifies this formation of the group. A group that was formed anew has another
+ * @param formation Identifies this formation of the group. A group that is formed again gets a new
  *     one. Zero while the group forms.
  * @param term The current term.
  * @param firstIndex The index of the first entry in the log.
@@ -26,26 +26,26 @@ import java.util.UUID;
  * @param role The role of this replica in the group.
  * @param failure The error that stopped the group on this node, if there is one.
  * @param warning A problem that keeps this replica from working normally, if there is one. The
- *     replica goes on, and the warning disappears when the problem is over.
+ *     replica keeps running, and the warning clears when the problem is resolved.
  * @param receivedSnapshotBytes How many bytes of a snapshot this node has received from another
- *     member so far. 0 if it receives none.
- * @param receivedSnapshotTotalBytes The size of that snapshot in bytes. 0 if nobody knows it,
- *     because an on-disk state machine writes it while it is sent.
+ *     member so far. 0 if no transfer is in progress.
+ * @param receivedSnapshotTotalBytes The size of that snapshot in bytes. 0 if it is unknown, because
+ *     an on-disk state machine writes it while it is sent.
  * @param comparedIndex The last index at which the states of all members were compared and found
- *     equal. 0 if they were not.
- * @param machineVersion The version of the state machine that is in force: see {@code
- *     machineVersion}.
- * @param featureLevel Which additions to the log and to the messages between members the group
- *     uses. It rises when the group first needs a newer one, and the libraft of every member
- *     understands it.
- * @param failuresTolerated How many more voters may fail before the group stops, as the leader last
- *     said. 0 if there is no leader.
- * @param healthy Whether this replica serves: it is a member, has a working leader, has caught up,
- *     and has no warning. The health of the node says why not.
- * @param canStop Whether the group goes on if this replica stops now. Not for a voter that knows no
- *     leader.
- * @param pendingChange The membership changes that this node was asked for or has decided on, and
- *     what they wait for, as text for people. Empty if there are none. Only a leader has any.
+ *     equal. 0 if there is none.
+ * @param machineVersion The active version of the state machine: see {@code machineVersion}.
+ * @param featureLevel The feature level of the group: which extensions of the log and message
+ *     formats it uses. It rises when the group first needs a newer one, and every member's libraft
+ *     supports it.
+ * @param failuresTolerated How many more voters may fail before the group becomes unavailable, as
+ *     last reported by the leader. 0 if there is no leader.
+ * @param healthy Whether this replica is in service: it is a member, has a working leader, has
+ *     caught up, and has no warning. If not, the node's health gives the reason.
+ * @param canStop Whether the group remains available if this replica stops now. False for a voter
+ *     that knows no leader.
+ * @param pendingChange A human-readable description of the membership changes that were requested
+ *     on this node or initiated by it, and of what they are waiting for. Empty if there are none.
+ *     Only a leader has any.
  */
 public record GroupStatus(
         long groupId,

@@ -4,12 +4,12 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Whether a node serves, and why not. {@code raftctl health} gives the same answer.
+ * Whether a node is healthy, and if not, why. {@code raftctl health} reports the same.
  *
- * @param healthy whether the node and all of its groups serve. Then it can take the place of
- *     another one in a rolling restart.
- * @param canStop whether every group of the node goes on if the node stops now
- * @param problems why the node is not healthy: one sentence for each cause, for people
+ * @param healthy whether the node and all of its groups are in service. If so, a rolling restart
+ *     can proceed to the next node.
+ * @param canStop whether every group of the node remains available if the node stops now
+ * @param problems why the node is not healthy: one human-readable sentence for each cause
  */
 public record Health(boolean healthy, boolean canStop, List<String> problems) {
 

@@ -16,8 +16,8 @@ public final class Libraft {
     }
 
     /**
-     * Makes a new cluster key. Give the same key to all nodes of a cluster, with {@link
-     * NodeOptions#clusterKey}, and keep it secret.
+     * Generates a new cluster key. Give the same key to all nodes of a cluster, with
+     * {@link NodeOptions#clusterKey}, and keep it secret.
      *
      * @return the key
      */

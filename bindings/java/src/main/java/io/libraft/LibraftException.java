@@ -20,7 +20,7 @@ public abstract class LibraftException extends RuntimeException {
     /** The cause. */
     private final ErrorCode code;
 
-    /** What became of the call. */
+    /** The outcome of the call. */
     private final Outcome outcome;
 
     /** Whether the same call can succeed later. */
@@ -46,7 +46,7 @@ public abstract class LibraftException extends RuntimeException {
     }
 
     /**
-     * What became of the call.
+     * The outcome of the call.
      *
      * @return whether it had no effect, or may have had one
      */
@@ -55,7 +55,8 @@ public abstract class LibraftException extends RuntimeException {
     }
 
     /**
-     * What happened, to what, and what to do about it. Written for people: do not parse it.
+     * What happened, to what, and what to do about it. The message is human-readable: do not parse
+     * it.
      *
      * @return the same as {@link #getMessage()}
      */
@@ -87,8 +88,7 @@ public abstract class LibraftException extends RuntimeException {
     }
 
     /**
-     * Reads the error of a failed call, and notes that the program now knows what stopped the
-     * group.
+     * Reads the error of a failed call, and records that the group's failure has been reported.
      */
     static LibraftException readOfCall(FlatReader reader, MachineBridge machine) {
         LibraftException error = read(reader, machine);
@@ -118,7 +118,7 @@ public abstract class LibraftException extends RuntimeException {
         return rejected(ErrorCode.INVALID_ARGUMENT, message);
     }
 
-    /** Refuses null in the way in which all bad arguments are refused. */
+    /** Rejects null like any other invalid argument. */
     static <T> T required(T value, String name) {
         if (value == null) {
             throw invalid("`" + name + "` is null");

@@ -9,8 +9,8 @@ import java.util.UUID;
  *
  * @param raftId The replica's number within the group, which is never reused.
  * @param nodeId The node's id.
- * @param incarnation Identifies the node's data directory. After the directory was emptied, the
- *     node has another incarnation.
+ * @param incarnation Identifies the node's data directory. If the directory is emptied, the node
+ *     gets a new incarnation.
  * @param address The address that the node advertises.
  * @param role Whether the member votes.
  * @param matchIndex The index of the last entry that is known to be in the member's log. Only the
@@ -20,18 +20,18 @@ import java.util.UUID;
  * @param lastContact How long ago the leader last heard from the member, in milliseconds. Only the
  *     leader knows it; on other members it is 0.
  * @param sentSnapshotBytes How many bytes of a snapshot this node has sent to the member so far. 0
- *     if it sends none.
- * @param sentSnapshotTotalBytes The size of that snapshot in bytes. 0 if nobody knows it, because
- *     an on-disk state machine writes it while it is sent.
- * @param differentAtIndex The index at which the member's state machine was last found to have
- *     another state than those of other members. 0 if it was not.
- * @param text What the application of the member says about itself: its {@code memberText}.
- * @param machineVersion The newest version of the state machine that the member understands, as it
- *     last told: its {@code machineVersion}.
- * @param featureLevel The highest feature level that the member's libraft understands, as the
- *     member last reported. Only the leader knows it; on other members it is 0.
- * @param problem What is wrong with the member, as words for people that follow its name: "has a
- *     full disk". Empty if nothing is. Only the leader knows it; on other members it is empty.
+ *     if no transfer is in progress.
+ * @param sentSnapshotTotalBytes The size of that snapshot in bytes. 0 if it is unknown, because an
+ *     on-disk state machine writes it while it is sent.
+ * @param differentAtIndex The index at which the member's state was last found to differ from that
+ *     of other members. 0 if there is none.
+ * @param text The application-defined text of the member: its {@code memberText}.
+ * @param machineVersion The newest version of the state machine that the member supports, as it
+ *     last reported: its {@code machineVersion}.
+ * @param featureLevel The highest feature level that the member's libraft supports, as the member
+ *     last reported. Only the leader knows it; on other members it is 0.
+ * @param problem The member's problem, as a human-readable phrase that follows its name: "has a
+ *     full disk". Empty if there is none. Only the leader knows it; on other members it is empty.
  */
 public record Member(
         long raftId,

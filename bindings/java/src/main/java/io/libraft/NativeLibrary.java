@@ -17,11 +17,11 @@ import java.util.Locale;
 /**
  * Finds the native half of libraft in the jar, and loads it.
  *
- * <p>All class loaders of a process should share one native half, with its threads. But the virtual
- * machine refuses a library file that another class loader has loaded. So each class loader loads a
- * copy of a "link": an empty library that depends on the native half. The file name of the native
- * half has a hash of its content, and the system's dynamic loader does not load a second library
- * with the same name. The native half stays loaded. A link is unloaded with its class loader.
+ * <p>All class loaders of a process should share one native half, with its threads. But the JVM
+ * refuses a library file that another class loader has loaded. So each class loader loads a copy of
+ * a "link": an empty library that depends on the native half. The file name of the native half has
+ * a hash of its content, and the system's dynamic loader does not load a second library with the
+ * same name. The native half stays loaded. A link is unloaded with its class loader.
  */
 final class NativeLibrary {
     /** Names a file to load in place of those in the jar. */
@@ -76,7 +76,7 @@ final class NativeLibrary {
         }
     }
 
-    /** Loads copies from a new folder that nobody else can write to, and deletes them at once. */
+    /** Loads copies from a new folder that no other user can write to, and deletes them at once. */
     private static void loadCopy(Path parent) throws IOException {
         String name;
         try (InputStream resource = NativeLibrary.class.getResourceAsStream(RESOURCES + NAME)) {
@@ -135,7 +135,7 @@ final class NativeLibrary {
             }
             Files.deleteIfExists(folder);
         } catch (IOException | DirectoryIteratorException e) {
-            // NFS keeps what is in use under another name. A later process deletes it.
+            // NFS renames a deleted file that is still open. A later process deletes it.
         }
     }
 

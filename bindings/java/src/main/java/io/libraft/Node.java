@@ -12,13 +12,13 @@ import java.util.function.IntFunction;
  * directory.
  *
  * <p>Close the node when you no longer need it. If the program refers neither to the node nor to
- * one of its groups, the node begins to close when it is garbage-collected. When the virtual
- * machine shuts down, it closes all open nodes, and waits for at most two seconds.
+ * one of its groups, the node begins to close when it is garbage-collected. When the JVM shuts
+ * down, it closes all open nodes, and waits for at most two seconds.
  *
  * <p><b>Threads.</b> Every method may be called from any thread. {@code open}, {@link #close},
  * {@link Group#waitReady} and {@link Group#stop} block, and interrupts do not end them. No other
- * method blocks. In a callback of a state machine, the blocking methods fail with {@link
- * ErrorCode#WOULD_DEADLOCK}; {@code close} and {@code stop} begin all the same.
+ * method blocks. In a callback of a state machine, the blocking methods fail with
+ * {@link ErrorCode#WOULD_DEADLOCK}; {@code close} and {@code stop} begin anyway.
  */
 public final class Node implements AutoCloseable {
     private final NativeNode handle;
@@ -81,9 +81,9 @@ public final class Node implements AutoCloseable {
     }
 
     /**
-     * Starts a group, or continues the one in the data directory. Returns at once. If something
-     * fails later, such as {@code open} of the state machine, {@link Group#waitReady} and every
-     * other call of the group report it.
+     * Starts a group, or resumes the one in the data directory. Returns at once. If something fails
+     * later, such as {@code open} of the state machine, {@link Group#waitReady} and every other
+     * call of the group report it.
      *
      * @param options the options of the group
      * @param machine the state machine; its {@code destroy} is called exactly once, even if this
@@ -137,8 +137,9 @@ public final class Node implements AutoCloseable {
 
     /**
      * Limits how many bytes of snapshots this node sends and receives per second, in place of
-     * {@link NodeOptions#snapshotSendBytesPerSecond} and {@link
-     * NodeOptions#snapshotReceiveBytesPerSecond}. Transfers that have begun follow at once.
+     * {@link NodeOptions#snapshotSendBytesPerSecond} and
+     * {@link NodeOptions#snapshotReceiveBytesPerSecond}. The limits apply immediately to transfers
+     * in progress.
      *
      * @param sendBytesPerSecond to all members together; 0 for no limit
      * @param receiveBytesPerSecond from all members together; 0 for no limit
@@ -151,8 +152,8 @@ public final class Node implements AutoCloseable {
     }
 
     /**
-     * What the node counts and measures, as text in the format of Prometheus. Answer HTTP requests
-     * for {@code /metrics} with it, with the content type {@code text/plain; version=0.0.4}.
+     * The node's metrics in the Prometheus text format. Answer HTTP requests for {@code /metrics}
+     * with it, with the content type {@code text/plain; version=0.0.4}.
      *
      * @return the text
      */
@@ -161,8 +162,8 @@ public final class Node implements AutoCloseable {
     }
 
     /**
-     * Whether the node serves, why not, and whether its groups go on without it. Answer a readiness
-     * probe with it. Never blocks, and also works after the node was closed.
+     * Whether the node is healthy, why not, and whether its groups remain available without it. Use
+     * it for a readiness probe. Never blocks, and also works after the node was closed.
      *
      * @return the health
      */
@@ -176,8 +177,8 @@ public final class Node implements AutoCloseable {
      * without an election.
      *
      * @param credentials the new credentials
-     * @throws UsageException if the credentials cannot work, or if the node was opened
-     *     without any; then nothing changes
+     * @throws UsageException if the credentials are invalid, or if the node was opened without any;
+     *     then nothing changes
      */
     public void setCredentials(Credentials credentials) {
         byte[] parts = LibraftException.required(credentials, "credentials").parts();
@@ -201,8 +202,8 @@ public final class Node implements AutoCloseable {
      *
      * @throws LibraftException the failure of a callback that stopped one of the groups, unless a
      *     call has reported it; or {@link ErrorCode#STORAGE_FAILED} or {@link ErrorCode#IO} if the
-     *     last data could not be written. The node is closed all the same. In a callback this fails
-     *     with {@link ErrorCode#WOULD_DEADLOCK}; the node has then only begun to close.
+     *     last data could not be written. The node is closed anyway. In a callback this fails with
+     *     {@link ErrorCode#WOULD_DEADLOCK}; the node has then only begun to close.
      */
     @Override
     public void close() {
@@ -261,7 +262,7 @@ public final class Node implements AutoCloseable {
         groups.remove(group.groupId(), group);
     }
 
-    /** Throws the failures of callbacks that the program does not know yet. */
+    /** Throws the failures of callbacks that have not been reported yet. */
     private void throwFailure() {
         LibraftException failure = null;
         for (Group group : groups.values()) {

@@ -103,7 +103,7 @@ public final class NodeOptions {
     }
 
     /**
-     * How many threads call the state machines that are not quick. While callbacks block all of
+     * The number of threads that call state machines that are not quick. If callbacks block all of
      * these threads, the library starts more.
      *
      * @param applyThreads By default 2; from 1 to 1,024.
@@ -115,7 +115,7 @@ public final class NodeOptions {
     }
 
     /**
-     * The largest size of a journal segment. The journal holds the log of all groups, and a segment
+     * The maximum size of a journal segment. The journal holds the log of all groups, and a segment
      * is one of its files. Segments are smaller while the log is small, and on a small disk.
      *
      * @param segmentBytes By default 64 MiB; from 1 MiB to 1 GiB.
@@ -128,7 +128,7 @@ public final class NodeOptions {
 
     /**
      * How many journal segments may be in use. Above that, the library moves the entries that are
-     * still needed from the oldest segment to the checkpoint store, and uses the segment again.
+     * still needed from the oldest segment to the checkpoint store, and reuses the segment.
      *
      * @param segmentsMax By default 8; from 2 to 4,096.
      * @return this
@@ -153,8 +153,8 @@ public final class NodeOptions {
 
     /**
      * Allows the node to listen on an address that is not loopback without {@code clusterKey} or
-     * {@code certificate}. Then connections are neither encrypted nor authenticated: anybody who
-     * can reach the port can read and change the data.
+     * {@code certificate}. Then connections are neither encrypted nor authenticated: anyone who can
+     * reach the port can read and change the data.
      *
      * @param insecureTransport By default false.
      * @return this
@@ -165,9 +165,9 @@ public final class NodeOptions {
     }
 
     /**
-     * Where snapshots are kept, in place of {@code snapshotDirectory}: a database, a bucket, or
-     * whatever you write a storage for. Nodes may share a storage, since each has names of its own
-     * in it.
+     * The storage for snapshots, instead of {@code snapshotDirectory}: a database, a bucket, or any
+     * other storage that you implement. Nodes may share a storage, since each uses its own object
+     * names.
      *
      * @param snapshotStorage The storage.
      * @return this
@@ -215,9 +215,9 @@ public final class NodeOptions {
 
     /**
      * The secret that all nodes of the cluster share. With it, connections between nodes are
-     * encrypted, and only nodes that have it can connect. {@code raftctl cluster-key} makes one. To
-     * change the key while the cluster runs, see {@code clusterKeys}. This text may list several
-     * keys too, separated by spaces.
+     * encrypted, and only nodes that have it can connect. {@code raftctl cluster-key} generates
+     * one. To change the key while the cluster runs, see {@code clusterKeys}. The value may also
+     * list several keys, separated by spaces.
      *
      * @param clusterKey The key.
      * @return this
@@ -228,8 +228,8 @@ public final class NodeOptions {
     }
 
     /**
-     * In place of {@code clusterKey}: the certificate of this node, from an authority of your own.
-     * This is the path of a PEM file, or its content. Set {@code privateKey} and {@code
+     * An alternative to {@code clusterKey}: this node's certificate, issued by your own certificate
+     * authority. This is the path of a PEM file, or its content. Set {@code privateKey} and {@code
      * authorities} too.
      *
      * @param certificate The certificate.
@@ -252,7 +252,8 @@ public final class NodeOptions {
     }
 
     /**
-     * The authorities whose certificates this node accepts: the path of a PEM file, or its content.
+     * The certificate authorities whose certificates this node accepts: the path of a PEM file, or
+     * its content.
      *
      * @param authorities The authorities.
      * @return this
@@ -263,9 +264,9 @@ public final class NodeOptions {
     }
 
     /**
-     * How certificates name the nodes of this cluster: a URI with {@code {node_id}} in the place of
-     * the node's id, for example {@code spiffe://example.org/database/{node_id}}. By default it is
-     * {@code libraft://{cluster}/node/{node_id}}.
+     * How certificates name the nodes of this cluster: a URI with {@code {node_id}} as a
+     * placeholder for the node's id, for example {@code spiffe://example.org/database/{node_id}}.
+     * By default it is {@code libraft://{cluster}/node/{node_id}}.
      *
      * @param certificateName The name.
      * @return this
@@ -276,8 +277,8 @@ public final class NodeOptions {
     }
 
     /**
-     * In place of {@code clusterKey}, while the key is being changed: up to 16 keys. The node
-     * proves itself with the first, and accepts nodes that have any of them.
+     * Replaces {@code clusterKey} during key rotation: up to 16 keys. The node authenticates with
+     * the first, and accepts nodes that have any of them.
      *
      * @param clusterKeys The keys.
      * @return this

@@ -10,8 +10,8 @@ import java.util.UUID;
  *
  * @param cluster The cluster's name.
  * @param nodeId This node's id.
- * @param incarnation Identifies this data directory. After the directory was emptied, the node has
- *     another incarnation.
+ * @param incarnation Identifies this data directory. If the directory is emptied, the node gets a
+ *     new incarnation.
  * @param bootCounter How many times the data directory has been opened.
  * @param address The address that other nodes connect to, with the actual port.
  * @param groups How many groups run on this node.
@@ -32,7 +32,7 @@ import java.util.UUID;
  * @param diskWait How long the current write to the disk has taken so far, in milliseconds. 0 if
  *     there is none.
  * @param certificateExpiresSeconds When the certificate of this node expires, in seconds since the
- *     beginning of 1970. 0 if it never does, as with {@code clusterKey}.
+ *     Unix epoch. 0 if it never does, as with {@code clusterKey}.
  */
 public record NodeStatus(
         String cluster,

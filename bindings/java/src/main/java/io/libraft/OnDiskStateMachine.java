@@ -11,8 +11,8 @@ import java.util.concurrent.CompletionStage;
  *       snapshot, too: after a restore, {@code open} must return the index of the restored state.
  *   <li>Automatic snapshots hold no state. They only let the log be compacted. The state is saved
  *       when another member needs it.
- *   <li>A power cut may take what was applied since the last {@code sync}. The library then applies
- *       it again.
+ *   <li>A power failure may lose the entries applied since the last {@code sync}. The library then
+ *       reapplies them.
  *   <li>{@code restoreSnapshot} must not answer before the new state is durable.
  * </ul>
  *
@@ -40,10 +40,10 @@ public interface OnDiskStateMachine<V> extends ConcurrentStateMachine<V> {
     }
 
     /**
-     * Makes durable everything that was applied so far. Called before the library deletes log
-     * entries that this state machine has applied: when a snapshot is due or requested. Not called
-     * when the group stops. After the next start, the entries after the index that {@link #open}
-     * returns are applied again.
+     * Makes everything applied so far durable. Called before the library deletes log entries that
+     * this state machine has applied: when a snapshot is due or requested. Not called when the
+     * group stops. After the next start, the entries after the index that {@link #open} returns are
+     * applied again.
      *
      * @throws Exception stops the group on this node
      */

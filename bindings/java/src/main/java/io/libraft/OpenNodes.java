@@ -11,15 +11,15 @@ import java.util.WeakHashMap;
 
 /**
  * What the nodes of this class loader share while at least one of them is open: the thread of the
- * log, and a shutdown hook. When the virtual machine shuts down, the hook closes the nodes that are
- * still open. So callbacks end before the virtual machine does, and the next start finds a clean
- * log. The hook is not needed for safety: everything that was acknowledged is durable.
+ * log, and a shutdown hook. When the JVM shuts down, the hook closes the nodes that are still open.
+ * So callbacks end before the JVM does, and the next start finds a clean log. The hook is not
+ * needed for safety: everything that was acknowledged is durable.
  *
  * <p>All of this ends with the last node. A thread or a hook that stayed would keep the class
  * loader in memory, and with it an application that its container has stopped.
  */
 final class OpenNodes {
-    /** How long the shutdown of the virtual machine waits for callbacks that block. */
+    /** How long the shutdown of the JVM waits for callbacks that block. */
     private static final long WAIT_MS = 2_000;
 
     private static final Set<Node> NODES = Collections.newSetFromMap(new WeakHashMap<>());
@@ -30,7 +30,7 @@ final class OpenNodes {
     /** Null while no node is open. */
     private static LogThread log;
 
-    /** Null while no node is open, and if the virtual machine is shutting down already. */
+    /** Null while no node is open, and if the JVM is shutting down already. */
     private static Thread hook;
 
     private OpenNodes() {}
@@ -97,8 +97,7 @@ final class OpenNodes {
             Runtime.getRuntime().addShutdownHook(thread);
             return thread;
         } catch (IllegalStateException e) {
-            // The virtual machine is shutting down already, so the program must close its node
-            // itself.
+            // The JVM is shutting down already, so the program must close its node itself.
             return null;
         }
     }
@@ -110,7 +109,7 @@ final class OpenNodes {
         try {
             Runtime.getRuntime().removeShutdownHook(hook);
         } catch (IllegalStateException e) {
-            // The virtual machine is shutting down, and the hook is running.
+            // The JVM is shutting down, and the hook is running.
         }
         hook = null;
     }

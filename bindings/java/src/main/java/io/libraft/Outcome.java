@@ -4,11 +4,10 @@ package io.libraft;
 
 /** Whether a call had an effect. */
 public enum Outcome {
-    /** The call had no effect, and never will have one. It is safe to make it again. */
+    /** The call had no effect, and never will have one. It is safe to retry. */
     REJECTED,
     /**
-     * The call may have taken effect, or may still do so. Ask the state machine before you make it
-     * again.
+     * The call may have taken effect, or may still do so. Check the state machine before you retry.
      */
     UNKNOWN;
 

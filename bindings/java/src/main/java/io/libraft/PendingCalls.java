@@ -11,7 +11,7 @@ import java.util.function.IntFunction;
 final class PendingCalls {
     private PendingCall<?>[] calls = new PendingCall<?>[256];
 
-    /** The places below {@code used} that are free again. */
+    /** The slots below {@code used} that are free again. */
     private int[] free = new int[256];
 
     private int freeCount;

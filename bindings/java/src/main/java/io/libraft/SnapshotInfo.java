@@ -1,10 +1,10 @@
 package io.libraft;
 
 /**
- * What is known of a snapshot before it is read.
+ * Metadata of a snapshot, available before it is read.
  *
- * @param index the state is that after the entry with this index; an {@link OnDiskStateMachine} may
- *     store it as its applied index
+ * @param index the index of the last entry that the snapshot includes; an
+ *     {@link OnDiskStateMachine} may store it as its applied index
  * @param term the term of that entry
  * @param bytes the length of the state
  */

@@ -9,7 +9,7 @@ import java.util.Objects;
 /**
  * The stream from which {@code restoreSnapshot} reads, until it has answered. It is buffered.
  *
- * <p>To read a folder, or to learn what the snapshot is, cast the stream:
+ * <p>To read a folder, or to get the snapshot's metadata, cast the stream:
  *
  * <pre>{@code
  * public void restoreSnapshot(InputStream in) throws IOException {
@@ -35,7 +35,7 @@ public final class SnapshotReader extends InputStream {
     }
 
     /**
-     * What this snapshot is.
+     * The metadata of this snapshot.
      *
      * @return its index, term and length
      */
@@ -44,11 +44,11 @@ public final class SnapshotReader extends InputStream {
     }
 
     /**
-     * Whether nobody waits for the restore any more, because the group has stopped or the node closes.
-     * If {@code restoreSnapshot} takes long, it should look at this now and then, and end. The stream fails by
-     * itself then.
+     * Whether the restore was cancelled, because the group has stopped or the node is closing. A
+     * long-running {@code restoreSnapshot} should poll this and return early. The stream also fails
+     * once it is cancelled.
      *
-     * @return whether nobody waits; true once {@code restoreSnapshot} was answered
+     * @return whether the restore was cancelled; true once {@code restoreSnapshot} was answered
      */
     public synchronized boolean isCancelled() {
         return pointer == 0 || isCancelled(pointer) != 0;
@@ -88,9 +88,9 @@ public final class SnapshotReader extends InputStream {
      * Reads what {@link SnapshotWriter#writeFolder} wrote. All of it is durable when this returns.
      *
      * @param folder where to put the files and folders; must be empty, or not exist yet. If this
-     *     method throws, delete what is in there.
+     *     method throws, delete its contents.
      * @throws IOException if the folder is not empty or cannot be written, if no folder was written
-     *     at this place of the snapshot, or if the snapshot cannot be read
+     *     at this position of the snapshot, or if the snapshot cannot be read
      */
     public synchronized void readFolder(Path folder) throws IOException {
         byte[] path = FlatWriter.path(folder, "folder");

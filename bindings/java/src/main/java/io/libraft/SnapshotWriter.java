@@ -64,9 +64,9 @@ public final class SnapshotWriter extends OutputStream {
     }
 
     /**
-     * Whether the state is not kept, but only compared with those of other members: see {@link
-     * GroupOptions#stateComparisonInterval}. A state machine that always has a hash of its state may
-     * then write that in place of the state.
+     * Whether the state is not kept, but only compared with those of other members: see
+     * {@link GroupOptions#stateComparisonInterval}. A state machine that always has a hash of its
+     * state may then write that in place of the state.
      *
      * @return whether the state is only compared
      * @throws IOException if {@code saveSnapshot} was answered already
@@ -77,11 +77,11 @@ public final class SnapshotWriter extends OutputStream {
     }
 
     /**
-     * Whether nobody waits for the snapshot any more, because the group has stopped or the node closes.
-     * If {@code saveSnapshot} takes long, it should look at this now and then, and end. The stream fails by
-     * itself then.
+     * Whether the snapshot was cancelled, because the group has stopped or the node is closing. A
+     * long-running {@code saveSnapshot} should poll this and return early. The stream also fails
+     * once it is cancelled.
      *
-     * @return whether nobody waits; true once {@code saveSnapshot} was answered
+     * @return whether the snapshot was cancelled; true once {@code saveSnapshot} was answered
      */
     public synchronized boolean isCancelled() {
         return pointer == 0 || isCancelled(pointer) != 0;

@@ -14,21 +14,20 @@ import java.util.concurrent.CompletionStage;
  * callback may block; only its own group waits. If a callback makes a blocking call of libraft,
  * that call fails with {@link ErrorCode#WOULD_DEADLOCK}.
  *
- * <p><b>Later answers.</b> Each callback has an {@code ...Async} form, which by default calls the
- * plain one. To answer later, from any thread, override the {@code ...Async} form instead. The next
- * callback comes after the answer.
+ * <p><b>Asynchronous answers.</b> Each callback has an {@code ...Async} form, which by default
+ * calls the plain one. To answer later, from any thread, override the {@code ...Async} form
+ * instead. The next callback comes after the answer.
  *
  * <p><b>Exceptions.</b> If a callback throws, or its stage fails, the group stops on this node,
- * because continuing would make the replicas differ. Only a failed save does not stop the group: it
- * fails that snapshot. Calls and the status then report the failure, and so does {@link Node#close}
- * if no call has. The exception is the cause of the reported error, and its stack trace is in the
- * message.
+ * because continuing would make the replicas diverge. Only a failed save does not stop the group:
+ * it fails that snapshot. Calls and the status then report the failure, and so does
+ * {@link Node#close} if no call has. The exception is the cause of the reported error, and its
+ * stack trace is in the message.
  */
 public interface StateMachine {
 
     /**
-     * Applies entries. This must do the same on every member, so it must not use the clock or
-     * random numbers.
+     * Applies entries. This must be deterministic, so it must not use the clock or random numbers.
      *
      * <p>An exception stops the group on this node, and sooner or later on every member, because
      * all members apply the same entries, even after a restart. So check a command before you
@@ -46,7 +45,7 @@ public interface StateMachine {
      * Applies entries, and answers now or later.
      *
      * @param entries the entries to apply, in order
-     * @return the results, as of {@link #apply}
+     * @return the results, as for {@link #apply}
      * @throws Exception stops the group on this node
      */
     default CompletionStage<byte[][]> applyAsync(Entries entries) throws Exception {

@@ -5,8 +5,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Keeps the objects of snapshots and backups: as files, as rows of a database, or in a bucket.
- * Implement it to keep them where you like. Pass it to {@link NodeOptions#snapshotStorage}, or to
+ * Stores the objects of snapshots and backups: as files, as rows of a database, or in a bucket.
+ * Implement it to use your own backend. Pass it to {@link NodeOptions#snapshotStorage}, or to
  * {@link Group#backup}.
  *
  * <p>An object is written once, and never changes. Its name consists of lower-case letters, digits,
@@ -19,17 +19,17 @@ import java.util.Optional;
  *
  * <p><b>Exceptions.</b> If a method throws, the snapshot that needed it fails, with the stack trace
  * in the message, and the library tries again later. Throw the result of {@link #noSpace} if there
- * is no space: the library then removes what it can spare.
+ * is no space: the library then removes expendable objects.
  *
  * <p><b>Damage.</b> The library checks every object that it reads, and asks another member for what
- * is lost or damaged. A group with a single member has nobody to ask: it does not start until the
+ * is lost or damaged. A group with a single member has no other copy: it does not start until the
  * object is back.
  */
 public interface Storage {
 
     /**
-     * Stores an object. It must be there as a whole or not at all, even after a crash. The same
-     * object may be put again.
+     * Stores an object atomically: even after a crash, it must be either complete or absent. The
+     * same object may be put again.
      *
      * @param name its name
      * @param data its content; the library does not use the array again, so you may keep it
@@ -64,17 +64,16 @@ public interface Storage {
     List<String> list(String prefix) throws Exception;
 
     /**
-     * Makes durable everything that was put and removed. Override this unless {@code put} and
-     * {@code remove} return only when that is so.
+     * Makes all earlier puts and removals durable. Override this unless they are already durable
+     * when {@code put} and {@code remove} return.
      *
      * @throws Exception something may not be durable
      */
     default void sync() throws Exception {}
 
     /**
-     * Whether nobody waits any more for the call of a storage that runs on this thread: it has
-     * taken too long, or the node has closed without it. A method that waits or tries again should
-     * look at this now and then, and throw.
+     * Whether the storage call on this thread was cancelled: it has timed out, or the node has
+     * closed. A method that waits or retries should poll this, and throw.
      *
      * @return true if the result will be ignored; false on a thread without such a call
      */
@@ -94,8 +93,8 @@ public interface Storage {
     }
 
     /**
-     * Creates the exception that a storage throws when it is full. The library then removes what it
-     * can spare, and puts the object again.
+     * Creates the exception that a storage throws when it is full. The library then removes
+     * expendable objects, and puts the object again.
      *
      * @param message what is full
      * @return an exception with the code {@link ErrorCode#NO_SPACE}

@@ -35,7 +35,7 @@ final class StorageBridge {
         return storage instanceof DirectoryStorage directory ? directory.pointer() : 0;
     }
 
-    /** Called by the native half. Returns null if there is nothing to say. */
+    /** Called by the native half. Returns null on success without data. */
     private byte[] call(int what, byte[] name, byte[] content) {
         Thread thread = Thread.currentThread();
         ClassLoader before = thread.getContextClassLoader();
@@ -63,7 +63,8 @@ final class StorageBridge {
             }
             return null;
         } catch (LibraftException error) {
-            // It comes from a storage of libraft that the program uses in its own, and says it all.
+            // The error comes from a libraft storage that the program's storage wraps, so pass it
+            // on unchanged.
             return failed(error.code(), error.message());
         } catch (Throwable error) {
             String call =

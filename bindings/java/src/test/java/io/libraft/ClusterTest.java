@@ -190,11 +190,11 @@ class ClusterTest {
 
     @Test
     void aLimitedSnapshotTakesItsTime() {
-        // Compared with this, what else is sent does not count.
+        // Other traffic is negligible compared with this.
         for (int i = 0; i < 20; i++) {
             atLeader(group -> group.propose(OneNode.bytes("x".repeat(50_000))));
         }
-        // The other limits would take days, but nothing goes that way.
+        // The other limits would take days, but nothing is sent in that direction.
         for (int i = 0; i < 3; i++) {
             nodes.get(i).limitSnapshots(500_000, 1);
         }

@@ -17,7 +17,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 
-/** How a virtual machine ends while a node is open: the exit cases of the conformance driver. */
+/** How a JVM ends while a node is open: the exit cases of the conformance driver. */
 class ExitTest {
     private static final String DRIVER = Programs.ROOT.resolve("target/java-driver").toString();
 

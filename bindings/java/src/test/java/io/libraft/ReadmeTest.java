@@ -21,7 +21,7 @@ class ReadmeTest {
         runTwice("docs/coming-from.md", "Counter.java");
     }
 
-    /** Runs the first program of a page twice: it must count on. */
+    /** Runs the first program of a page twice: the second run must continue the count. */
     private static void runTwice(String page, String file) throws Exception {
         String text = Files.readString(Programs.ROOT.resolve(page));
         Matcher program =

@@ -62,7 +62,7 @@ final class ReloadProgram {
             start().close();
         }
         collect();
-        // The virtual machine unloads libraries a little later than their class loaders.
+        // The JVM unloads libraries a little later than their class loaders.
         await(() -> threads().size() <= threads + MORE_THREADS && libraries() <= libraries);
         print();
     }

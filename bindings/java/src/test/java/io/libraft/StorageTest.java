@@ -29,7 +29,9 @@ class StorageTest {
         return Node.open(OneNode.options(directory).snapshotStorage(storage));
     }
 
-    /** Without entries behind a snapshot, a machine can only start from the snapshot. */
+    /**
+     * Without entries retained after a snapshot, a state machine can only start from the snapshot.
+     */
     private static Group start(Node node, StateMachine machine) {
         return node.startGroup(OneNode.groupOptions().retainedEntries(0), machine);
     }
