@@ -17,7 +17,7 @@ use clap_complete::Shell;
   export LIBRAFT_DIRECTORY=/var/lib/orders/raft
   raftctl status                    what this node does, and whether something is wrong
   raftctl members                   who is in the group, and who lags
-  raftctl add 4 10.0.0.4:4001       takes in node 4 as a voter")]
+  raftctl add 4 10.0.0.4:4001       adds node 4 as a voter")]
 pub struct Arguments {
     #[command(subcommand)]
     pub command: Command,

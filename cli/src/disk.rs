@@ -26,16 +26,16 @@ const UNFIT: [(i64, &str, &str); 8] = [
     (0xfe53_4d42, "SMB2", "a network file system"),
     (0x517b, "SMB", "a network file system"),
     (0x00c3_6400, "Ceph", "a network file system"),
-    (0x6573_5546, "FUSE", "a file system in a program, which may keep its word or not"),
-    (0x0102_1994, "tmpfs", "memory, which a restart of the machine empties"),
-    (0x0102_1997, "9P", "a file system of another machine"),
+    (0x6573_5546, "FUSE", "a user-space file system, which may not honor fdatasync"),
+    (0x0102_1994, "tmpfs", "memory, which is lost when the host restarts"),
+    (0x0102_1997, "9P", "a file system of another host"),
 ];
 
 pub fn check(directory: &Path, is_json: bool) -> Outcome<()> {
     let mut problems = Vec::new();
     let kind = file_system(directory)?;
     if let Some((_, name, what)) = UNFIT.iter().find(|(number, ..)| *number == kind) {
-        problems.push(format!("this is {name}, {what}: a log needs a disk of this machine"));
+        problems.push(format!("this is {name}, {what}: a log needs a local disk"));
     }
     let cache = write_cache(directory);
     let times = measure(directory)?;
@@ -70,9 +70,9 @@ pub fn check(directory: &Path, is_json: bool) -> Outcome<()> {
         );
         match cache.as_deref() {
             Some("write back") => {
-                println!("the disk has a cache, which the system empties with each fdatasync")
+                println!("the disk has a cache, which the system flushes with each fdatasync")
             }
-            Some(_) => println!("the disk says that it has no cache that could lose something"),
+            Some(_) => println!("the disk reports no volatile write cache"),
             None => {}
         }
         problems.iter().for_each(|problem| println!("! {problem}"));
@@ -110,7 +110,7 @@ pub fn file_system(directory: &Path) -> Outcome<i64> {
     // SAFETY: the path ends with a zero byte and `found` is valid for writing.
     if unsafe { libc::statfs(path.as_ptr(), found.as_mut_ptr()) } != 0 {
         let error = std::io::Error::last_os_error();
-        return Err(format!("cannot look at {}: {error}", directory.display()).into());
+        return Err(format!("cannot inspect {}: {error}", directory.display()).into());
     }
     // SAFETY: `statfs` succeeded and filled it in.
     let found = unsafe { found.assume_init() };

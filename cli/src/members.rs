@@ -39,7 +39,7 @@ pub fn print(group: &Value) {
             )
         }
         false => println!(
-            "group {}, without its leader, who alone knows how far each member is",
+            "group {}, without its leader: only the leader knows each member's progress",
             status["group_id"]
         ),
     }
@@ -109,7 +109,7 @@ pub fn feature_levels(group: &Value) -> Option<String> {
     let status = &group["status"];
     let members = group["members"].as_array().filter(|_| status["role"] == "leader")?;
     let of_member = |member: &Value| match number(&member["feature_level"]) {
-        0 => format!("node {} has not said", member["node_id"]),
+        0 => format!("node {} has not reported", member["node_id"]),
         level => format!("node {} has {level}", member["node_id"]),
     };
     let levels: Vec<String> = members.iter().map(of_member).collect();
@@ -183,7 +183,7 @@ pub fn remove(
     force: bool,
 ) -> Outcome<()> {
     let steps = [step("remove", node, "", incarnation.unwrap_or(""), force)];
-    change(group, &steps, &format!("node {node} is no member"))
+    change(group, &steps, &format!("node {node} is not a member"))
 }
 
 pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcome<()> {
@@ -240,7 +240,7 @@ pub fn skip(group: &GroupTarget, index: u64, yes: bool) -> Outcome<()> {
     let group_id = group_id(group)?;
     if !yes {
         let say = |line: &str| explain(group.target.json, line);
-        say(&format!("No member of group {group_id} will ever apply entry {index}: what a user did with it is lost."));
+        say(&format!("No member of group {group_id} will ever apply entry {index}: the write that it holds is lost."));
         say("If a new version of the program can apply it, install that instead.");
         if !confirm(&index.to_string())? || !confirm("skip")? {
             return Err("nothing was changed".into());

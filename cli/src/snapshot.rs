@@ -49,7 +49,7 @@ pub fn remove(archive: &Path, group_id: u64, index: u64) -> Outcome<()> {
 
 fn open(path: &Path) -> Outcome<DirectoryStorage> {
     if !path.join("backups").is_dir() {
-        let message = format!("{} is no archive: it has no folder `backups`", path.display());
+        let message = format!("{} is not an archive: it has no folder `backups`", path.display());
         return Err(message.into());
     }
     Ok(DirectoryStorage::open(Arc::new(FileSystem::new(path.to_path_buf())), 0)?)

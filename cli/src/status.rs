@@ -111,7 +111,7 @@ fn problems(status: &Value) -> Vec<&str> {
     match status["health"]["problems"].as_array() {
         Some(problems) => problems.iter().map(text).collect(),
         None => {
-            vec!["the libraft of this node is older than raftctl, and does not tell its health"]
+            vec!["the libraft of this node is older than raftctl, and does not report its health"]
         }
     }
 }
@@ -146,7 +146,7 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     if target.json {
         println!("{}", json!({ "can_stop": can_stop, "reasons": reasons }));
     } else if can_stop {
-        println!("all groups go on without this node");
+        println!("all groups stay available without this node");
     } else {
         reasons.iter().for_each(|reason| println!("{reason}"));
     }
@@ -214,17 +214,19 @@ fn sentence(what: &Value) -> String {
         "failed" => "out of service on this node; `raftctl status` says why".to_string(),
         "snapshot_sending" => format!("sends node {node} {}", moved()),
         "snapshot_receiving" => format!("receives from node {node} {}", moved()),
-        "snapshot_stalled" => format!("nothing moves between here and node {node} of {}", moved()),
+        "snapshot_stalled" => {
+            format!("no progress with node {node} in the transfer of {}", moved())
+        }
         "snapshot_interrupted" => {
             format!(
-                "node {node} and this one lost each other during {}: {}",
+                "the connection to node {node} was lost during {}: {}",
                 moved(),
                 text(&what["code"])
             )
         }
-        "warning" => "a warning came, changed or went; see `raftctl status`".to_string(),
+        "warning" => "a warning was raised, changed or cleared; see `raftctl status`".to_string(),
         "state_differs" => {
-            format!("node {node} has another state than the others at index {index}")
+            format!("node {node} has a different state from the others at index {index}")
         }
         _ => what.to_string(),
     }

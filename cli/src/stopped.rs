@@ -169,7 +169,7 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say("");
     say("Recover a group only if a majority of its voters is lost for good. Do it on one node only: the one whose log");
     say("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
-    say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those that came behind {position}."));
+    say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those after {position}."));
     say("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
     if let Some(mark) = node.mark()? {
         say(&format!("The directory is marked: {mark}. That member has seen more than this directory holds: prefer its directory."));

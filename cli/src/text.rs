@@ -48,7 +48,7 @@ pub fn explain(is_json: bool, line: &str) {
 
 /// Asks the user to type a word. Without any input, the answer is no.
 pub fn confirm(word: &str) -> Outcome<bool> {
-    eprint!("\nTo go on, type {word}: ");
+    eprint!("\nTo continue, type {word}: ");
     let mut answer = String::new();
     std::io::stdin().lock().read_line(&mut answer)?;
     Ok(answer.trim() == word)

@@ -45,7 +45,8 @@ impl Timeout {
             | Command::Replace { .. }
             | Command::SetAddress { .. } => (
                 None,
-                ": the change is given up, unless the leader had begun it. `raftctl members` shows which",
+                ": the change is abandoned, unless the leader had begun it. `raftctl members` \
+                 shows which",
             ),
             Command::Transfer { .. }
             | Command::Skip { .. }

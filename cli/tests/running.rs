@@ -183,7 +183,7 @@ fn an_operator_sees_and_changes_a_cluster_from_any_of_its_nodes() {
     cluster.raftctl(follower, &["transfer", "4"]);
     let removed = follower.to_string();
     let said = cluster.raftctl(leader, &["remove", &removed]);
-    assert!(said.starts_with(&format!("node {removed} is no member, since index ")), "{said}");
+    assert!(said.starts_with(&format!("node {removed} is not a member, since index ")), "{said}");
     assert!(!cluster.voters(leader).contains(&follower));
     assert!(cluster
         .refused(leader, &["remove", &removed])
@@ -228,7 +228,8 @@ fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
     let leader = cluster.leader();
     let (follower, dead) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     for node_id in 1..=3 {
-        let output = cluster.until(node_id, &["health", "--can-stop"], "go on without this node");
+        let output =
+            cluster.until(node_id, &["health", "--can-stop"], "stay available without this node");
         assert!(output.status.success());
     }
     assert!(cluster.raftctl(follower, &["status"]).contains("3         1\n"));
@@ -619,7 +620,7 @@ fn a_mark_is_shown_and_lifted_only_by_force() {
     let disk = libraft::disk::FileSystem::new(cluster.directory(1));
     libraft::directory::Mark::RolledBack { told_by: 2 }.store(&disk).expect("it is marked");
     assert!(cluster.refused(1, &["lift-mark"]).contains("can lose acknowledged writes"));
-    assert!(cluster.raftctl(1, &["inspect"]).contains("node 2 said that it was rolled back"));
+    assert!(cluster.raftctl(1, &["inspect"]).contains("node 2 reported that it was rolled back"));
     cluster.raftctl(1, &["lift-mark", "--force"]);
     cluster.open(1).close().wait().expect("it closes");
 }

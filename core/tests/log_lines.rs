@@ -61,7 +61,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     let address = members[0].node.status().unwrap().address;
     let silent: Vec<_> = (0..=128).map(|_| TcpStream::connect(&address).unwrap()).collect();
     let oldest = format!("remote={}", silent[0].local_addr().unwrap());
-    let dropped = wait_for(&["too many connections that do not introduce themselves"], 1);
+    let dropped = wait_for(&["too many connections that have not sent a handshake"], 1);
     assert!(dropped[0].contains(&oldest), "{oldest} is the oldest: {dropped:?}");
     drop(silent);
 

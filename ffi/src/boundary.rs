@@ -55,7 +55,7 @@ pub fn panicked(payload: &(dyn std::any::Any + Send)) -> Error {
         .downcast_ref::<&str>()
         .copied()
         .or_else(|| payload.downcast_ref::<String>().map(String::as_str))
-        .unwrap_or("a panic without a text");
+        .unwrap_or("a panic without a message");
     Error::unknown(
         Code::Panicked,
         format!("libraft panicked, which is a defect of the library; please report: {what}"),

@@ -226,7 +226,7 @@ pub unsafe extern "C" fn libraft_group_stop_async(
     unsafe {
         boundary::call(error, || {
             let object = handle::get(group)?;
-            let stopped = || Error::rejected(Code::Stopped, "the group is stopped already");
+            let stopped = || Error::rejected(Code::Stopped, "the group is already stopped");
             begin(done, user_data, |done| object.group.stop().on_complete(done), stopped)
         })
     }

@@ -111,7 +111,7 @@ fn decode<H: Handle>(handle: *const H) -> Result<u64> {
 fn stale<H: Handle>() -> Error {
     Error::rejected(
         Code::InvalidHandle,
-        format!("this {} was freed before, or its time is over; nothing was done", H::NOUN),
+        format!("this {} has already been freed, or has expired; nothing was done", H::NOUN),
     )
 }
 

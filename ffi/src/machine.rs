@@ -219,7 +219,9 @@ impl AdoptedTable {
             LIBRAFT_MACHINE_IN_MEMORY => MachineKind::InMemory,
             LIBRAFT_MACHINE_CONCURRENT => MachineKind::Concurrent,
             LIBRAFT_MACHINE_ON_DISK => MachineKind::OnDisk,
-            other => return Err(boundary::invalid(format!("there is no kind of machine {other}"))),
+            other => {
+                return Err(boundary::invalid(format!("there is no kind of state machine {other}")))
+            }
         };
         if !(0..=1).contains(&table.quick) {
             return Err(boundary::invalid("a state machine's quick must be 0 or 1"));
@@ -248,7 +250,9 @@ fn check_callbacks(table: &libraft_state_machine, kind: MachineKind) -> Result<(
         (on_disk, table.sync.is_some(), "sync"),
     ] {
         if needed && !present {
-            return Err(boundary::invalid(format!("a machine of kind {kind:?} needs {name}")));
+            return Err(boundary::invalid(format!(
+                "a state machine of kind {kind:?} needs {name}"
+            )));
         }
     }
     Ok(())

@@ -319,7 +319,7 @@ pub unsafe extern "C" fn libraft_node_close_async(
     unsafe {
         boundary::call(error, || {
             let object = handle::get(node)?;
-            let closed = || Error::rejected(Code::Closed, "the node is closed already");
+            let closed = || Error::rejected(Code::Closed, "the node is already closed");
             begin(done, user_data, |done| object.node.close().on_complete(done), closed)
         })
     }

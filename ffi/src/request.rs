@@ -234,7 +234,9 @@ impl RequestObject {
     fn amend<T>(&self, change: impl FnOnce(&mut Answer) -> Result<T>) -> Result<T> {
         match self.answer.lock().as_mut() {
             Some(answer) => change(answer),
-            None => Err(Error::rejected(Code::InvalidHandle, "the request was answered before")),
+            None => {
+                Err(Error::rejected(Code::InvalidHandle, "the request has already been answered"))
+            }
         }
     }
 }

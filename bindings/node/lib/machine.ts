@@ -224,7 +224,7 @@ export function checkMachine(given: unknown): AnyMachine {
     if (machine[name] !== undefined && !allowed) {
       throw invalidArgument(
         `a state machine of kind '${kind}' has a method ${name}(), which would never be called: ` +
-          `is its kind another one?`,
+          `is its kind correct?`,
       );
     }
   }

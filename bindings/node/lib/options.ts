@@ -215,7 +215,7 @@ export function toText(name: string, value: unknown): string {
   }
   // UTF-8 cannot encode half of a surrogate pair. (`isWellFormed` would need a newer `lib`.)
   if (/\p{Surrogate}/u.test(value)) {
-    throw new LibraftError('INVALID_UTF8', `${name} has half of a character: it is not Unicode`);
+    throw new LibraftError('INVALID_UTF8', `${name} has a lone surrogate: it is not valid Unicode`);
   }
   return value;
 }

@@ -110,7 +110,9 @@ impl Call {
             }
             py.check_signals()?;
             if left.is_some_and(|left| left <= slice) {
-                return Err(PyTimeoutError::new_err("the call is not done yet; it goes on"));
+                return Err(PyTimeoutError::new_err(
+                    "the call is not done yet; it is still in progress",
+                ));
             }
         }
     }
@@ -227,8 +229,8 @@ pub fn would_deadlock(what: &str) -> Error {
     Error::rejected(
         Code::WouldDeadlock,
         format!(
-            "{what} would wait for the very thread that it is called on: await it, or call it \
-             on another thread"
+            "{what} would wait for the thread that it is called on: await it, or call it on \
+             another thread"
         ),
     )
 }

@@ -81,7 +81,7 @@ impl OpenNode {
         let mut nodes = lock();
         if nodes.ended {
             drop(nodes);
-            return Err(Error::rejected(Code::Closed, "the interpreter is coming to its end"));
+            return Err(Error::rejected(Code::Closed, "the interpreter is shutting down"));
         }
         nodes.opened += 1;
         let number = nodes.opened;

@@ -86,7 +86,7 @@ fn opened(value: &Bound<'_, PyAny>) -> PyResult<Opened> {
 fn check_saved(value: &Bound<'_, PyAny>) -> PyResult<()> {
     if value.is_instance_of::<PyString>() || bytes(value, "").is_ok() {
         let message = format!(
-            "save_snapshot returned {}, which nobody keeps: pass it to writer.write()",
+            "save_snapshot returned {}, which would be discarded: pass it to writer.write()",
             type_name(value)
         );
         return Err(wrong_type(value.py(), &message));

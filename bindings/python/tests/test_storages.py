@@ -230,7 +230,7 @@ def test_with_a_list_that_is_none_a_group_serves_without_snapshots(
     group = start(open_node(snapshot_storage=storage), Large(), initial_members=ALONE)
     group.propose(b"x").result()
     with fails(
-        libraft.Code.BUSY, match="has not said yet which snapshots it has: .*Memory.list failed"
+        libraft.Code.BUSY, match="has not listed its snapshots yet: .*Memory.list failed"
     ):
         group.take_snapshot().result()
 

@@ -113,8 +113,8 @@ impl<'a> Archive<'a> {
             return Ok(());
         };
         let message = format!(
-            "{} is not named as the backups of this libraft are: use the newer one that wrote it, or delete it if \
-             it is no backup",
+            "{} is not named as the backups of this libraft are: use the newer one that wrote it, \
+             or delete it if it is not a backup",
             self.storage.display(&printable(unknown, NAME_BYTES_MAX))
         );
         Err(Error::rejected(Code::NewerFormat, message))
@@ -177,8 +177,9 @@ impl<'a> Archive<'a> {
             return Ok(places);
         }
         let message = format!(
-            "the archive has backups of group {group_id} of several clusters, so it is not clear which is meant: \
-             use an archive of its own for each cluster whose groups have the same ids"
+            "the archive has backups of group {group_id} of several clusters, so it is not clear \
+             which is meant: use a separate archive for each cluster whose groups have the same \
+             ids"
         );
         Err(Error::rejected(Code::InvalidArgument, message))
     }
@@ -219,7 +220,7 @@ impl<'a> Archive<'a> {
         let name = block_name(&block.hash);
         let what = match self.storage.get(&name, content)? {
             true if Block::of(content) == *block => return Ok(()),
-            true => "is damaged: its bytes do not have the hash that is its name. Delete it, then",
+            true => "is damaged: its content does not match the hash in its name. Delete it, then",
             false => "is missing:",
         };
         let message = format!(

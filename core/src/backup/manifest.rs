@@ -96,7 +96,7 @@ impl BackupManifest {
             return Err(damaged("it ends too early"));
         };
         if &body[..8] != MAGIC {
-            return Err(damaged("it does not begin as the manifest of a backup does"));
+            return Err(damaged("it does not begin with the header of a backup manifest"));
         }
         if *crc != crc32c::crc32c(body).to_le_bytes() {
             return Err(damaged("the checksum does not match"));

@@ -73,8 +73,8 @@ impl Mark {
             }
             let (other, own) = (self.work.other().name(), self.work.name());
             let message = format!(
-                "a {other} is under way in the archive, as {} says: try the {own} again when it has ended. If its process died, \
-                 the file stops to count after an hour",
+                "a {other} is under way in the archive, as {} says: try the {own} again when it \
+                 has ended. If its process died, the file expires after an hour",
                 archive.display(&printable(name, NAME_BYTES_MAX))
             );
             return Err(Error::rejected(Code::Busy, message));
@@ -101,7 +101,7 @@ impl Mark {
             return Ok(());
         }
         let message = format!(
-            "the {} stood still for more than an hour, and was taken for dead: begin it again",
+            "the {} stalled for more than an hour, and was presumed dead: start it again",
             self.work.name()
         );
         Err(Error::rejected(Code::Timeout, message))

@@ -79,7 +79,8 @@ impl BackupWriter {
         self.surroundings.check_wanted()?;
         self.mark.renew(&*self.archive, self.surroundings.unix_seconds())?;
         if self.blocks.len() == BLOCKS_MAX {
-            let message = format!("a backup has at most {BLOCKS_MAX} blocks, and this one more");
+            let message =
+                format!("a backup has at most {BLOCKS_MAX} blocks, and this one has more");
             return Err(Error::rejected(Code::TooLarge, message));
         }
         self.blocks.push(block);
@@ -144,7 +145,7 @@ impl Drop for BackupWriter {
 /// Adds the consequence and the remedy to an error from the archive.
 fn not_written(place: &str, error: Error) -> Error {
     let message = format!(
-        "{place}{}. There is no new backup; the next one goes on from what the archive has now",
+        "{place}{}. There is no new backup; the next one resumes from what the archive has now",
         error.message
     );
     Error { message, ..error }

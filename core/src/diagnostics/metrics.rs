@@ -226,7 +226,7 @@ fn snapshot_ages(text: &mut Text, now_seconds: u64, groups: &[GroupView<'_>]) {
 fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     type Value = fn(&GroupView<'_>) -> u64;
     let values: [(&str, &str, &str, Value); 15] = [
-        ("healthy", "gauge", "1 if the replica serves. `raftctl health` says why not.", |g| {
+        ("healthy", "gauge", "1 if the replica is serving. `raftctl health` says why not.", |g| {
             u64::from(g.status.healthy)
         }),
         ("leader", "gauge", "The node that leads the group; 0 if this node knows of none.", |g| {
@@ -238,7 +238,7 @@ fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         (
             "leader_changes_total",
             "counter",
-            "How often the group got another leader, or lost it.",
+            "How often the group changed or lost its leader.",
             |g| g.metrics.leader_changes.load(Ordering::Relaxed),
         ),
         ("failed", "gauge", "1 if the group is out of service on this node.", |g| {
@@ -254,7 +254,7 @@ fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         ("first_index", "gauge", "The first entry in the log.", |g| g.status.first_index),
         ("last_index", "gauge", "The last entry in the log.", |g| g.status.last_index),
         ("commit_index", "gauge", "The last committed entry.", |g| g.status.commit_index),
-        ("applied_index", "gauge", "Up to where the state machine has applied the log.", |g| {
+        ("applied_index", "gauge", "The last entry that the state machine has applied.", |g| {
             g.status.applied_index
         }),
         ("snapshot_index", "gauge", "The index of the newest snapshot.", |g| {

@@ -126,7 +126,7 @@ impl Identity {
             return Err(damaged(bytes.len(), "it ends at the wrong place"));
         }
         if &bytes[..8] != MAGIC {
-            return Err(damaged(0, "it does not begin as an identity does"));
+            return Err(damaged(0, "it does not begin with the header of an identity file"));
         }
         // The checksum is the last four bytes in every version, so that a newer file can be
         // distinguished from a damaged one.

@@ -67,7 +67,7 @@ pub fn claim(
 }
 
 const LOG_LOST: [&str; 2] =
-    ["the node must not vote, for it has lost its memory", Error::REPLACE_NODE];
+    ["the node must not vote, because it has lost its votes and entries", Error::REPLACE_NODE];
 /// This repair is not automatic. If the disk were merely unmounted, the node would write snapshots
 /// that a later mount hides, and compact log entries that the older snapshots need.
 const SNAPSHOTS_LOST: [&str; 2] = [

@@ -106,12 +106,13 @@ impl fmt::Display for Mark {
         match self {
             Mark::RolledBack { told_by } => write!(
                 f,
-                "node {told_by} said that it was rolled back: it is an older copy, or its disk lost what was written"
+                "node {told_by} reported that it was rolled back: it is an older copy, or its \
+                 disk lost what was written"
             ),
             Mark::Copied { told_by } => {
-                write!(f, "node {told_by} said that another process runs with a copy of it")
+                write!(f, "node {told_by} reported that another process runs with a copy of it")
             }
-            Mark::Unreadable => f.write_str("a member said that it was rolled back or copied"),
+            Mark::Unreadable => f.write_str("a member reported that it was rolled back or copied"),
         }
     }
 }

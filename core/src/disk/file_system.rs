@@ -152,7 +152,7 @@ fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
         // Another thread may have created it meanwhile.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && folder.is_dir() => {}
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            let message = format!("{} is there and is not a folder", folder.display());
+            let message = format!("{} exists and is not a folder", folder.display());
             return Err(io::Error::new(io::ErrorKind::NotADirectory, message));
         }
         result => result?,
@@ -359,7 +359,7 @@ mod tests {
         let error = disk.open(Path::new("folder"), OpenMode::Read).err().unwrap();
         assert!(error.to_string().contains("not a regular file"), "{error}");
         let error = disk.create_dir(Path::new("victim/below")).err().unwrap();
-        assert!(error.to_string().contains("victim is there and is not a folder"), "{error}");
+        assert!(error.to_string().contains("victim exists and is not a folder"), "{error}");
         assert_eq!(fs::read(root.join("victim")).unwrap(), b"precious");
         fs::remove_dir_all(root).unwrap();
     }

@@ -143,7 +143,7 @@ impl CheckpointState {
     /// `None` for a store that was never completed.
     pub fn read(store: &dyn CheckpointStore) -> Result<Option<CheckpointState>> {
         let Some(row) = store.get(STATE_KEY)? else { return Ok(None) };
-        let damaged = || damaged(store, "the row that says how far it is");
+        let damaged = || damaged(store, "its progress row");
         CheckpointState::decode(&row).ok_or_else(damaged).map(Some)
     }
 }

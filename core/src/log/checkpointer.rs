@@ -47,7 +47,7 @@ impl CheckpointPlan {
     /// Moves the records into the checkpoint. They are durable there when this returns.
     pub fn run(&self, store: Arc<dyn CheckpointStore>) -> Result<CheckpointState> {
         let state = CheckpointState::read(&*store)?
-            .ok_or_else(|| damaged(&*store, "the row that says how far it is, is missing"))?;
+            .ok_or_else(|| damaged(&*store, "its progress row is missing"))?;
         let mut checkpointer = Checkpointer {
             plan: self,
             store,
@@ -336,8 +336,8 @@ pub(super) fn copy(
     old: &dyn CheckpointStore,
     new: &dyn CheckpointStore,
 ) -> Result<CheckpointState> {
-    let mut state = CheckpointState::read(old)?
-        .ok_or_else(|| damaged(old, "the row that says how far it is, is missing"))?;
+    let mut state =
+        CheckpointState::read(old)?.ok_or_else(|| damaged(old, "its progress row is missing"))?;
     let mut changes = Changes::default();
     state.live_bytes = 0;
     old.scan(&[1], &[u8::MAX], &mut |key, value| {

@@ -519,7 +519,7 @@ impl Log {
     fn fail(&mut self, code: Code, cause: String) {
         if self.failed.is_none() {
             let message = format!(
-                "the log is out of service: {cause}; close the node, look at the disk, reopen it"
+                "the log is out of service: {cause}; close the node, check the disk, reopen it"
             );
             self.failed = Some(Error::rejected(code, message));
         }

@@ -131,7 +131,7 @@ impl Reader {
             (frame.lsn, frame.log_id, frame.kind) == (run.lsn, self.group.log_id, Kind::Entries)
         });
         if frame.is_none() {
-            let what = format!("entry {} of log {} is not there", run.first, self.group.log_id);
+            let what = format!("entry {} of log {} was not found", run.first, self.group.log_id);
             return Err(at.segment.file.corrupted(u64::from(at.offset), &what));
         }
         Ok(Bytes::from(bytes).slice(FRAME_HEADER_BYTES..))

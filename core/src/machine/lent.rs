@@ -23,7 +23,7 @@ impl<T> Lent<T> {
     /// Waits until the program has finished a read or write that is running. Later ones fail.
     pub(crate) fn take_back(&self) -> Result<T> {
         self.0.lock().take().ok_or_else(|| {
-            Error::rejected(Code::Internal, "the stream of a snapshot was taken back before")
+            Error::rejected(Code::Internal, "the stream of a snapshot has already been taken back")
         })
     }
 
@@ -40,7 +40,7 @@ impl<T> Lent<T> {
 
 impl<W: Write> Write for Lent<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let late = "save_snapshot was answered already: write everything before answering";
+        let late = "save_snapshot has already been answered: write everything before answering";
         self.with(late, |writer| writer.write(bytes))
     }
 
@@ -57,7 +57,7 @@ impl<W: SnapshotWriter> SnapshotWriter for Lent<W> {
 
 impl<R: Read> Read for Lent<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let late = "restore_snapshot was answered already: read everything before answering";
+        let late = "restore_snapshot has already been answered: read everything before answering";
         self.with(late, |reader| reader.read(buffer))
     }
 }

@@ -438,8 +438,9 @@ impl NodeOptions {
         }
         if self.insecure_transport {
             return Err(invalid(
-                "`insecure_transport` is set beside `cluster_key` or `certificate`, but connections are either plain \
-                 or protected: take one of them out, and on all nodes the same",
+                "`insecure_transport` is set beside `cluster_key` or `certificate`, but \
+                 connections are either plain or protected: remove one of them, the same one on \
+                 all nodes",
             ));
         }
         let [cluster_key, certificate, private_key, authorities] = parts.map(String::clone);

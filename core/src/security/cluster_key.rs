@@ -108,13 +108,16 @@ impl ClusterKey {
 
     /// The key pair of the cluster's authority.
     pub fn authority(&self) -> Result<signature::Ed25519KeyPair> {
-        let failed = |_| Error::rejected(Code::Internal, "no authority came from the cluster key");
+        let failed = |_| {
+            Error::rejected(Code::Internal, "no authority could be derived from the cluster key")
+        };
         let mut seed = [0; 32];
         let secret = hkdf::Salt::new(hkdf::HKDF_SHA256, b"libraft cluster key").extract(&self.0);
         let derived = secret.expand(&[b"authority"], hkdf::HKDF_SHA256);
         derived.and_then(|derived| derived.fill(&mut seed)).map_err(failed)?;
-        signature::Ed25519KeyPair::from_seed_unchecked(&seed)
-            .map_err(|_| Error::rejected(Code::Internal, "no authority came from the cluster key"))
+        signature::Ed25519KeyPair::from_seed_unchecked(&seed).map_err(|_| {
+            Error::rejected(Code::Internal, "no authority could be derived from the cluster key")
+        })
     }
 }
 

@@ -357,7 +357,7 @@ fn from_files(
             invalid("private_key", "it is encrypted: remove its password with `openssl pkey`")
         }
         PemError::NoItemsFound => {
-            invalid("private_key", "no private key in the PEM format is in it")
+            invalid("private_key", "it contains no private key in the PEM format")
         }
         error => not_pem("private_key", &pem, &error),
     })?;
@@ -407,7 +407,7 @@ fn certificates(option: &str, given: &str) -> Result<Vec<CertificateDer<'static>
     let read = CertificateDer::pem_slice_iter(&pem).collect::<std::result::Result<Vec<_>, _>>();
     match read {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Ok(_) => Err(invalid(option, "no certificate in the PEM format is in it")),
+        Ok(_) => Err(invalid(option, "it contains no certificate in the PEM format")),
         Err(error) => Err(not_pem(option, &pem, &error)),
     }
 }
@@ -443,7 +443,7 @@ fn pem(option: &str, given: &str) -> Result<Vec<u8>> {
     // A Base64 key must not appear in the message. Unlike most paths, it contains no dot.
     let shown = match given.len() < KEY_CHARACTERS_MIN || given.contains('.') {
         true => given,
-        false => "it has no line `-----BEGIN`, and is no file that can be read",
+        false => "it has no line `-----BEGIN`, and is not a readable file",
     };
     read().map_err(|error: std::io::Error| invalid(option, &format!("{shown}: {error}")))
 }

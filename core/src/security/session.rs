@@ -322,7 +322,7 @@ impl<B: BufMut> State<'_, B> {
                 *self.is_closed = true;
                 Ok(Step::Idle)
             }
-            Ok(_) => Err(SessionError("it sends data before it has proved itself".to_string())),
+            Ok(_) => Err(SessionError("it sends data before it has authenticated".to_string())),
         };
         (discard, step)
     }

@@ -78,7 +78,8 @@ impl Verifier {
         self.names.node_id(name).ok_or_else(|| {
             let (name, own) = (shown(name), self.names.name_of(1));
             Refusal(format!(
-                "its certificate names {name}, which is no node of this cluster: here, node 1 is {own}"
+                "its certificate names {name}, which is not a node of this cluster: here, node 1 \
+                 is {own}"
             ))
         })
     }
@@ -199,5 +200,5 @@ impl ClientCertVerifier for Verifier {
 }
 
 fn only_tls13() -> rustls::Error {
-    rustls::Error::General("only TLS 1.3 is spoken here".to_string())
+    rustls::Error::General("only TLS 1.3 is supported".to_string())
 }

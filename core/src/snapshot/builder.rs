@@ -62,7 +62,8 @@ impl SnapshotBuilder {
     /// `put` must follow.
     pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
         if self.blocks.len() == BLOCKS_MAX {
-            let message = format!("a snapshot has at most {BLOCKS_MAX} blocks, and this one more");
+            let message =
+                format!("a snapshot has at most {BLOCKS_MAX} blocks, and this one has more");
             return Err(Error::rejected(Code::TooLarge, message));
         }
         self.blocks.push(block);

@@ -106,7 +106,9 @@ impl Catalog {
             }
             Entry::Occupied(_) => Err(Error::rejected(
                 Code::Busy,
-                format!("snapshot {snapshot} of group {group_id} is there already, or arrives now"),
+                format!(
+                    "snapshot {snapshot} of group {group_id} already exists, or is being received"
+                ),
             )),
             Entry::Vacant(slot) => {
                 let (state, blocks) = (State::Writing, Arc::from([]));

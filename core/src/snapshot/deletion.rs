@@ -101,7 +101,7 @@ impl SnapshotStore {
     /// Like `collect`, but only logs an error. The next call retries.
     pub fn collect_quietly(&self) {
         if let Err(error) = self.collect() {
-            tracing::warn!(%error, "an old snapshot could not be deleted; it is tried again later");
+            tracing::warn!(%error, "an old snapshot could not be deleted; this will be retried");
         }
     }
 }

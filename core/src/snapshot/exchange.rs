@@ -221,7 +221,7 @@ impl Message<'_> {
     }
 
     pub(super) fn decode(body: &[u8]) -> Result<Message<'_>> {
-        decode(body).ok_or_else(|| broken("a message that cannot be read arrived"))
+        decode(body).ok_or_else(|| broken("an unreadable message arrived"))
     }
 }
 
@@ -296,7 +296,7 @@ fn decode(body: &[u8]) -> Option<Message<'_>> {
             let WireRefused { code, reason } = WireRefused::decode(rest).ok()?;
             let code = Code::from_number(code).unwrap_or(Code::Internal);
             let message = format!(
-                "the peer broke the snapshot off: {}",
+                "the peer aborted the snapshot transfer: {}",
                 printable(&reason, REASON_BYTES_MAX)
             );
             Message::Refused(Error::rejected(code, message))

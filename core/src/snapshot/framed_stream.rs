@@ -53,11 +53,11 @@ impl FramedStream {
         self.read_exact(&mut header)?;
         let (kind, length) = read_header(&header).map_err(refused)?;
         if kind != FrameKind::Snapshot {
-            return Err(broken("a frame arrived that is not of the snapshot exchange"));
+            return Err(broken("a frame arrived that is not part of the snapshot exchange"));
         }
         if length > body_bytes_max {
             return Err(broken(&format!(
-                "a frame of {length} bytes arrived where at most {body_bytes_max} are due"
+                "a frame of {length} bytes arrived where at most {body_bytes_max} are expected"
             )));
         }
         let mut body = std::mem::take(&mut self.body);
@@ -141,7 +141,8 @@ impl FramedStream {
         let remaining = deadline.saturating_duration_since(self.stream.now());
         if remaining.is_zero() {
             let message = format!(
-                "the transfer of a snapshot made no progress for {} s: look at the other node, the network and the disks",
+                "the transfer of a snapshot made no progress for {} s: check the other node, the \
+                 network and the disks",
                 self.stall_max.as_secs_f64()
             );
             return Err(Error::rejected(Code::Timeout, message));
@@ -177,5 +178,5 @@ fn refused(error: WireError) -> Error {
 
 /// The error for a peer that violates the protocol.
 pub(super) fn broken(what: &str) -> Error {
-    Error::rejected(Code::Unreachable, format!("the transfer of a snapshot was broken off: {what}"))
+    Error::rejected(Code::Unreachable, format!("the transfer of a snapshot was aborted: {what}"))
 }

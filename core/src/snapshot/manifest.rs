@@ -125,14 +125,14 @@ impl Manifest {
     pub fn decode(bytes: &[u8], place: &str) -> Result<Manifest> {
         let damaged = |offset: usize, what: &str| {
             let message =
-                format!("{place} is damaged at offset {offset}: {what}; its snapshot is of no use");
+                format!("{place} is damaged at offset {offset}: {what}; its snapshot is unusable");
             Error::rejected(Code::Corrupted, message)
         };
         if bytes.len() < HEAD_BYTES + CRC_BYTES {
             return Err(damaged(bytes.len(), "it ends too early"));
         }
         if &bytes[..8] != MAGIC {
-            return Err(damaged(0, "it does not begin as a manifest does"));
+            return Err(damaged(0, "it does not begin with the header of a manifest"));
         }
         // The checksum is the last four bytes in every version, so that a newer manifest can be
         // distinguished from a damaged one.

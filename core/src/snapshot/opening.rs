@@ -99,7 +99,7 @@ impl SnapshotStore {
     /// **Errors**: `Busy` until the storage has been scanned.
     pub(crate) fn check_open(&self) -> Result<()> {
         let Some(Unread { failure, .. }) = &*self.unread() else { return Ok(()) };
-        let message = "the snapshot storage has not said yet which snapshots it has";
+        let message = "the snapshot storage has not listed its snapshots yet";
         let message = match failure {
             Some(error) => format!("{message}: {}", error.message),
             None => message.to_string(),

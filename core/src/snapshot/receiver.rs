@@ -141,7 +141,7 @@ impl<P: FnMut(u64)> Receiver<P> {
                 Message::Data { number, content } => self.take_block(number, content)?,
                 Message::End { stream_bytes, digest } => return self.end(stream_bytes, digest),
                 Message::Refused(reason) => return Err(reason),
-                _ => return Err(broken("the peer sent what only a receiver says")),
+                _ => return Err(broken("the peer sent a message that only a receiver may send")),
             }
         }
     }
@@ -185,7 +185,7 @@ impl<P: FnMut(u64)> Receiver<P> {
     fn take_chunks(&mut self, chunk_bytes: u32, mut hashes: &[ChunkHash]) -> Result<ChunkBits> {
         let mut wanted = ChunkBits::default();
         let Some(old_state) = self.old_state.as_mut().filter(|_| chunk_bytes > 0) else {
-            return Err(broken("chunks were announced that nobody asked for"));
+            return Err(broken("chunks were announced that were not requested"));
         };
         for due in self.due.iter_mut().filter(|due| matches!(due.parts, Parts::Unknown)) {
             let count = due.block.bytes.div_ceil(chunk_bytes) as usize;
@@ -202,7 +202,7 @@ impl<P: FnMut(u64)> Receiver<P> {
 
     fn take_block(&mut self, number: u64, sent: &[u8]) -> Result<()> {
         let Some(due) = self.due.pop_front().filter(|due| due.number == number) else {
-            return Err(broken(&format!("block {number} arrived, which is not due")));
+            return Err(broken(&format!("block {number} arrived, but was not expected")));
         };
         let DueBlock { block, offset, parts, .. } = due;
         let assembled = match (parts, &mut self.old_state) {

@@ -139,7 +139,8 @@ impl<P: FnMut(u64) + Send> Sender<P> {
     /// Offers blocks to the peer. Returns which of them it wants.
     fn offer(&mut self, blocks: &[Block]) -> Result<Want> {
         if self.blocks + blocks.len() > BLOCKS_MAX {
-            let message = format!("a snapshot has at most {BLOCKS_MAX} blocks, and this one more");
+            let message =
+                format!("a snapshot has at most {BLOCKS_MAX} blocks, and this one has more");
             return Err(Error::rejected(Code::TooLarge, message));
         }
         self.blocks += blocks.len();
@@ -179,7 +180,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
         // sending the rest.
         if self.framed.has_input() {
             self.answer()?;
-            return Err(broken("the peer spoke while blocks were sent to it"));
+            return Err(broken("the peer sent a message while blocks were being sent to it"));
         }
         let head = Message::Data { number, content }.encode();
         let sent = self.framed.send(&head, content);
@@ -200,7 +201,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
         self.tell(&Message::End { stream_bytes: self.stream_bytes, digest })?;
         match self.answer()? {
             Message::Done => Ok(()),
-            _ => Err(broken("the peer did not say that it has the snapshot")),
+            _ => Err(broken("the peer did not acknowledge the snapshot")),
         }
     }
 

@@ -307,7 +307,7 @@ impl SnapshotStore {
                 self.catalog().blocks.verified(block.hash);
                 return Ok(());
             }
-            true => "is damaged: its bytes do not have the hash that is its name",
+            true => "is damaged: its content does not match the hash in its name",
         };
         // A new snapshot with the same block stores it again.
         self.catalog().blocks.failed(block.hash);

@@ -210,8 +210,9 @@ impl StoppedNode {
         let tombstone = tombstone(&group)?;
         if !even_if_formed && tombstone.is_some() {
             let message = format!(
-                "group {group_id} has formed, and its members may count on what this node holds. If it was removed from the \
-                 group, or the group was recovered without it, repeat this with --force. If this node is its only member, that deletes the group"
+                "group {group_id} has formed, and its members may depend on what this node holds. \
+                 If it was removed from the group, or the group was recovered without it, repeat \
+                 this with --force. If this node is its only member, that deletes the group"
             );
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }

@@ -32,9 +32,10 @@ pub fn listen(options: &TransportOptions) -> Result<(TcpListener, SocketAddr)> {
         let is_protected = options.security.is_some() || options.insecure_transport;
         if !candidate.ip().is_loopback() && !is_protected {
             let message = format!(
-                "listening on {given} without protection lets everybody who reaches it read and change the data: \
-                 set `cluster_key` to the same key on all nodes (`raftctl cluster-key` makes one), or set \
-                 `insecure_transport` if every machine in the network is trusted"
+                "listening on {given} without protection lets anyone who can reach it read and \
+                 change the data: set `cluster_key` to the same key on all nodes (`raftctl \
+                 cluster-key` makes one), or set `insecure_transport` if every host in the \
+                 network is trusted"
             );
             return Err(Error::rejected(Code::InsecureAddress, message));
         }
@@ -68,8 +69,8 @@ pub fn listen_error(given: &str, error: &io::Error) -> Error {
 pub fn advertise(local: SocketAddr) -> Result<String> {
     if local.ip().is_unspecified() {
         let message = format!(
-            "listening on {local}, all addresses of this machine: say with `advertised_address` \
-             which of them peers can reach"
+            "listening on {local}, all addresses of this host: set `advertised_address` to the \
+             one that peers can reach"
         );
         return Err(Error::rejected(Code::AddressInvalid, message));
     }
@@ -107,7 +108,7 @@ impl Transport {
         }
         if handshakes >= HANDSHAKES_MAX {
             if let Some(dropped) = self.least_promising().and_then(|slot| self.remove(slot)) {
-                let why = "too many connections that do not introduce themselves";
+                let why = "too many connections that have not sent a handshake";
                 self.refused(dropped.remote, why);
             }
         } else if accepted >= ACCEPTED_MAX {

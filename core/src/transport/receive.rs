@@ -225,7 +225,7 @@ impl Transport {
             Phase::AwaitingAnswer { node_id } => {
                 let current = self.peers.get(&node_id).and_then(|peer| peer.connection);
                 if current != Some(slot) {
-                    return Ok(Next::Close("the peer is dialed elsewhere by now".into()));
+                    return Ok(Next::Close("the peer is now dialed at another address".into()));
                 }
                 self.answer(slot, node_id, connection, handshake::decode_answer(frame)?, inbound)
             }
@@ -334,7 +334,8 @@ impl Transport {
             self.peers.get(&node_id).is_some_and(|peer| peer.lists(identity.incarnation));
         if hello.intent == Intent::Control && !is_member {
             let sentence = format!(
-                "node {node_id} is no member of a group of node {}, and may not ask it anything: run raftctl on a member",
+                "node {node_id} is not a member of any group of node {}, and may not ask it \
+                 anything: run raftctl on a member",
                 self.options.identity.node_id
             );
             return Err(Refuse::new(Code::UnknownMember, sentence));
@@ -434,7 +435,7 @@ impl Transport {
         }
         let frame_bytes_max = welcome.peer_info.frame_bytes_max;
         if frame_bytes_max < message::FRAME_BYTES_MIN {
-            return Err(WireError::new("a peer that reads no frames worth the name"));
+            return Err(WireError::new("a peer whose frame size limit is too small"));
         }
         connection.peer_frame_bytes_max = frame_bytes_max.min(self.options.frame_bytes_max);
         connection.phase = Phase::Sending { peer: actual };

@@ -31,7 +31,7 @@ pub fn resolve(address: &str) -> Result<Vec<SocketAddr>> {
         Ok(found) => {
             let found: Vec<SocketAddr> = found.collect();
             if found.is_empty() {
-                return Err(invalid(address, "its name stands for no address"));
+                return Err(invalid(address, "its name resolves to no address"));
             }
             Ok(found)
         }

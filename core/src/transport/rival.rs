@@ -66,8 +66,9 @@ impl ConnectedOpening {
         }
         // Probe on every attempt: the peer drops its response when its socket is full.
         ask(frame::encode(FrameKind::Ping, &number.to_le_bytes()));
-        let sentence =
-            format!("node {node_id} is connected already: whether it still lives is being asked");
+        let sentence = format!(
+            "node {node_id} is already connected: checking whether that connection is still alive"
+        );
         Err(Refuse::new(Code::Busy, sentence))
     }
 

@@ -67,7 +67,7 @@ impl Transport {
             }
             if connection.phase == Phase::AwaitingHello {
                 let remote = connection.remote;
-                self.refused(remote, "it did not introduce itself in time");
+                self.refused(remote, "it did not send a handshake in time");
             }
             return Err("the handshake took too long");
         }
@@ -81,7 +81,7 @@ impl Transport {
         let idle_ms = self.options.idle_timeout_ms;
         let silent_ms = *connection.moved_ms.get_or_insert(now_ms) + idle_ms;
         if silent_ms <= now_ms {
-            return Err(if sending { "the peer takes nothing" } else { "the peer is silent" });
+            return Err(if sending { "the peer accepts no data" } else { "the peer is silent" });
         }
         if !sending {
             return Ok(silent_ms);
@@ -212,7 +212,7 @@ impl Transport {
         }
         let peer = self.peers.get(&node_id).filter(|peer| peer.connection == Some(slot));
         let Some(peer) = peer else {
-            return self.close(slot, "the peer is dialed elsewhere by now", inbound);
+            return self.close(slot, "the peer is now dialed at another address", inbound);
         };
         let expected = PeerIdentity { node_id, incarnation: peer.target().1 };
         let hello = Hello::new(own, Intent::Messages, expected);

@@ -248,7 +248,7 @@ impl Error {
 
     /// The error of a membership change that its caller has cancelled.
     pub(crate) fn cancelled() -> Error {
-        Error::rejected(Code::Stopped, "the change was given up, since its caller has gone")
+        Error::rejected(Code::Stopped, "the change was abandoned, because its caller has gone")
     }
 
     /// An error of a call that may still take effect.

@@ -96,7 +96,7 @@ impl<'a> Reader<'a> {
         if self.remaining() == 0 {
             return Ok(());
         }
-        Err(WireError::new("bytes are left over behind the last field"))
+        Err(WireError::new("bytes are left over after the last field"))
     }
 }
 

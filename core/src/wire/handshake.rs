@@ -266,9 +266,9 @@ pub fn check_proof(proven: Option<NodeId>, claimed: NodeId) -> Result<(), Refuse
     }
     let sentence = match proven {
         Some(proven) => {
-            format!("a node says that it is node {claimed}, but has proved to be node {proven}")
+            format!("a node claims to be node {claimed}, but has authenticated as node {proven}")
         }
-        None => format!("a node says that it is node {claimed}, but has proved nothing"),
+        None => format!("a node claims to be node {claimed}, but has not authenticated"),
     };
     Err(Refuse::new(Code::HandshakeRefused, sentence))
 }
@@ -302,7 +302,7 @@ fn decode_body<M: prost::Message + Default>(
     kind: FrameKind,
 ) -> Result<M, WireError> {
     if frame.kind != kind {
-        return Err(format!("a {:?} frame where {kind:?} was due", frame.kind).into());
+        return Err(format!("a {:?} frame where {kind:?} was expected", frame.kind).into());
     }
     if frame.body.len() > HANDSHAKE_BYTES_MAX {
         return Err(WireError::new("a handshake frame is too long"));
@@ -311,7 +311,7 @@ fn decode_body<M: prost::Message + Default>(
 }
 
 fn peer_info(wire: Option<WirePeerInfo>) -> Result<PeerInfo, WireError> {
-    let wire = wire.ok_or(WireError::new("a handshake that does not say who the peer is"))?;
+    let wire = wire.ok_or(WireError::new("a handshake that does not identify the peer"))?;
     let incarnation = optional_uuid(&wire.incarnation)?;
     if wire.node_id == 0 || incarnation.is_nil() {
         return Err(WireError::new("a handshake without a node id or an incarnation"));

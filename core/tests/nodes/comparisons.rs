@@ -52,7 +52,7 @@ fn a_member_whose_state_differs_is_named_on_every_node_and_the_group_goes_on() {
         }
         let warning = eventually("a warning", || status(&members[differs].group).warning);
         assert_eq!(warning.code, Code::Corrupted);
-        assert!(warning.message.contains("another state than"), "{warning}");
+        assert!(warning.message.contains("a different state from"), "{warning}");
         propose(&members[differs].group, "d").unwrap();
     }
 }

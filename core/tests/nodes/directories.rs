@@ -69,7 +69,7 @@ fn a_member_marks_an_older_copy_before_that_has_started_its_group() {
     let folder = Folder::with_key();
     let _first = put_node_3_back(&folder);
     let old = Node::open(node_options(&folder, 3)).unwrap();
-    assert!(failure_of(&old).message.contains("node 1 said that it was rolled back"));
+    assert!(failure_of(&old).message.contains("node 1 reported that it was rolled back"));
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn a_member_that_joined_after_the_copy_was_made_marks_it() {
 
         put_back(&folder, 3, &backup);
         let old = Node::open(node_options(&folder, 3)).unwrap();
-        assert!(failure_of(&old).message.contains("node 4 said that it was rolled back"));
+        assert!(failure_of(&old).message.contains("node 4 reported that it was rolled back"));
     }
 }
 
@@ -111,7 +111,7 @@ fn a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force() {
     // Together with node 2 it would elect a leader that lacks the entry.
     let refused = Node::open(node_options(&folder, 3)).err().expect("the node starts");
     assert_eq!(refused.code, Code::WrongIdentity);
-    for part in ["node 1 said that it was rolled back", "else delete nothing"] {
+    for part in ["node 1 reported that it was rolled back", "else delete nothing"] {
         assert!(refused.message.contains(part), "{refused}");
     }
 
@@ -120,7 +120,10 @@ fn a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force() {
     stopped.close().unwrap();
     let old = reopen(&folder, 3, group_options(&[]), Behaviour::default());
     let _first = reopen(&folder, 1, group_options(&[]), Behaviour::default());
-    assert!(failure_of(&old.node).message.contains("node 1 said"), "it remembers after a restart");
+    assert!(
+        failure_of(&old.node).message.contains("node 1 reported"),
+        "it remembers after a restart"
+    );
 }
 
 #[test]
@@ -272,7 +275,7 @@ fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of
     fs::remove_dir_all(&snapshots).unwrap();
     let refused = Node::open(node_options(&folder, 3)).err().expect("the node starts");
     assert!(refused.message.contains("copy the file 'identity'"), "{refused}");
-    assert!(!refused.message.contains("lost its memory"), "{refused}");
+    assert!(!refused.message.contains("lost its votes and entries"), "{refused}");
 
     fs::copy(folder.node(3).join("identity"), snapshots.join("identity")).unwrap();
     let back = reopen(&folder, 3, group_options(&[]), Behaviour::default());

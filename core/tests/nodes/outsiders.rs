@@ -77,7 +77,7 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     for words in [&remove[..], &["group", "1"], &["transfer", "1", &victim], &["skip", "1", "2"]] {
         let answer =
             ask(dial(&folder, identity_of(&outsider), to, Intent::Control).unwrap(), words);
-        assert!(answer.contains("node 4 is no member of group 1"), "{words:?}: {answer}");
+        assert!(answer.contains("node 4 is not a member of group 1"), "{words:?}: {answer}");
     }
     assert_eq!(roles(&leading.group), before);
     let answer = ask(dial(&folder, follower, to, Intent::Control).unwrap(), &["group", "1"]);

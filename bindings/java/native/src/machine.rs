@@ -122,7 +122,9 @@ impl JavaMachine {
         let kind = [MachineKind::InMemory, MachineKind::Concurrent, MachineKind::OnDisk]
             .into_iter()
             .find(|known| *known as i32 == kind)
-            .ok_or_else(|| Error::rejected(Code::Internal, "there is no such kind of machine"))?;
+            .ok_or_else(|| {
+                Error::rejected(Code::Internal, "there is no such kind of state machine")
+            })?;
         let object = JavaObject::new(env, object, &jni_sig!("(I[BJJ)[B"))?;
         let (bridge, storages) = (Arc::new(Bridge(object)), OptionStorages::default());
         Ok(JavaMachine { bridge, kind, quick, storages })
@@ -199,7 +201,7 @@ pub fn read_answer(answer: &[u8]) -> MachineResult<&[u8]> {
     match answer.split_first() {
         Some((0, data)) => Ok(data),
         Some((_, text)) => Err(MachineError::new(String::from_utf8_lossy(text))),
-        None => Err(MachineError::new("the bridge to the state machine said nothing")),
+        None => Err(MachineError::new("the bridge to the state machine returned no answer")),
     }
 }
 
@@ -215,7 +217,7 @@ pub fn read_results(data: &[u8]) -> libraft::Result<Vec<Bytes>> {
     }
     let flat = Bytes::copy_from_slice(reader.rest());
     if flat.len() != end {
-        return Err(Error::rejected(Code::Internal, "the results are of another length"));
+        return Err(Error::rejected(Code::Internal, "the results have the wrong length"));
     }
     let mut start = 0;
     let results = ends.into_iter().map(|end| {

@@ -273,9 +273,10 @@ impl Request<'_> {
                 member.node_id == peer.node_id && member.incarnation == peer.incarnation
             };
             if !group.members()?.iter().any(is_peer) && !is_on(Bug::ObeyAnyNode) {
-                tracing::warn!(group = group_id, %asked_by, request, "refused a request of a node that is no member");
-                let message =
-                    format!("{asked_by} is no member of group {group_id}: run raftctl on a member");
+                tracing::warn!(group = group_id, %asked_by, request, "refused a request of a node that is not a member");
+                let message = format!(
+                    "{asked_by} is not a member of group {group_id}: run raftctl on a member"
+                );
                 return Err(Error::rejected(Code::UnknownMember, message));
             }
         }
@@ -306,7 +307,8 @@ impl Request<'_> {
         })?;
         let gone = |what: &dyn std::fmt::Display| {
             let message = format!(
-                "node {node_id}, the leader, did not answer: {what}. Look at `members` to see whether the change was made"
+                "node {node_id}, the leader, did not answer: {what}. Check `members` to see \
+                 whether the change was made"
             );
             Error::unknown(Code::Unreachable, message)
         };
@@ -433,7 +435,7 @@ fn change(words: &[&str]) -> Result<Change> {
     };
     let is_meant = |known: &ChangeKind| snake_case(&format!("{known:?}")) == *kind;
     let kind = ChangeKind::ALL.into_iter().find(is_meant);
-    let kind = kind.ok_or_else(|| refuse("a step of a change is of no known kind"))?;
+    let kind = kind.ok_or_else(|| refuse("a step of a change is of an unknown kind"))?;
     Ok(Change {
         kind,
         node_id: number_in(node_id)?,

@@ -150,7 +150,8 @@ impl<C> Calls<C> {
     /// The group skips the entry of one of this replica's proposals.
     pub fn on_skipped(&mut self, outbox: &mut Outbox<C>, sequence: u64) {
         let message =
-            "an operator had the group skip this entry, since no state machine could apply it";
+            "the group skipped this entry at an operator's request, since no state machine could \
+             apply it";
         let error = Error::rejected(Code::ApplyFailed, message);
         self.proposals.complete(sequence, outbox.completions(), Err(error));
     }
@@ -158,8 +159,7 @@ impl<C> Calls<C> {
     /// The state machine resumes from a snapshot that ends with an entry of `term`. The snapshot
     /// may contain the proposals up to that term, but not their results.
     pub fn on_snapshot(&mut self, outbox: &mut Outbox<C>, term: Term) {
-        let message =
-            "a snapshot took the place of the entries before it; the proposal may be in it";
+        let message = "a snapshot replaced the entries before it; the proposal may be in it";
         let lost = || Error::unknown(Code::OutcomeLost, message);
         self.proposals.complete_terms(|own| own <= term, outbox.completions(), lost);
     }

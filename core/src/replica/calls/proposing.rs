@@ -101,7 +101,8 @@ impl<C> CallHandler<'_, C> {
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
             if !self.consensus.append(data) {
                 for sequence in first..proposals.next_sequence() {
-                    let error = Error::rejected(Code::Busy, "the leader did not take the proposal");
+                    let error =
+                        Error::rejected(Code::Busy, "the leader did not accept the proposal");
                     proposals.complete(sequence, done, Err(error));
                 }
             }

@@ -216,7 +216,7 @@ impl Consensus {
     /// Steps a message that has passed [`Consensus::validate`].
     pub fn step(&mut self, message: Message) {
         if let Err(error) = self.node.step(message) {
-            tracing::debug!(group = self.group_id, "raft did not take a message: {error}");
+            tracing::debug!(group = self.group_id, "raft rejected a message: {error}");
         }
     }
 

@@ -179,7 +179,7 @@ impl<C> Replica<C> {
         self.health_handler().expire_transfer();
         for call in self.snapshots.take_expired_calls(&self.cx, self.machine.is_restoring()) {
             let why = self.diagnosis().describe_delay();
-            let message = format!("no snapshot could be begun in time: {why}");
+            let message = format!("no snapshot could be started in time: {why}");
             self.cx.outbox.fail(call, Error::rejected(Code::Timeout, message));
         }
     }
@@ -290,7 +290,7 @@ impl<C> Replica<C> {
         if !is_untouched || self.machine.loss().is_some() {
             return self.lose_state(error);
         }
-        let what = "the state is built again from the log, since its snapshot is lost";
+        let what = "the state is rebuilt from the log, since its snapshot is lost";
         tracing::warn!(group = self.cx.group_id(), "{what}: {error}");
         Ok(())
     }
@@ -343,7 +343,7 @@ impl<C> Replica<C> {
         match body {
             _ if self.phase.is_stopped() => {}
             _ if group_id != self.cx.group_id() || peer.node_id == self.cx.node_id() => {
-                self.cx.drop_message("it is of another group or of this node itself");
+                self.cx.drop_message("it belongs to another group, or comes from this node itself");
             }
             _ if from >= NUMBER_LIMIT || to >= NUMBER_LIMIT => {
                 self.cx.drop_message("its raft ids are out of range");
@@ -393,7 +393,7 @@ impl<C> Replica<C> {
         reason: &str,
     ) -> Result<()> {
         if !self.members.believes_refusal(&self.cx, self.phase.consensus(), peer, envelope) {
-            self.cx.drop_message("a refusal by someone who is not a member");
+            self.cx.drop_message("a refusal from a node that is not a member");
             return Ok(());
         }
         let (from, reason) =
@@ -421,7 +421,7 @@ impl<C> Replica<C> {
                 ));
             }
             (Phase::Removed(..), Code::UnknownMember) => self.on_removed(Removal::Confirmed),
-            _ => self.cx.drop_message("a refusal that makes no sense"),
+            _ => self.cx.drop_message("an invalid refusal"),
         }
         Ok(())
     }
@@ -498,7 +498,9 @@ impl<C> Replica<C> {
             && self.members.membership().get(from).is_none()
             && !is_on(Bug::ServeAnyRaftId)
         {
-            return self.cx.drop_message("its sender is no member, as far as this replica knows");
+            return self
+                .cx
+                .drop_message("its sender is not a member, as far as this replica knows");
         }
         match body {
             Raft(message) => self.on_raft_message(from, message),

@@ -295,7 +295,7 @@ fn apply(next: &mut Membership, step: &Change) -> Result<()> {
 fn promote(next: &mut Membership, step: &Change) -> Result<()> {
     let member = find(next, step)?;
     if member.role() == ConfiguredRole::Voter {
-        return Err(refuse(&format!("node {} is a voter already", step.node_id)));
+        return Err(refuse(&format!("node {} is already a voter", step.node_id)));
     }
     member.set_role(ConfiguredRole::Voter);
     Ok(())
@@ -326,11 +326,11 @@ fn add(next: &mut Membership, step: &Change, role: ConfiguredRole) -> Result<()>
         return Err(refuse("a new member needs a node id and an incarnation"));
     }
     if next.of_node(node_id).any(|member| member.incarnation() == incarnation) {
-        return Err(refuse(&format!("node {node_id} is a member already")));
+        return Err(refuse(&format!("node {node_id} is already a member")));
     }
     if next.of_node(node_id).count() > 1 {
         return Err(refuse(&format!(
-            "node {node_id} is being replaced already; remove its old replica first"
+            "node {node_id} is already being replaced; remove its old replica first"
         )));
     }
     let unused = next.members.last().map_or(1, |last| last.raft_id + 1);

@@ -183,7 +183,10 @@ impl Meta {
 
     pub fn from_bytes(bytes: &[u8]) -> Result<Meta> {
         let damaged = || {
-            Error::rejected(Code::Corrupted, "the log's record of who this replica is is damaged")
+            Error::rejected(
+                Code::Corrupted,
+                "the log's record of this replica's identity is damaged",
+            )
         };
         let record = MetaRecord::decode(bytes).map_err(|_| damaged())?;
         let uuid = |bytes: &Bytes| Uuid::from_slice(bytes).ok_or_else(damaged);

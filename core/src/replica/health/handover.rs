@@ -217,7 +217,7 @@ impl<C> HealthHandler<'_, C> {
 
     fn log_transfer(&self, successor: RaftId, reason: Reason) {
         let (group, node) = (self.cx.group_id(), self.members.node_of(successor));
-        let what = "another node takes the leadership over";
+        let what = "leadership is being transferred to another node";
         match (reason, self.diagnosis().failure().or_else(|| self.diagnosis().warning())) {
             (Reason::Leaving, _) => {}
             (Reason::Outranked { .. }, _) | (_, None) => {
@@ -291,7 +291,7 @@ impl<C> HealthHandler<'_, C> {
 
     fn transfer_target(&self, to: NodeId) -> Result<RaftId> {
         if self.health.handover.requested.is_some() {
-            let message = "another transfer of leadership is in progress; wait for its end";
+            let message = "another transfer of leadership is in progress; wait for it to finish";
             return Err(Error::rejected(Code::Busy, message));
         }
         // A node that is being taken back has two members.
@@ -318,7 +318,7 @@ impl<C> HealthHandler<'_, C> {
         } else if waits_for.is_some() {
             Err(self.diagnosis().deposed())
         } else {
-            let message = format!("another node than {to} took over");
+            let message = format!("a node other than {to} took over");
             let leader = self.diagnosis().roster().and_then(|roster| roster.leader());
             Err(Error::unknown(Code::NotLeader, message).with_leader(leader))
         };

@@ -78,7 +78,7 @@ impl Quorum<'_> {
         let refuses = || reports.report_of(member).is_some_and(|report| report.refuses_entries);
         let words = match reports.ailment_of(member) {
             Some(ailment) => ailment.words(),
-            None if refuses() => "takes no entries",
+            None if refuses() => "accepts no entries",
             None if !self.stores_entries(member) => Ailment::Lags.words(),
             None => return None,
         };

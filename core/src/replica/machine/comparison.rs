@@ -86,7 +86,7 @@ impl Comparisons {
     pub fn warning(&self, own: RaftId) -> Option<Error> {
         let index = Some(self.different_at(own)).filter(|index| *index > 0)?;
         let message = format!(
-            "at index {index}, the state machine of this node had another state than those of \
+            "at index {index}, the state machine of this node had a different state from those of \
              other members; its `apply` may depend on more than the entries"
         );
         Some(Error::rejected(Code::Corrupted, message))

@@ -131,7 +131,11 @@ impl ApplyQueue {
         membership: &Membership,
     ) -> (Vec<AppliedEntry>, Vec<u64>) {
         let first = entries.first().map(|entry| entry.index);
-        debug_assert_eq!(first, Some(self.submitted + 1), "the machine must miss no entry");
+        debug_assert_eq!(
+            first,
+            Some(self.submitted + 1),
+            "the state machine must not miss an entry"
+        );
         let (mut visible, mut skipped) = (Vec::with_capacity(entries.len()), Vec::new());
         let mut batch = Batch { entries: Vec::new(), through: 0, through_term: 0, bytes: 0 };
         batch.entries.reserve(entries.len());

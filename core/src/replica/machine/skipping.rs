@@ -38,7 +38,7 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
         ));
     }
     if membership.skipped.len() >= SKIPPED_MAX {
-        return refuse(format!("the group skips {SKIPPED_MAX} entries already"));
+        return refuse(format!("the group already skips {SKIPPED_MAX} entries"));
     }
     // An emergency does not wait for members that are down. One that is too old stops at the entry.
     let answering = || membership.members.iter().filter(|member| reports.answers(member.raft_id));
@@ -185,8 +185,8 @@ impl Machine {
 
 fn has_applied_skipped(index: Index) -> Error {
     let message = format!(
-        "the state machine has applied entry {index}, which the group skips by now (if no member \
-         has a state without it, `raftctl recover` goes on with this one)"
+        "the state machine has applied entry {index}, which the group now skips (if no member has \
+         a state without it, `raftctl recover` continues with this one)"
     );
     Error::rejected(Code::RestoreFailed, message)
 }

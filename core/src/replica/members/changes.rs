@@ -104,7 +104,7 @@ impl<C> PendingChange<C> {
         let message = match added.is_empty() {
             true => format!("the membership did not change: {why}"),
             false => format!(
-                "the nodes {added:?} are learners now, and no voters yet: {why}; make the change \
+                "the nodes {added:?} are learners now, but not yet voters: {why}; make the change \
                  again"
             ),
         };
@@ -150,7 +150,9 @@ impl<C> Changes<C> {
         let describe = |change: &PendingChange<C>| {
             let state = match change.stage {
                 Stage::Proposed { index, .. } => format!("entry {index} is not committed yet"),
-                Stage::Joint { .. } => "the joint configuration is not left yet".to_string(),
+                Stage::Joint { .. } => {
+                    "the group has not left the joint configuration yet".to_string()
+                }
                 Stage::Unconfirmed { .. } => UNCONFIRMED.to_string(),
                 Stage::Queued | Stage::Waiting => {
                     change.describe_wait(reports, change.target(reports.membership()).as_ref())
@@ -168,7 +170,7 @@ impl<C> Changes<C> {
         let blocks =
             |change: &PendingChange<C>| change.stage != Stage::Waiting && !change.is_committed();
         if self.pending.iter().any(blocks) || membership.is_joint() {
-            let message = "another change of the membership is in progress; wait for its end";
+            let message = "another change of the membership is in progress; wait for it to finish";
             return Err(Error::rejected(Code::MembershipBusy, message));
         }
         Ok(())
@@ -236,7 +238,7 @@ impl<C> Changes<C> {
     pub fn on_committed(&mut self, cx: &mut Context<C>, roster: &Roster<'_>, term: Term) {
         let is_lost = |change: &PendingChange<C>| matches!(change.stage, Stage::Proposed { term: own, .. } if own < term);
         for change in self.take(is_lost) {
-            let message = "a new leader came before the change was committed; it was not made";
+            let message = "the leader changed before the change was committed; it was not made";
             change
                 .fail(cx, Error::rejected(Code::Overwritten, message).with_leader(roster.leader()));
         }
@@ -246,8 +248,7 @@ impl<C> Changes<C> {
     pub fn on_log_replaced(&mut self, cx: &mut Context<C>, index: Index, deposed: &Error) {
         let is_replaced = |change: &PendingChange<C>| matches!(change.stage, Stage::Proposed { index: own, .. } if own <= index);
         for change in self.take(is_replaced) {
-            let message =
-                "a snapshot took the place of the change's entry; the change may be in it";
+            let message = "a snapshot replaced the change's entry; the change may be in it";
             let error = match change.stage {
                 // At most its new voters were added as learners.
                 Stage::Proposed { is_last: false, .. } => deposed.clone(),
@@ -277,7 +278,7 @@ impl<C> Changes<C> {
         };
         for cancelled in self.take(can_end) {
             let (group, change) = (cx.group_id(), describe_steps(&cancelled.steps));
-            let message = "a change of the members is given up, since its caller has gone";
+            let message = "a membership change is abandoned, because its caller has gone";
             tracing::info!(group, change, "{message}");
             cancelled.fail(cx, Error::cancelled());
         }
@@ -337,7 +338,7 @@ impl<C> ChangeHandler<'_, C> {
     /// configuration.
     pub fn propose_entry(&mut self, entry: &ConfChange, call: C) {
         let Some((index, term)) = self.consensus.propose_configuration(entry) else {
-            let message = "the leader takes no entries at the moment; try again";
+            let message = "the leader accepts no entries at the moment; try again";
             return self.cx.outbox.fail(call, Error::rejected(Code::Busy, message));
         };
         let stage = Stage::Proposed { index, term, is_last: true };

@@ -272,12 +272,12 @@ impl Forming {
         let unmet = (1..).zip(&self.members).filter(|(id, _)| !cx.meta.stored.contains_key(id));
         let unmet = unmet.map(|(_, InitialMember { node_id, address })| {
             let cause = members.peers().describe_dial_failure(*node_id);
-            format!("node {node_id} at {address} has not been met{cause}")
+            format!("node {node_id} at {address} has not been reached{cause}")
         });
         let mut causes: Vec<String> = unmet.collect();
         if causes.is_empty() {
             causes.extend(self.incomplete(cx.raft_id()).map(|(_, node)| {
-                format!("node {node} has not met all the others (its health says why)")
+                format!("node {node} has not reached all the others (its health says why)")
             }));
         }
         causes.extend(self.describe_wrong_address(&cx.options.node));
@@ -355,12 +355,12 @@ pub fn answer_when_formed<C>(
         "It has no leader, and takes no node back without one. If a majority has lost its disks, \
          bring one back, or see `raftctl recover`"
     } else if roster.membership().of_node(peer.node_id).next().is_none() {
-        "This node is no member of it: use `raftctl add`"
+        "This node is not a member of it: use `raftctl add`"
     } else {
         "It takes the node back by itself if connections are protected (`cluster_key`); else add \
          the node as a new member, and remove the old one (`raftctl replace`)"
     };
-    let reason = format!("the group exists already, without this data directory. {advice}");
+    let reason = format!("the group already exists, without this data directory. {advice}");
     cx.refuse(peer, from, Code::InitialMembersConflict, &reason);
 }
 

@@ -222,7 +222,7 @@ impl Members {
             None if from == 0 || from == cx.raft_id() => "its raft id is this replica's own",
             None if self.membership.is_dead(from) => return Sender::Removed,
             None if self.follows_a_member(consensus) && !is_on(Bug::FollowAnyRaftId) => {
-                "its sender is no member, and the group has a leader"
+                "its sender is not a member, and the group has a leader"
             }
             None => return self.identify_contact(peer, from),
         };

@@ -84,7 +84,7 @@ pub fn recover_alone(
     }
     membership.members.retain(|member| member.raft_id == meta.raft_id && member.node_id == node_id);
     let [own] = &mut membership.members[..] else {
-        return Err(refuse("this node is no member of the group any more"));
+        return Err(refuse("this node is no longer a member of the group"));
     };
     (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
     let end = (group.last_index, group.last_term());

@@ -117,7 +117,7 @@ impl<C> ChangeHandler<'_, C> {
         })?;
         tracing::info!(
             group = self.cx.group_id(),
-            "node {}, a learner, takes the vote of node {}, which is away",
+            "node {}, a learner, takes over the vote of node {}, which is unreachable",
             next.node_id,
             away.node_id
         );

@@ -99,7 +99,7 @@ fn a_member_whose_state_differs_is_found_again_after_its_restart() {
     world.node_mut(3).machine.entries[0].1 = "wrong".into();
     world.propose(1, "second");
     let differs = |world: &World| {
-        world.status(3).warning.is_some_and(|w| w.message.contains("another state"))
+        world.status(3).warning.is_some_and(|w| w.message.contains("a different state"))
     };
     world.run(&[&[1, 2, 3]], 3 * INTERVAL_TICKS);
     assert!(differs(&world));

@@ -199,7 +199,7 @@ fn a_wrong_list_is_put_right_by_a_restart_as_long_as_nobody_can_have_formed_the_
     let call = world.propose(1, "x");
     (0..60).for_each(|_| world.tick(1));
     let message = &world.outcome(call).as_ref().unwrap_err().message;
-    for part in ["still forming", "node 4 at host4:1 has not been met", "different lists"] {
+    for part in ["still forming", "node 4 at host4:1 has not been reached", "different lists"] {
         assert!(message.contains(part), "{message}");
     }
     world.crash(1);

@@ -484,7 +484,7 @@ fn a_transfer_fails_if_another_node_takes_over() {
     world.quiesce();
     world.elect(3);
     let message = &world.outcome(completion).as_ref().unwrap_err().message;
-    assert!(message.contains("another node than 2 took over"), "{message}");
+    assert!(message.contains("a node other than 2 took over"), "{message}");
 }
 
 fn led_by_preferred_third() -> World {

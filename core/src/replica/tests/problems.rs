@@ -171,7 +171,7 @@ fn a_forming_group_names_only_the_node_that_is_missing() {
     live(&mut world, 5, &[], &[]);
     assert_eq!(
         problems(&world, 1),
-        "the group is still forming: node 3 at host3:1 has not been met"
+        "the group is still forming: node 3 at host3:1 has not been reached"
     );
 }
 

@@ -80,7 +80,7 @@ impl BackupCall {
                 self.previous = Some((backup, membership.last_user_index));
             }
             Err(error) if error.code == Code::Corrupted => {
-                tracing::warn!(%error, "the newest backup is not counted on");
+                tracing::warn!(%error, "the newest backup is not relied on");
             }
             Err(error) => return Err(error),
         }

@@ -185,7 +185,9 @@ impl GroupHandle {
             self.release_waiter();
             return Err(Error::rejected(
                 Code::Busy,
-                format!("{ROOM_WAITERS_MAX} calls wait for room already: wait for one of them"),
+                format!(
+                    "{ROOM_WAITERS_MAX} calls are already waiting for room: wait for one of them"
+                ),
             ));
         }
         Ok(Wanted {

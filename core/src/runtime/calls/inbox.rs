@@ -348,5 +348,5 @@ impl Inbox {
 
 /// The error for calls on a stopped group.
 pub(crate) fn stopped() -> Error {
-    Error::rejected(Code::Stopped, "the group is stopped on this node: start it again to go on")
+    Error::rejected(Code::Stopped, "the group is stopped on this node: start it again to continue")
 }

@@ -22,5 +22,5 @@ pub(crate) type Done = Box<dyn FnOnce(Result<()>) + Send>;
 
 /// The error for calls on a closed node.
 pub(crate) fn closed() -> Error {
-    Error::rejected(Code::Closed, "the node is closed: open it again to go on")
+    Error::rejected(Code::Closed, "the node is closed: open it again to continue")
 }

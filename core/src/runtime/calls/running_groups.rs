@@ -18,7 +18,8 @@ impl RunningGroups {
         let mut groups = self.0.lock();
         if groups.contains_key(&group_id) {
             let message = format!(
-                "group {group_id} runs on this node already: stop it before starting it again"
+                "group {group_id} is already running on this node: stop it before starting it \
+                 again"
             );
             return Err(Error::rejected(Code::GroupExists, message));
         }

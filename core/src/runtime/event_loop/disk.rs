@@ -228,7 +228,7 @@ impl EventLoop {
         let (reported, now) = (reported(before.0, before.1), reported(admission, of_refused));
         match now {
             _ if now == reported => {}
-            Admission::Admitted => tracing::info!("the log takes proposals again"),
+            Admission::Admitted => tracing::info!("the log accepts proposals again"),
             Admission::Behind => {
                 tracing::warn!("the log is behind: proposals are refused until it has caught up")
             }
@@ -370,7 +370,8 @@ impl EventLoop {
         }
         self.disk.hang_is_reported = true;
         tracing::warn!(
-            "{}: other members take the leadership of its groups over, and it goes on when the disk answers",
+            "{}: other members take over the leadership of its groups, and it resumes when the \
+             disk answers",
             self.describe_disk()
         );
     }

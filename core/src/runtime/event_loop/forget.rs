@@ -38,13 +38,13 @@ impl EventLoop {
                 Err(Error::rejected(Code::GroupNotFound, message))
             }
             Some(stopped) if is_tombstone(&stopped.held) => {
-                let message = format!("group {group_id} was forgotten on this node already");
+                let message = format!("group {group_id} has already been forgotten on this node");
                 Err(Error::rejected(Code::GroupNotFound, message))
             }
             Some(stopped) if tombstone(&stopped.held)?.is_some() => {
                 let message = format!(
-                    "group {group_id} has formed, and its other members may count on what this node holds: \
-                     remove the node from the group instead"
+                    "group {group_id} has formed, and its other members may depend on what this \
+                     node holds: remove the node from the group instead"
                 );
                 Err(Error::rejected(Code::MembershipInvalid, message))
             }

@@ -133,7 +133,7 @@ impl EventLoop {
                     && self.peers.lost.insert(peer)
                     && !self.shutdown.has_begun()
                 {
-                    tracing::warn!(node, peer, "the connection is lost, and is tried again");
+                    tracing::warn!(node, peer, "the connection is lost; reconnecting");
                 }
                 for key in self.keys_of_running_groups() {
                     self.step(key, Event::ConnectionLost { node_id: peer });

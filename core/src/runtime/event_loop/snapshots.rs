@@ -143,7 +143,7 @@ impl EventLoop {
         if !self.groups.values().any(|hosted| receive::may_send(&hosted.group, peer)) {
             return tracing::debug!(
                 peer = peer.node_id,
-                "refused a snapshot of a node that is no member"
+                "refused a snapshot of a node that is not a member"
             );
         }
         let timeout_ms = |hosted: &HostedGroup| hosted.group.options.snapshot_transfer_timeout_ms;
@@ -154,7 +154,10 @@ impl EventLoop {
             receive::receive(&transfers, peer, stream, stall_max);
         });
         if !accepted {
-            tracing::warn!(peer = peer.node_id, "a snapshot was refused: too many wait already");
+            tracing::warn!(
+                peer = peer.node_id,
+                "a snapshot was refused: too many are already waiting"
+            );
         }
     }
 
@@ -180,7 +183,7 @@ impl EventLoop {
         node.snapshots.forget(hosted.queue.group_id, snapshot);
         self.node.background.snapshots_saved.run(move || {
             if let Err(error) = node.snapshots.collect() {
-                tracing::warn!(%error, "a snapshot that is of no use was not deleted");
+                tracing::warn!(%error, "an unneeded snapshot was not deleted");
             }
         });
     }

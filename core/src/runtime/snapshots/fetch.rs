@@ -83,7 +83,7 @@ fn check_wanted(group: &GroupHandle) -> Result<()> {
     group.check_in_service()?;
     match group.status().role {
         Role::Forming => Ok(()),
-        _ => Err(Error::rejected(Code::GroupExists, "the group runs already")),
+        _ => Err(Error::rejected(Code::GroupExists, "the group is already running")),
     }
 }
 

@@ -88,7 +88,8 @@ impl MachineSnapshots {
             let (waited_s, machines) = (waited.as_secs(), opening.waiting.len());
             tracing::warn!(
                 %error, waited_s, machines,
-                "the snapshot storage has not said yet which snapshots it has: none is taken, and machines wait to be restored"
+                "the snapshot storage has not listed its snapshots yet: none is taken, and state \
+                 machines wait to be restored"
             );
             return;
         }

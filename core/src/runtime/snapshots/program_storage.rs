@@ -349,7 +349,9 @@ impl Storage for ProgramStorage {
             for name in &mut names {
                 if !name.starts_with(prefix) {
                     let name: String = name.chars().take(200).collect();
-                    return Err(nonsense(format!("it returned {name:?}, which does not begin so")));
+                    return Err(nonsense(format!(
+                        "it returned {name:?}, which does not begin with that prefix"
+                    )));
                 }
                 name.drain(..own_prefix_bytes);
             }

@@ -75,7 +75,7 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
         ));
     };
     if !may_send(&group, peer) {
-        let message = format!("node {} is no member of group {group_id}", peer.node_id);
+        let message = format!("node {} is not a member of group {group_id}", peer.node_id);
         return Err(Error::rejected(Code::UnknownMember, message));
     }
     // A state machine that fails at an entry does so after every restart. If the group has
@@ -89,7 +89,7 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
     if !status.formation.is_nil() && status.formation != begin.formation {
         return Err(Error::rejected(
             Code::WrongIdentity,
-            format!("group {group_id} was formed another time on node {}", transfers.node_id),
+            format!("group {group_id} has a different formation on node {}", transfers.node_id),
         ));
     }
     Ok(group)

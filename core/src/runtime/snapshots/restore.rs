@@ -142,7 +142,8 @@ impl MachineSnapshots {
         }
         tracing::warn!(
             group = queue.group_id, %error,
-            "a machine was not restored, because its snapshot cannot be read now; this is tried again"
+            "a state machine was not restored, because its snapshot cannot be read now; this will \
+             be retried"
         );
         queue.tell_loop(MachineAnswer::RestoreDelayed(error));
         self.restore_later(queue, restore);

@@ -133,7 +133,7 @@ impl SnapshotTransfer {
                 Ok((stream, found, guard)) if found == peer => return Ok((stream, guard)),
                 Ok(_) => {
                     let message =
-                        format!("node {} at {address} is not the member it was", peer.node_id);
+                        format!("node {} at {address} is no longer the same member", peer.node_id);
                     failure = Error::rejected(Code::HandshakeRefused, message);
                 }
                 Err(error) => failure = error,

@@ -546,12 +546,12 @@ fn a_sender_that_does_not_keep_to_what_it_offered_is_refused() {
 
     let cases: &[(&str, &[Said<'_>])] = &[
         ("did not begin", &[offer(&[&full])]),
-        ("which is not due", &[start(), (data(0), &full)]),
-        ("which is not due", &[start(), offer(&[&full]), (data(1), &full)]),
+        ("was not expected", &[start(), (data(0), &full)]),
+        ("was not expected", &[start(), offer(&[&full]), (data(1), &full)]),
         ("not the one that was offered", &[start(), offer(&[&full]), (data(0), &other)]),
         ("not the one that was offered", &[start(), offer(&[&full]), (data(0), &short)]),
-        ("cannot be read", &[start(), offer(&[&[]])]),
-        ("cannot be read", &[start(), offer(&[full.as_slice(); 65])]),
+        ("unreadable message", &[start(), offer(&[&[]])]),
+        ("unreadable message", &[start(), offer(&[full.as_slice(); 65])]),
         (
             "may be outstanding",
             &[start(), offer(&[full.as_slice(); 60]), offer(&[full.as_slice(); 5])],
@@ -559,8 +559,8 @@ fn a_sender_that_does_not_keep_to_what_it_offered_is_refused() {
         ("before everything", &[start(), offer(&[&full]), end()]),
         ("before everything", &[start(), offer(&[&full]), (data(0), &full), end()]),
         ("does not have 10 bytes", &[start(), offer(&[&full]), (data(0), &full), renamed()]),
-        ("only a receiver says", &[start(), (Message::Done, &[])]),
-        ("only a receiver says", &[start(), start()]),
+        ("only a receiver may send", &[start(), (Message::Done, &[])]),
+        ("only a receiver may send", &[start(), start()]),
     ];
     for (reason, messages) in cases {
         let error = refusal_of(messages);

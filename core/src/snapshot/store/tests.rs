@@ -637,7 +637,7 @@ fn a_snapshot_leaves_the_free_space_that_the_log_may_need() {
     assert!((19..24).contains(&written), "{written} KB were written");
     let error = writer.finish(Ok(())).unwrap_err();
     assert_eq!(error.code, Code::NoSpace);
-    assert!(error.message.contains("must stay so"), "{error}");
+    assert!(error.message.contains("must stay free"), "{error}");
     assert_eq!(disk.used_bytes(), 0);
 }
 

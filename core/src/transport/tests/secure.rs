@@ -109,7 +109,7 @@ fn who_is_not_the_node_that_it_says_it_is_is_refused() {
     let mut two = node(&key, 2);
     assert_eq!(dial_as(&mut two, 1, Some(security(&key, 1)), 0), "", "the right one");
     let why = dial_as(&mut two, 3, Some(security(&key, 1)), 1);
-    assert!(why.contains("node 3, but has proved to be node 1"), "{why}");
+    assert!(why.contains("node 3, but has authenticated as node 1"), "{why}");
     let why = dial_as(&mut two, 1, Some(security(&other, 1)), 2);
     assert!(why.contains("another authority"), "{why}");
     let why = dial_as(&mut two, 1, None, 3);

@@ -125,7 +125,7 @@ fn strangers_are_refused_with_the_reason_and_cost_nothing_that_stays() {
         ("-cert nameless.pem -key nameless.key", "0 URI names"),
         ("-tls1_2 -cert one.pem -key one.key", "TLS"),
         ("-cert one.pem -key one.key -cert_chain chain.pem", "too long"),
-        ("-cert one.pem -key one.key -no_ticket", "not introduce itself"),
+        ("-cert one.pem -key one.key -no_ticket", "not send a handshake in time"),
     ];
     for (arguments, reason) in table {
         let (folder, address) = (authority.folder.clone(), two.address());

@@ -254,8 +254,9 @@ pub fn decode(kind: u8, bytes: Bytes, items_left: &mut usize) -> Result<PeerMess
         }
         BODY_STATE_HASH => {
             let told: WireStateHash = parse(bytes)?;
-            let hash =
-                told.hash[..].try_into().map_err(|_| WireError::new("a hash of another length"))?;
+            let hash = told.hash[..]
+                .try_into()
+                .map_err(|_| WireError::new("a hash of the wrong length"))?;
             let (index, answer_wanted) = (in_range(told.index)?, told.answer_wanted);
             Ok(PeerMessage::StateHash { index, hash, answer_wanted })
         }
@@ -323,7 +324,7 @@ const RAFT_TYPES: &[(u32, MessageType)] = &[
 fn encode_raft(message: &Message, out: &mut Vec<u8>) -> Result<(), WireError> {
     let known = RAFT_TYPES.iter().find(|(_, known)| *known == message.msg_type);
     let Some((message_type, _)) = known else {
-        return Err(format!("a {:?} does not travel between nodes", message.msg_type).into());
+        return Err(format!("a {:?} is not sent between nodes", message.msg_type).into());
     };
     if message.has_snapshot() || !message.entries.is_empty() {
         return Err(WireError::new("entries or a snapshot in a message that has none"));

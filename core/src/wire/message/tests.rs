@@ -360,7 +360,7 @@ fn what_a_replica_must_not_send_is_not_encoded() {
     assert!(spoil(|m| m.term = 3).contains("follow each other"));
     assert!(spoil(|m| m.entries[1].context = Bytes::from_static(b"c")).contains("context"));
     assert!(spoil(|m| m.from = 77).contains("different replicas"));
-    assert!(spoil(|m| m.set_msg_type(MessageType::MsgSnapshot)).contains("does not travel"));
+    assert!(spoil(|m| m.set_msg_type(MessageType::MsgSnapshot)).contains("is not sent between"));
 }
 
 #[test]

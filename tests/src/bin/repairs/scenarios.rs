@@ -86,7 +86,7 @@ fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
     let [shorter, (term, index)] = survivors.map(|node| last_entry(operator, node));
     assert!(shorter < (term, index), "`inspect` must show which log is longer");
 
-    let warning = format!("are lost: those that came behind {term}.{index}");
+    let warning = format!("are lost: those after {term}.{index}");
     let declined = operator.run(ahead, "recover", "no\n").expect_err("the answer is no");
     assert!(declined.contains(&warning), "it must say before what is lost: {declined}");
     operator.sees(&format!("`recover`: \"{warning}\""));

@@ -188,7 +188,10 @@ fn panics_and_nonsense_become_errors() {
     assert_eq!(called.list("a/").unwrap(), ["a/1"]);
     storage.objects.lock().insert("node-2/a/2".to_string(), Vec::new());
     let error = called.list("a/").unwrap_err();
-    assert!(error.message.contains("\"node-2/a/2\", which does not begin so"), "{error}");
+    assert!(
+        error.message.contains("\"node-2/a/2\", which does not begin with that prefix"),
+        "{error}"
+    );
 }
 
 #[test]

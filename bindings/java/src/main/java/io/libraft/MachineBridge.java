@@ -29,7 +29,7 @@ final class MachineBridge {
 
     /** The answer if there is no memory to describe the failure. */
     private static final byte[] NO_MEMORY =
-            "\001the callback failed, and there was no memory to say how"
+            "\001the callback failed, and there was no memory to report the cause"
                     .getBytes(StandardCharsets.UTF_8);
 
     private final long groupId;

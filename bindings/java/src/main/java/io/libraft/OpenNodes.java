@@ -134,7 +134,7 @@ final class OpenNodes {
         try {
             node.closeNative();
         } catch (LibraftException e) {
-            LogThread.log(Level.WARNING, "a node could not be closed well", e);
+            LogThread.log(Level.WARNING, "a node could not be closed cleanly", e);
         }
     }
 }

@@ -122,7 +122,7 @@ public final class SnapshotReader extends InputStream {
     private void check() throws IOException {
         if (pointer == 0) {
             throw new IOException(
-                    "restoreSnapshot was answered already: read everything before answering");
+                    "restoreSnapshot has already been answered: read everything before answering");
         }
     }
 

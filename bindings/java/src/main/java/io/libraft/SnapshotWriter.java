@@ -120,7 +120,7 @@ public final class SnapshotWriter extends OutputStream {
     private void check() throws IOException {
         if (pointer == 0) {
             throw new IOException(
-                    "saveSnapshot was answered already: write everything before answering");
+                    "saveSnapshot has already been answered: write everything before answering");
         }
     }
 
