@@ -52,6 +52,10 @@ impl BlockTable {
         }
     }
 
+    pub(super) fn all(&self) -> Arc<[BlockHash]> {
+        self.blocks.keys().copied().collect()
+    }
+
     /// Whether the storage had the block at startup, or has received it since.
     pub(super) fn contains(&self, hash: &BlockHash) -> bool {
         self.blocks.contains_key(hash)

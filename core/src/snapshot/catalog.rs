@@ -161,19 +161,20 @@ impl Catalog {
     }
 
     /// Called at startup, after all snapshots were found. `marks` are the groups that were
-    /// receiving a snapshot. Unreferenced blocks may belong to one of those transfers or to one of
-    /// the `unreadable` snapshots. If there is neither, they are garbage.
-    pub(super) fn assign_unreferenced(
+    /// receiving a snapshot: unreferenced blocks may belong to one of those transfers. Any block
+    /// may belong to one of the `unreadable` snapshots, which may be readable at the next start.
+    /// All other blocks are garbage.
+    pub(super) fn keep_unidentified_blocks(
         &mut self,
         unreadable: &[(GroupId, Uuid)],
         marks: Vec<(GroupId, Index)>,
     ) {
         let blocks = self.blocks.unused();
-        let mut uses = 0;
         for (group_id, snapshot) in unreadable {
+            let all = self.blocks.all();
+            all.iter().for_each(|hash| self.blocks.add_use(*hash));
             if let Some(slot) = self.slot(*group_id, *snapshot) {
-                slot.blocks = blocks.clone();
-                uses += 1;
+                slot.blocks = all;
             }
         }
         for (group_id, index) in marks {
@@ -184,10 +185,7 @@ impl Catalog {
             }
             let (furthest, latest) = (blocks.clone(), Arc::from([]));
             self.partial.insert(group_id, PartialSnapshot { index, furthest, latest });
-            uses += 1;
-        }
-        for hash in (0..uses).flat_map(|_| blocks.iter()) {
-            self.blocks.add_use(*hash);
+            blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
         }
     }
 

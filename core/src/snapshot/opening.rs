@@ -91,7 +91,7 @@ impl SnapshotStore {
         }
         let unreadable = self.find_manifests(&recovered)?;
         let marks = self.find_marks(&recovered)?;
-        self.catalog().assign_unreferenced(&unreadable, marks);
+        self.catalog().keep_unidentified_blocks(&unreadable, marks);
         *self.unread() = None;
         Ok(())
     }

@@ -439,6 +439,29 @@ fn a_block_that_is_missing_is_found_when_the_store_opens() {
 }
 
 #[test]
+fn a_manifest_that_is_unreadable_for_one_run_keeps_the_blocks_that_it_shares() {
+    let disk = MemoryDisk::new();
+    let logs = [log_up_to(1000), RecoveredGroup { log_id: 2, group_id: 4, ..log_up_to(1000) }];
+    let put_other = |store: &SnapshotStore, number, index, content: &[u8]| {
+        let mut writer =
+            store.begin(SnapshotPoint { group_id: 4, ..point(number, index) }).unwrap();
+        writer.write_all(content).unwrap();
+        writer.finish(Ok(())).unwrap();
+    };
+    let store = try_open(disk.clone(), &logs).unwrap();
+    put(&store, 1, 10, &content(2000)).unwrap();
+    put_other(&store, 2, 10, &content(5000));
+    let (name, mut intact) = (manifest_name(GROUP, uuid(1)), Vec::new());
+    store.storage().get(&name, &mut intact).unwrap();
+    store.storage().put(&name, b"unreadable").unwrap();
+
+    let store = try_open(disk.clone(), &logs).unwrap();
+    put_other(&store, 3, 20, b"new");
+    store.storage().put(&name, &intact).unwrap();
+    assert_eq!(newest_index(&try_open(disk, &logs).unwrap()), Some(10));
+}
+
+#[test]
 fn an_incomplete_snapshot_keeps_its_own_blocks_and_no_others() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
