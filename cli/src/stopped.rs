@@ -172,7 +172,9 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those after {position}."));
     say("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
     if let Some(mark) = node.mark()? {
-        say(&format!("The directory is marked: {mark}. That member has seen more than this directory holds: prefer its directory."));
+        say(&format!(
+            "The directory is marked: {mark}. Its log may still be the longest: compare them."
+        ));
         say("If this node joined a group after the copy was made, it has forgotten its votes there: do not start that group here");
         say("before the node was removed from it.");
     }
@@ -181,17 +183,15 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         return Err("nothing was changed".into());
     }
     node.recover(group_id)?;
-    let is_shared = |other: &&StoppedGroup| {
-        other.group_id != group_id && other.held.members.iter().any(|m| m.node_id != node_id)
-    };
-    let shared: Vec<u64> = groups.iter().filter(is_shared).map(|other| other.group_id).collect();
-    let next = match node.mark()? {
-        Some(_) => format!(
-            "the directory stays marked while it shares the groups {shared:?} with other nodes. \
-             Recover those that have lost their majority too. For those that have a leader on \
-             another node, run `raftctl forget-group --force` here, and then this command again"
+    let next = match &node.undecided_groups()?[..] {
+        [] => "start it, and add others with `raftctl add`".to_string(),
+        undecided => format!(
+            "the directory stays marked until the groups {undecided:?} are recovered or forgotten \
+             too. Ask the other nodes, because this directory is outdated. If a group runs on \
+             another node, run `raftctl forget-group --force` for it here, even if this node is \
+             listed as its only voter. If it has lost its majority, or has never had another \
+             voter, recover it"
         ),
-        None => "start it, and add others with `raftctl add`".to_string(),
     };
     node.close()?;
     say(&format!("node {node_id} is the only member of group {group_id}: {next}"));

@@ -5,6 +5,7 @@
 //! node could restart while they are unreachable, and help elect a leader that lacks
 //! acknowledged entries.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::Path;
@@ -12,11 +13,11 @@ use std::path::Path;
 use super::identity::delete_file;
 use crate::disk::{Disk, OpenMode};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::NodeId;
+use crate::types::ids::{GroupId, NodeId};
 
 const FILE: &str = "marked";
-/// Larger than any mark that this version writes.
-const FILE_BYTES_MAX: usize = 128;
+/// How much of the file is read. It suffices for the lines of 25,000 recovered groups.
+const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Why a data directory must not vote, and which member reported it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,13 +34,27 @@ pub enum Mark {
 impl Mark {
     /// Reads the mark of the data directory at the root of `data`; `None` if it has none.
     pub fn find(data: &dyn Disk) -> Result<Option<Mark>> {
+        Ok(read(data)?.map(|text| Mark::decode(&text).unwrap_or(Mark::Unreadable)))
+    }
+
+    /// The groups that were recovered since the directory was marked.
+    pub fn recovered_groups(data: &dyn Disk) -> Result<BTreeSet<GroupId>> {
+        let group =
+            |line: &str| line.strip_prefix("group ")?.strip_suffix(" recovered")?.parse().ok();
+        Ok(read(data)?.unwrap_or_default().lines().filter_map(group).collect())
+    }
+
+    /// Durably adds a group to the recovered ones. The directory is marked, and the caller has
+    /// locked it.
+    pub fn record_recovery(data: &dyn Disk, group_id: GroupId) -> Result<()> {
         let path = Path::new(FILE);
-        let mut bytes = [0; FILE_BYTES_MAX];
-        match data.open(path, OpenMode::Read).and_then(|file| file.read_at(&mut bytes, 0)) {
-            Ok(count) => Ok(Some(Mark::decode(&bytes[..count]).unwrap_or(Mark::Unreadable))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(Error::from_io("read", data.display(path), &error)),
-        }
+        let append = || {
+            let file = data.open(path, OpenMode::ReadWrite)?;
+            // The preceding line may be torn.
+            file.write_at(format!("\ngroup {group_id} recovered\n").as_bytes(), file.len()?)?;
+            file.sync()
+        };
+        append().map_err(|error| Error::from_io("write", data.display(path), &error))
     }
 
     /// Marks the directory durably. An existing mark is left unchanged.
@@ -89,15 +104,30 @@ impl Mark {
         }
     }
 
-    fn decode(bytes: &[u8]) -> Option<Mark> {
-        let text = std::str::from_utf8(bytes).ok()?;
-        let (cause, told_by) = text.strip_suffix('\n')?.split_once(' ')?;
+    fn decode(text: &str) -> Option<Mark> {
+        let (cause, told_by) = text.split_once('\n')?.0.split_once(' ')?;
         let told_by = told_by.parse().ok()?;
         match cause {
             "rolled-back" => Some(Mark::RolledBack { told_by }),
             "copied" => Some(Mark::Copied { told_by }),
             _ => None,
         }
+    }
+}
+
+/// The content of the file; `None` if the directory is not marked.
+fn read(data: &dyn Disk) -> Result<Option<String>> {
+    let path = Path::new(FILE);
+    let read = || {
+        let file = data.open(path, OpenMode::Read)?;
+        let mut bytes = vec![0; file.len()?.min(FILE_BYTES_MAX) as usize];
+        let count = file.read_at(&mut bytes, 0)?;
+        io::Result::Ok(String::from_utf8_lossy(&bytes[..count]).into_owned())
+    };
+    match read() {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Error::from_io("read", data.display(path), &error)),
     }
 }
 

@@ -26,8 +26,6 @@ pub struct StoppedNode {
     identity: Identity,
     log: Log,
     groups: Vec<RecoveredGroup>,
-    /// The `groups` on which `recover` has run since they were read.
-    recovered: Vec<GroupId>,
     snapshots: SnapshotStore,
     /// Released last.
     directory: Directory,
@@ -77,7 +75,7 @@ impl StoppedNode {
         groups.retain(|group| group.group_id != OWN_RECORDS && !is_tombstone(group));
         groups.sort_by_key(|group| group.group_id);
         let identity = directory.identity().clone();
-        Ok(StoppedNode { identity, log, groups, recovered: Vec::new(), snapshots, directory })
+        Ok(StoppedNode { identity, log, groups, snapshots, directory })
     }
 
     pub fn identity(&self) -> &Identity {
@@ -173,8 +171,8 @@ impl StoppedNode {
     /// Makes this node the only member of a group that has permanently lost its majority. Entries
     /// that the others acknowledged but this node lacks are lost. Durable on return.
     ///
-    /// A [mark](StoppedNode::mark) is lifted only when the last group with other members is
-    /// recovered, because each such group may depend on data that the directory lacks.
+    /// A [mark](StoppedNode::mark) is lifted when no [undecided
+    /// group](StoppedNode::undecided_groups) remains.
     ///
     /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is not a member.
     pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
@@ -187,16 +185,23 @@ impl StoppedNode {
             self.log.append(log_id, record, true);
         }
         self.sync()?;
-        self.recovered.push(group_id);
-        let mut is_shared = false;
-        for other in self.groups.iter().filter(|other| !self.recovered.contains(&other.group_id)) {
-            let members = HeldGroup::of(other)?.members;
-            is_shared |= members.iter().any(|member| member.node_id != self.identity.node_id);
+        match (self.mark()?, &self.undecided_groups()?[..]) {
+            (None, _) => Ok(()),
+            (Some(_), undecided) if undecided.iter().all(|other| *other == group_id) => {
+                self.lift_mark()
+            }
+            (Some(_), _) => Mark::record_recovery(&self.data(), group_id),
         }
-        match is_shared {
-            true => Ok(()),
-            false => self.lift_mark(),
-        }
+    }
+
+    /// The groups that keep the directory marked: each must be recovered or forgotten. That
+    /// includes a group whose only member is this node, because it may have grown since the copy
+    /// was made. Empty if the directory is not marked.
+    pub fn undecided_groups(&self) -> Result<Vec<GroupId>> {
+        let (is_marked, recovered) =
+            (self.mark()?.is_some(), Mark::recovered_groups(&self.data())?);
+        let groups = self.groups.iter().map(|group| group.group_id);
+        Ok(groups.filter(|group_id| is_marked && !recovered.contains(group_id)).collect())
     }
 
     /// Deletes this node's data for a group. If the group has formed, a tombstone remains: the node
@@ -219,6 +224,10 @@ impl StoppedNode {
         self.log.forget_group(&group, tombstone);
         self.groups.retain(|group| group.group_id != group_id);
         self.sync()?;
+        // A marked directory without a recovered group is to be emptied, not started.
+        if !self.groups.is_empty() && self.undecided_groups()?.is_empty() {
+            self.lift_mark()?;
+        }
         self.snapshots.remove_group(group_id)
     }
 

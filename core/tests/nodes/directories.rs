@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
-    cluster, eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
-    propose_many, recorder, reopen, same_texts, start, status, take_snapshot, transfer, Behaviour,
-    Folder, Member, TIMEOUT,
+    cluster, eventually, form_alone, group_options, keeping_nothing, leader, members_of,
+    node_options, propose, propose_many, recorder, reopen, same_texts, start, status,
+    take_snapshot, transfer, Behaviour, Folder, Member, TIMEOUT,
 };
+use libraft::directory::Mark;
+use libraft::disk::FileSystem;
 use libraft::stopped::StoppedNode;
 use libraft::{Change, Code, Error, GroupOptions, Node, NodeOptions};
 
@@ -143,6 +145,30 @@ fn a_marked_directory_can_be_recovered_and_then_takes_in_the_member_that_marked_
     propose(&recovered[0].group, "new").unwrap();
     same_texts(&first.probe, &recovered[0].probe);
     assert_eq!(first.probe.texts(), ["old", "new"]);
+}
+
+#[test]
+fn a_directory_stays_marked_until_each_group_is_recovered_or_forgotten() {
+    let folder = Folder::new();
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    for group_id in 1..=3 {
+        form_alone(&node, GroupOptions { group_id, ..waiting() });
+    }
+    node.close().wait().unwrap();
+    // Each of the groups may have grown since the copy was made.
+    Mark::RolledBack { told_by: 2 }.store(&FileSystem::new(folder.node(1))).unwrap();
+    let repair = |repair: &dyn Fn(&mut StoppedNode) -> libraft::Result<()>| {
+        let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
+        repair(&mut stopped).unwrap();
+        let (mark, undecided) = (stopped.mark().unwrap(), stopped.undecided_groups().unwrap());
+        stopped.close().unwrap();
+        (mark, undecided)
+    };
+    let mark = Some(Mark::RolledBack { told_by: 2 });
+    assert_eq!(repair(&|stopped| stopped.recover(1)), (mark, vec![2, 3]));
+    assert_eq!(repair(&|stopped| stopped.recover(3)), (mark, vec![2]));
+    assert_eq!(repair(&|stopped| stopped.forget_group(2, true)), (None, vec![]));
+    Node::open(node_options(&folder, 1)).unwrap().close().wait().unwrap();
 }
 
 #[test]
