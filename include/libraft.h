@@ -2041,11 +2041,11 @@ typedef struct {
    */
   uint64_t node_id;
   /**
-   * The size of the snapshot; while it moves, the bytes that were sent or received.
+   * The size of the snapshot; during a transfer, the bytes sent or received so far.
    */
   uint64_t bytes;
   /**
-   * The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
    * writes it while it is sent.
    */
   uint64_t total_bytes;

@@ -63,9 +63,9 @@ struct Event {
   /// The leader; the node that sends or receives the snapshot; or the one whose state differs. 0 if
   /// there is none.
   std::uint64_t node_id = 0;
-  /// The size of the snapshot; while it moves, the bytes that were sent or received.
+  /// The size of the snapshot; during a transfer, the bytes sent or received so far.
   std::uint64_t bytes = 0;
-  /// The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine
+  /// The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
   /// writes it while it is sent.
   std::uint64_t total_bytes = 0;
   /// The cause. The log of the process has the message.

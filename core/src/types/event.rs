@@ -54,10 +54,10 @@ const EVENT_FIELDS: &[(&str, &str)] = &[
     ("term", "The current term."),
     ("index", "The index that the event is about: the snapshot's, the one since which the membership is in force, or the one at which states were compared."),
     ("node_id", "The leader; the node that sends or receives the snapshot; or the one whose state differs."),
-    ("bytes", "The size of the snapshot; while it moves, the bytes that were sent or received."),
+    ("bytes", "The size of the snapshot; during a transfer, the bytes sent or received so far."),
     (
         "total_bytes",
-        "The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine writes it \
+        "The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine writes it \
          while it is sent.",
     ),
     ("code", "The cause. The log of the process has the message."),

@@ -59,9 +59,9 @@ pub struct libraft_event {
     /// The leader; the node that sends or receives the snapshot; or the one whose state differs. 0
     /// if there is none.
     pub node_id: u64,
-    /// The size of the snapshot; while it moves, the bytes that were sent or received.
+    /// The size of the snapshot; during a transfer, the bytes sent or received so far.
     pub bytes: u64,
-    /// The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine
+    /// The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
     /// writes it while it is sent.
     pub total_bytes: u64,
     /// The cause. The log of the process has the message. One of LIBRAFT_ERR_...

@@ -57,7 +57,7 @@ export interface SnapshotTakenEvent {
    * force, or the one at which states were compared.
    */
   index: bigint;
-  /** The size of the snapshot; while it moves, the bytes that were sent or received. */
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
   bytes: number;
 }
 
@@ -89,10 +89,10 @@ export interface SnapshotSendingEvent {
    * force, or the one at which states were compared.
    */
   index: bigint;
-  /** The size of the snapshot; while it moves, the bytes that were sent or received. */
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
   bytes: number;
   /**
-   * The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
    * writes it while it is sent.
    */
   totalBytes: number;
@@ -111,10 +111,10 @@ export interface SnapshotReceivingEvent {
    * force, or the one at which states were compared.
    */
   index: bigint;
-  /** The size of the snapshot; while it moves, the bytes that were sent or received. */
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
   bytes: number;
   /**
-   * The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
    * writes it while it is sent.
    */
   totalBytes: number;
@@ -141,10 +141,10 @@ export interface SnapshotStalledEvent {
    * force, or the one at which states were compared.
    */
   index: bigint;
-  /** The size of the snapshot; while it moves, the bytes that were sent or received. */
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
   bytes: number;
   /**
-   * The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
    * writes it while it is sent.
    */
   totalBytes: number;
@@ -163,10 +163,10 @@ export interface SnapshotInterruptedEvent {
    * force, or the one at which states were compared.
    */
   index: bigint;
-  /** The size of the snapshot; while it moves, the bytes that were sent or received. */
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
   bytes: number;
   /**
-   * The size of the snapshot that moves. 0 if nobody knows it, because an on-disk state machine
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
    * writes it while it is sent.
    */
   totalBytes: number;

@@ -88,11 +88,11 @@ class Event:
     0 if there is none.
     """
     bytes: int = 0
-    """The size of the snapshot; while it moves, the bytes that were sent or received."""
+    """The size of the snapshot; during a transfer, the bytes sent or received so far."""
     total_bytes: int = 0
-    """The size of the snapshot that moves.
+    """The size of the snapshot in transfer.
 
-    0 if nobody knows it, because an on-disk state machine writes it while it is sent.
+    0 if it is unknown, because an on-disk state machine writes it while it is sent.
     """
     code: Code | None = None
     """The cause. The log of the process has the message."""

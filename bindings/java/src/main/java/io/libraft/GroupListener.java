@@ -43,7 +43,7 @@ public interface GroupListener {
      *
      * @param index The index that the event is about: the snapshot's, the one since which the
      *     membership is in force, or the one at which states were compared.
-     * @param bytes The size of the snapshot; while it moves, the bytes that were sent or received.
+     * @param bytes The size of the snapshot; during a transfer, the bytes sent or received so far.
      */
     default void onSnapshotTaken(long index, long bytes) {}
 
@@ -66,8 +66,8 @@ public interface GroupListener {
      *     state differs.
      * @param index The index that the event is about: the snapshot's, the one since which the
      *     membership is in force, or the one at which states were compared.
-     * @param bytes The size of the snapshot; while it moves, the bytes that were sent or received.
-     * @param totalBytes The size of the snapshot that moves. 0 if nobody knows it, because an
+     * @param bytes The size of the snapshot; during a transfer, the bytes sent or received so far.
+     * @param totalBytes The size of the snapshot in transfer. 0 if it is unknown, because an
      *     on-disk state machine writes it while it is sent.
      */
     default void onSnapshotSending(long nodeId, long index, long bytes, long totalBytes) {}
@@ -80,8 +80,8 @@ public interface GroupListener {
      *     state differs.
      * @param index The index that the event is about: the snapshot's, the one since which the
      *     membership is in force, or the one at which states were compared.
-     * @param bytes The size of the snapshot; while it moves, the bytes that were sent or received.
-     * @param totalBytes The size of the snapshot that moves. 0 if nobody knows it, because an
+     * @param bytes The size of the snapshot; during a transfer, the bytes sent or received so far.
+     * @param totalBytes The size of the snapshot in transfer. 0 if it is unknown, because an
      *     on-disk state machine writes it while it is sent.
      */
     default void onSnapshotReceiving(long nodeId, long index, long bytes, long totalBytes) {}
@@ -100,8 +100,8 @@ public interface GroupListener {
      *     state differs.
      * @param index The index that the event is about: the snapshot's, the one since which the
      *     membership is in force, or the one at which states were compared.
-     * @param bytes The size of the snapshot; while it moves, the bytes that were sent or received.
-     * @param totalBytes The size of the snapshot that moves. 0 if nobody knows it, because an
+     * @param bytes The size of the snapshot; during a transfer, the bytes sent or received so far.
+     * @param totalBytes The size of the snapshot in transfer. 0 if it is unknown, because an
      *     on-disk state machine writes it while it is sent.
      */
     default void onSnapshotStalled(long nodeId, long index, long bytes, long totalBytes) {}
@@ -114,8 +114,8 @@ public interface GroupListener {
      *     state differs.
      * @param index The index that the event is about: the snapshot's, the one since which the
      *     membership is in force, or the one at which states were compared.
-     * @param bytes The size of the snapshot; while it moves, the bytes that were sent or received.
-     * @param totalBytes The size of the snapshot that moves. 0 if nobody knows it, because an
+     * @param bytes The size of the snapshot; during a transfer, the bytes sent or received so far.
+     * @param totalBytes The size of the snapshot in transfer. 0 if it is unknown, because an
      *     on-disk state machine writes it while it is sent.
      * @param code The cause. The log of the process has the message.
      */
