@@ -1,4 +1,4 @@
-//! The files of a checkout, and a client of the key-value programs in `examples`.
+//! The files of a checkout, and a client and a cluster of the key-value programs in `examples`.
 
 use std::fmt::{self, Write as _};
 use std::fs::File;
@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 
 pub mod checkout;
 pub mod client;
+pub mod kv;
 
 use client::RequestError;
 

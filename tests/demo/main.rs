@@ -7,10 +7,10 @@
 //! `--kv` may be given several times, each with a command and its arguments. Then each node runs
 //! one of them, and the last one is the node that joins.
 
-mod cluster;
 mod confine;
 mod folder;
 mod load;
+mod programs;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -20,10 +20,11 @@ use std::time::{Duration, Instant};
 
 use checkout::{Hash, SourceFile};
 use client::{Client, RequestError};
-use cluster::Cluster;
 use folder::WorkFolder;
+use libraft_demo::kv::KvCluster;
 use libraft_demo::{checkout, client, Failure};
 use load::{Load, Put};
+use programs::Programs;
 
 /// The number of nodes if there is only one program: three form the cluster, and one joins.
 const NODES: usize = 4;
@@ -51,7 +52,8 @@ struct Demo {
     source: PathBuf,
     files: Vec<SourceFile>,
     expected: BTreeMap<String, Hash>,
-    cluster: Cluster,
+    programs: Programs,
+    cluster: KvCluster,
     /// The members that form the cluster, and the one that joins.
     initial_members: Vec<u64>,
     newcomer: u64,
@@ -60,9 +62,7 @@ struct Demo {
 
 fn main() -> ExitCode {
     // The parent process may be killed. No process may be left behind then.
-    // SAFETY: a system call without pointers.
-    let parent = unsafe { libc::getppid() } as u32;
-    if cluster::die_with_parent(parent).is_err() {
+    if libraft_rig::die_with_parent(std::os::unix::process::parent_id()).is_err() {
         return ExitCode::FAILURE;
     }
     let (programs, source, work) = match arguments() {
@@ -125,16 +125,19 @@ fn run(programs: &[String], source: &Path, folder: &Path) -> Result<(), Failure>
     let bytes: usize = files.iter().map(|file| file.content.len()).sum();
     println!("The input: {} files of this checkout, {}", files.len(), size(bytes as u64));
     println!("The nodes have a cluster key: connections between them are encrypted.");
-    let cluster = match programs {
-        [program] => Cluster::of_one_program(folder, Path::new(program), NODES)?,
-        programs => Cluster::of_programs(folder, programs)?,
+    let programs = match programs {
+        [program] => Programs::copies(folder, Path::new(program), NODES)?,
+        programs => Programs::new(folder, programs),
     };
-    let newcomer = cluster.nodes.len() as u64;
+    let mut cluster = KvCluster::new(folder)?;
+    programs.commands.iter().try_for_each(|_| cluster.add(None))?;
+    let newcomer = programs.commands.len() as u64;
     let mut demo = Demo {
         started: Instant::now(),
         source,
         expected: checkout::hashes(&files),
         files,
+        programs,
         cluster,
         initial_members: (1..newcomer).collect(),
         newcomer,
@@ -145,14 +148,12 @@ fn run(programs: &[String], source: &Path, folder: &Path) -> Result<(), Failure>
 
 impl Demo {
     fn play(&mut self) -> Result<(), Failure> {
-        if self.cluster.is_mixed() {
-            for node in &self.cluster.nodes {
-                println!("Node {} is {}", node.id, node.program.join(" "));
+        if self.programs.is_mixed() {
+            for (id, command) in (1..).zip(&self.programs.commands) {
+                println!("Node {id} is {command}");
             }
         }
-        for &id in &self.initial_members {
-            self.cluster.start(id, &self.initial_members)?;
-        }
+        (1..self.newcomer).try_for_each(|id| self.start(id))?;
         let (leader, status) = self.cluster.wait_for_leader(&self.initial_members)?;
         let count = in_words(self.initial_members.len());
         let term = status.text("term");
@@ -161,7 +162,7 @@ impl Demo {
         let killed = self.replicate_while_the_leader_is_killed()?;
         let last_index = self.figures.puts.iter().map(|put| put.index).max().unwrap_or(0);
 
-        self.cluster.start(killed, &self.initial_members)?;
+        self.start(killed)?;
         self.wait_until_applied(killed, last_index)?;
         self.log(&format!("node {killed} was restarted and has caught up"));
 
@@ -170,20 +171,30 @@ impl Demo {
         self.check_dumps(last_index)?;
         self.log("each node's own state is the checkout, hash by hash");
 
-        self.cluster.stop_all()?;
+        self.stop_all()?;
         self.log(&format!("all {} nodes stopped cleanly", self.count_in_words()));
         let confined = self.restart_all_confined(last_index)?;
         self.check_dumps(last_index)?;
         self.log("each node's own state is still the checkout, hash by hash");
-        self.cluster.stop_all()?;
+        self.stop_all()?;
         self.print_table(confined);
         Ok(())
+    }
+
+    fn start(&mut self, id: u64) -> Result<(), Failure> {
+        let command = self.programs.command(id, self.cluster.addresses(id).clients.port());
+        let members = if id == self.newcomer { &[][..] } else { &self.initial_members };
+        self.cluster.start(id, command, members)
+    }
+
+    fn stop_all(&mut self) -> Result<(), Failure> {
+        self.cluster.rig.terminate(&self.all()).map_err(Failure)
     }
 
     /// Returns the node that was killed.
     fn replicate_while_the_leader_is_killed(&mut self) -> Result<u64, Failure> {
         let addresses: Vec<SocketAddr> =
-            self.initial_members.iter().map(|id| self.cluster.node(*id).client).collect();
+            self.initial_members.iter().map(|id| self.cluster.addresses(*id).clients).collect();
         let files = std::mem::take(&mut self.files);
         let total = files.len();
         // The last third of the files waits for the kill, so that the clients always have work left
@@ -217,7 +228,7 @@ impl Demo {
         let (leader, status) = self.cluster.wait_for_leader(&self.initial_members)?;
         let old_term = status.number("term")?;
         let killed_at = Instant::now();
-        self.cluster.kill(leader)?;
+        self.cluster.rig.kill(leader);
         load.release();
         self.log(&format!("node {leader}, the leader in term {old_term}, was killed (SIGKILL)"));
 
@@ -254,10 +265,10 @@ impl Demo {
         self.log(&format!("the log of node {leader}, the leader, starts at index {first_index}"));
 
         let newcomer = self.newcomer;
-        self.cluster.start(newcomer, &[])?;
+        self.start(newcomer)?;
         self.cluster.wait_for("the newcomer to answer", &[newcomer], |_| true)?;
         let added_at = Instant::now();
-        let address = self.cluster.node(newcomer).raft;
+        let address = self.cluster.addresses(newcomer).raft;
         self.order_at_leader(&format!("add {newcomer} {address}"))?;
         let what = "the newcomer to install a snapshot and catch up";
         let (_, status) = self.cluster.wait_for(what, &[newcomer], |status| {
@@ -272,7 +283,7 @@ impl Demo {
         let members = self.client(leader)?.members()?;
         let voters = members.iter().filter(|(_, role)| role == "voter").count();
         let count = self.count_in_words();
-        if voters != self.cluster.nodes.len() {
+        if voters != self.all().len() {
             return Err(Failure(format!("the group should have {count} voters: {members:?}")));
         }
         self.log(&format!("node {newcomer} was promoted: {count} voters"));
@@ -327,11 +338,8 @@ impl Demo {
 
     fn restart_all_confined(&mut self, last_index: u64) -> Result<Option<&'static str>, Failure> {
         let probe = self.source.join(&self.files[0].path);
-        let confined = self.cluster.confine(&self.source, &probe);
-        for &id in &self.initial_members {
-            self.cluster.start(id, &self.initial_members)?;
-        }
-        self.cluster.start(self.newcomer, &[])?;
+        let confined = self.programs.confine(&self.source, &probe);
+        self.all().into_iter().try_for_each(|id| self.start(id))?;
         let (leader, status) = self.cluster.wait_for_leader(&self.all())?;
         // A majority can elect a leader before the slowest program listens.
         for id in self.all() {
@@ -339,7 +347,7 @@ impl Demo {
         }
         let how = match confined {
             Some(name) => format!("the source tree out of their reach ({name})"),
-            None if self.cluster.is_mixed() => "what they had kept themselves".to_owned(),
+            None if self.programs.is_mixed() => "what they had kept themselves".to_owned(),
             None => "no path to the source tree (this machine has no way to forbid it)".to_owned(),
         };
         self.log(&format!("all {} restarted with {how}", self.count_in_words()));
@@ -356,15 +364,15 @@ impl Demo {
     }
 
     fn client(&self, id: u64) -> Result<Client, Failure> {
-        Ok(Client::connect(self.cluster.node(id).client)?)
+        Ok(Client::connect(self.cluster.addresses(id).clients)?)
     }
 
     fn all(&self) -> Vec<u64> {
-        self.cluster.nodes.iter().map(|node| node.id).collect()
+        self.cluster.ids()
     }
 
     fn count_in_words(&self) -> &'static str {
-        in_words(self.cluster.nodes.len())
+        in_words(self.all().len())
     }
 
     fn log(&self, sentence: &str) {
@@ -388,7 +396,7 @@ impl Demo {
         println!("  time without leader         {}", milliseconds(figures.without_leader));
         println!("  snapshot                    {}", size(figures.snapshot_bytes));
         println!("  newcomer caught up in       {}", milliseconds(figures.catching_up));
-        if !self.cluster.is_mixed() {
+        if !self.programs.is_mixed() {
             let how = confined.unwrap_or("nothing on this machine");
             println!("  source tree forbidden by    {how}");
         }

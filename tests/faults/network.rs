@@ -2,13 +2,12 @@
 //! The test can cut the link. All of it disappears with the processes. If the system allows no
 //! namespaces, the nodes share the loopback device.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
+use libraft_demo::kv::Addresses;
 use libraft_demo::Failure;
-use libraft_tests::port::Port;
-use libraft_tests::process::{dies_with_parent, Process};
+use libraft_rig::{dies_with_parent, Process, TIMEOUT};
 
 const SWITCH: &str = "switch";
 /// Set in the process that runs inside the namespace of the switch.
@@ -17,16 +16,12 @@ const INSIDE: &str = "LIBRAFT_FAULTS_NETWORK";
 const WAYS: [&[&str]; 2] = [&["--net"], &["--user", "--map-root-user", "--net"]];
 const RAFT_PORT: u16 = 7000;
 const CLIENT_PORT: u16 = 8000;
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A node's location in the network.
 pub struct Place {
-    pub raft: SocketAddr,
-    pub clients: SocketAddr,
     node: usize,
     /// Holds the node's namespace; `None` on the loopback device.
     holder: Option<Process>,
-    _ports: Vec<Port>,
 }
 
 /// Runs this program again inside a new network namespace, and returns whether it succeeded.
@@ -73,28 +68,19 @@ pub fn remove_switch() -> Result<(), Failure> {
 impl Place {
     pub fn new(node: usize) -> Result<Place, Failure> {
         if !is_there() {
-            let reserve = || Port::reserve().map_err(|error| Failure(format!("no port: {error}")));
-            let ports = vec![reserve()?, reserve()?];
-            let [raft, clients] = [ports[0].address, ports[1].address];
-            return Ok(Place { raft, clients, node, holder: None, _ports: ports });
+            return Ok(Place { node, holder: None });
         }
         let mut command = Command::new("unshare");
         command.args(["--net", "sh", "-c", "echo; exec cat"]);
-        let mut holder = Process::run(command);
-        let is_made = holder.read_line(TIMEOUT).is_some();
-        is_made.then_some(()).ok_or(Failure("no namespace for a node".to_string()))?;
+        let failure = |error| Failure(format!("no namespace for a node: {error}"));
+        let mut holder = Process::piped(command).map_err(failure)?;
+        holder.read_line(TIMEOUT).map_err(failure)?;
         let (link, holder_id) = (link(node), holder.id().to_string());
         ip(&["link", "add", &link, "type", "veth", "peer", "name", "eth0", "netns", &holder_id])?;
         ip(&["link", "set", &link, "master", SWITCH])?;
         ip(&["link", "set", &link, "up"])?;
-        let host = Ipv4Addr::new(10, 77, 0, node as u8);
-        let place = Place {
-            raft: SocketAddr::new(IpAddr::V4(host), RAFT_PORT),
-            clients: SocketAddr::new(IpAddr::V4(host), CLIENT_PORT),
-            node,
-            holder: Some(holder),
-            _ports: Vec::new(),
-        };
+        let place = Place { node, holder: Some(holder) };
+        let host = place.host();
         for arguments in [
             &["addr", "add", &format!("{host}/24"), "dev", "eth0"][..],
             &["link", "set", "eth0", "up"],
@@ -103,6 +89,16 @@ impl Place {
             run(place.command("ip").args(arguments))?;
         }
         Ok(place)
+    }
+
+    /// The addresses in the node's own namespace; `None` on the loopback device.
+    pub fn addresses(&self) -> Option<Addresses> {
+        let at = |port| SocketAddr::from((self.host(), port));
+        self.holder.as_ref().map(|_| Addresses { raft: at(RAFT_PORT), clients: at(CLIENT_PORT) })
+    }
+
+    fn host(&self) -> Ipv4Addr {
+        Ipv4Addr::new(10, 77, 0, self.node as u8)
     }
 
     /// The command that runs a program at this place.

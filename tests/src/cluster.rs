@@ -1,21 +1,20 @@
-//! A cluster of member processes: starts, loads, stops, kills and queries them.
+//! A cluster of `list_member` processes on the rig: loads and queries them, and records a history.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use libraft_rig::{self as rig, Process, TIMEOUT};
+
 use crate::check::History;
 use crate::machine::POISON;
-use crate::port::Port;
-use crate::process::Process;
 
+/// Members are counted from 0; their node ids from 1.
 pub struct Cluster {
     launch: Launch,
-    directory: PathBuf,
-    ports: Vec<Port>,
-    /// They stay reserved, so that no other test answers at an address that the members still dial.
-    former_ports: Vec<Port>,
-    members: Vec<Option<Process>>,
+    rig: rig::Cluster,
+    addresses: Vec<SocketAddr>,
     settings: Settings,
     pub history: History,
     next_entry: u64,
@@ -63,9 +62,6 @@ pub struct NodeStatus {
     pub peak_kib: u64,
 }
 
-/// How long a healed cluster may take to answer. This is generous, because the host may be busy.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
 impl Cluster {
     /// `program` is the path of `list_member`; the members' directories are created
     /// under `directory`.
@@ -75,18 +71,17 @@ impl Cluster {
     }
 
     pub fn launch(launch: Launch, directory: &Path, settings: Settings) -> Cluster {
-        let ports: Vec<Port> =
-            (0..settings.members).map(|_| Port::reserve().expect("a free port")).collect();
         let mut cluster = Cluster {
             launch,
-            directory: directory.to_path_buf(),
-            ports,
-            former_ports: Vec::new(),
-            members: (0..settings.members).map(|_| None).collect(),
+            rig: rig::Cluster::new(directory),
+            addresses: Vec::new(),
             settings,
             history: History::default(),
             next_entry: 0,
         };
+        for _ in 0..settings.members {
+            cluster.grow();
+        }
         for member in 0..settings.members {
             cluster.restart(member);
         }
@@ -96,33 +91,31 @@ impl Cluster {
     pub fn restart(&mut self, member: usize) {
         let mut arguments = vec![
             (member + 1).to_string(),
-            self.directory.join(format!("node-{}", member + 1)).display().to_string(),
+            self.directory(member).display().to_string(),
             self.settings.snapshot_entries.to_string(),
             u8::from(self.settings.quick).to_string(),
             self.settings.tick_ms.to_string(),
         ];
-        for (position, port) in self.ports.iter().enumerate() {
-            arguments.push(format!("{}={}", position + 1, port.address));
+        for (position, address) in self.addresses.iter().enumerate() {
+            arguments.push(format!("{}={address}", id(position)));
         }
         let mut command = (self.launch)(member);
         command.args(arguments);
-        let mut process = Process::run(command);
-        let first = process.read_line(TIMEOUT);
+        let mut process = Process::piped(command).expect("the member's program starts");
+        let first = process.read_line(TIMEOUT).ok();
         assert_eq!(first.as_deref(), Some("ready"), "member {} does not start", member + 1);
-        self.members[member] = Some(process);
+        self.rig.insert(id(member), process);
     }
 
     /// Reserves an address for one more member, and returns its position. It does not run yet.
     pub fn grow(&mut self) -> usize {
-        self.ports.push(Port::reserve().expect("a free port"));
-        self.members.push(None);
-        self.members.len() - 1
+        self.addresses.push(self.rig.reserve_address().expect("a free port"));
+        self.addresses.len() - 1
     }
 
     /// Gives a member another address, from its next start on.
     pub fn change_address(&mut self, member: usize) {
-        let port = Port::reserve().expect("a free port");
-        self.former_ports.push(std::mem::replace(&mut self.ports[member], port));
+        self.addresses[member] = self.rig.reserve_address().expect("a free port");
     }
 
     /// Starts or stops the client inside a member, which proposes continuously.
@@ -140,8 +133,12 @@ impl Cluster {
         let text = format!("{POISON}{}-{}", self.next_entry, member + 1);
         self.next_entry += 1;
         self.history.proposed(&text);
-        let process = self.members[member].as_mut().expect("the member is running");
-        assert!(process.send_line(&format!("put {text} 0")), "member {} is gone", member + 1);
+        let process = self.rig.process_mut(id(member)).expect("the member is running");
+        assert!(
+            process.send_line(&format!("put {text} 0")).is_ok(),
+            "member {} is gone",
+            member + 1
+        );
     }
 
     /// Proposes `count` entries at a member, each with a unique text.
@@ -151,12 +148,12 @@ impl Cluster {
 
     /// Like `put`, with this many bytes of padding after each text.
     pub fn put_padded(&mut self, member: usize, count: u64, padding_bytes: u64) {
-        let Some(process) = &mut self.members[member] else { return };
+        let Some(process) = self.rig.process_mut(id(member)) else { return };
         for _ in 0..count {
             let text = format!("{:08}-{}", self.next_entry, member + 1);
             self.next_entry += 1;
             self.history.proposed(&text);
-            if !process.send_line(&format!("put {text} {padding_bytes}")) {
+            if process.send_line(&format!("put {text} {padding_bytes}")).is_err() {
                 break;
             }
         }
@@ -164,74 +161,62 @@ impl Cluster {
 
     /// Records the answers that the members have given so far.
     pub fn listen(&mut self) {
-        for process in self.members.iter_mut().flatten() {
-            for line in process.read_lines() {
-                self.history.record(&line);
-            }
+        for member in 0..self.addresses.len() {
+            let lines = self.rig.process_mut(id(member)).map(Process::read_lines);
+            lines.iter().flatten().for_each(|line| self.history.record(line));
         }
     }
 
     pub fn kill(&mut self, member: usize) {
-        if let Some(process) = self.members[member].take() {
-            process.signal(libc::SIGKILL);
-            for line in process.reap() {
-                self.history.record(&line);
-            }
-        }
+        self.rig.kill(id(member)).iter().for_each(|line| self.history.record(line));
     }
 
     /// Asks one member to exit, and returns the last line that it prints; `None` if it prints
     /// nothing for a minute.
     pub fn close(&mut self, member: usize) -> Option<String> {
-        let mut process = self.members[member].take()?;
-        process.end();
-        process.read_line(TIMEOUT)
+        let mut process = self.rig.take(id(member))?;
+        process.close_input();
+        process.read_line(TIMEOUT).ok()
     }
 
     /// Asks all members to exit, and waits until they have.
     pub fn finish(&mut self) {
-        (0..self.members.len()).for_each(|member| self.stop(member));
+        (0..self.addresses.len()).for_each(|member| self.stop(member));
     }
 
     /// Asks one member to exit, and waits until it has.
     pub fn stop(&mut self, member: usize) {
-        if let Some(process) = self.members[member].take() {
-            for line in process.finish() {
-                self.history.record(&line);
-            }
-        }
+        self.rig.stop(id(member)).iter().for_each(|line| self.history.record(line));
     }
 
     pub fn addresses(&self) -> Vec<String> {
-        self.ports.iter().map(|port| port.address.to_string()).collect()
+        self.addresses.iter().map(SocketAddr::to_string).collect()
     }
 
     pub fn directory(&self, member: usize) -> PathBuf {
-        self.directory.join(format!("node-{}", member + 1))
+        self.rig.directory(id(member))
     }
 
     pub fn process_id(&self, member: usize) -> u32 {
-        self.members[member].as_ref().map(Process::id).expect("the member is running")
+        self.rig.process(id(member)).map(Process::id).expect("the member is running")
     }
 
     /// Whether a member that the test has not stopped is still running.
     pub fn is_alive(&mut self, member: usize) -> bool {
-        self.members[member].as_mut().is_some_and(Process::is_alive)
+        self.rig.process_mut(id(member)).is_some_and(Process::is_alive)
     }
 
     pub fn is_running(&self, member: usize) -> bool {
-        self.members[member].is_some()
+        self.rig.process(id(member)).is_some()
     }
 
     pub fn signal(&self, member: usize, signal: i32) {
-        if let Some(process) = &self.members[member] {
-            process.signal(signal);
-        }
+        self.rig.signal(id(member), signal);
     }
 
     /// Waits until all proposals at running members are answered.
     pub fn settle(&mut self) {
-        let alive: Vec<usize> = (0..self.members.len()).filter(|m| self.is_running(*m)).collect();
+        let alive: Vec<usize> = (0..self.addresses.len()).filter(|m| self.is_running(*m)).collect();
         self.settle_at(&alive);
     }
 
@@ -245,8 +230,8 @@ impl Cluster {
                 self.history.unanswered(members)
             );
             for member in members {
-                let Some(process) = &mut self.members[*member] else { continue };
-                if let Some(line) = process.read_line(Duration::from_millis(5)) {
+                let Some(process) = self.rig.process_mut(id(*member)) else { continue };
+                if let Ok(line) = process.read_line(Duration::from_millis(5)) {
                     self.history.record(&line);
                 } else {
                     assert!(process.is_alive(), "member {} died", member + 1);
@@ -298,11 +283,11 @@ impl Cluster {
     /// Sends a query, and returns the words of the answer after the first.
     fn ask(&mut self, member: usize, question: &str) -> Vec<String> {
         let deadline = Instant::now() + TIMEOUT;
-        let process = self.members[member].as_mut().expect("the member is running");
-        assert!(process.send_line(question), "member {} is gone", member + 1);
+        let process = self.rig.process_mut(id(member)).expect("the member is running");
+        assert!(process.send_line(question).is_ok(), "member {} is gone", member + 1);
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
-            let line = process.read_line(left).unwrap_or_else(|| {
+            let line = process.read_line(left).unwrap_or_else(|_| {
                 panic!("member {} ended, or does not answer '{question}'", member + 1)
             });
             let mut words = line.split(' ').map(str::to_string);
@@ -316,7 +301,7 @@ impl Cluster {
     /// Waits until all running members follow one leader in one term. Returns the leader's
     /// position and the term.
     pub fn leader(&mut self) -> (usize, u64) {
-        let alive: Vec<usize> = (0..self.members.len()).filter(|m| self.is_running(*m)).collect();
+        let alive: Vec<usize> = (0..self.addresses.len()).filter(|m| self.is_running(*m)).collect();
         self.leader_of(&alive)
     }
 
@@ -351,12 +336,12 @@ impl Cluster {
     }
 
     fn try_dump(&mut self, member: usize, deadline: Instant) -> Option<Vec<String>> {
-        let process = self.members[member].as_mut()?;
-        assert!(process.send_line("dump"), "member {} is gone", member + 1);
+        let process = self.rig.process_mut(id(member))?;
+        assert!(process.send_line("dump").is_ok(), "member {} is gone", member + 1);
         let mut entries = Vec::new();
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
-            let line = process.read_line(left).unwrap_or_else(|| {
+            let line = process.read_line(left).unwrap_or_else(|_| {
                 panic!("member {} ended, or does not answer a read", member + 1)
             });
             match line.split_once(' ') {
@@ -374,7 +359,7 @@ impl Cluster {
     /// Checks that all members hold the same entries, and that the history allows them. Returns
     /// how many there are.
     pub fn check(&mut self) -> usize {
-        self.check_at(&Vec::from_iter(0..self.members.len()))
+        self.check_at(&Vec::from_iter(0..self.addresses.len()))
     }
 
     /// Like `check`, for these members only.
@@ -401,6 +386,10 @@ impl Cluster {
         }
         last.len()
     }
+}
+
+fn id(member: usize) -> u64 {
+    member as u64 + 1
 }
 
 fn number(word: &str) -> u64 {

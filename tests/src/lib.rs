@@ -11,12 +11,9 @@ pub mod check;
 pub mod cluster;
 pub mod counter;
 pub mod disks;
+pub mod isolation;
 pub mod machine;
 pub mod order;
-/// This file belongs to the conformance suite, which does not use this crate.
-#[path = "../conformance/src/port.rs"]
-pub mod port;
-pub mod process;
 pub mod random;
 pub mod tmpfs;
 pub mod trace;

@@ -6,7 +6,7 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::process::run_test;
+use crate::isolation::run_test;
 
 /// Set in the process that runs inside the namespace.
 const INSIDE: &str = "LIBRAFT_TESTS_MOUNT_NAMESPACE";

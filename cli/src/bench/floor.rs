@@ -11,7 +11,8 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::child::Process;
+use libraft_rig::Process;
+
 use super::histogram::Histogram;
 use super::Outcome;
 
@@ -27,8 +28,10 @@ pub fn measure_p50_us(directory: &Path, bytes: usize, seconds: f64) -> Outcome<f
     for number in ["1", "2"] {
         let path = directory.join(format!("floor-{number}"));
         let path = path.to_str().ok_or("the directory's name is not UTF-8")?;
-        let mut process = Process::start(&["bench-floor-peer", path, &bytes])?;
-        let stream = TcpStream::connect(process.read_line()?)?;
+        let mut command = std::process::Command::new(std::env::current_exe()?);
+        command.args(["bench-floor-peer", path, &bytes]);
+        let mut process = Process::piped(command)?;
+        let stream = TcpStream::connect(process.read_line(Duration::MAX)?)?;
         stream.set_nodelay(true)?;
         stream.set_nonblocking(true)?;
         peers.push(Peer { stream, answered: 0 });

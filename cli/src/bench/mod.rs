@@ -5,7 +5,6 @@ use std::error::Error;
 use std::path::Path;
 
 pub mod checksum;
-pub mod child;
 pub mod cluster;
 pub mod driver;
 pub mod floor;

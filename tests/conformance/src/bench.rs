@@ -1,10 +1,11 @@
 //! The benchmark of languages: three members of one language at a time propose and apply payloads,
 //! of which `apply` reads every byte in that language. See PROTOCOL.md.
 
-use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, ChildStdout, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use libraft_rig::bench::Members;
+use libraft_rig::{poll, TIMEOUT};
 
 use crate::driver::Driver;
 use crate::process::command;
@@ -16,21 +17,12 @@ const IN_FLIGHT: usize = 8192;
 /// How proposals are made, and what that means for a program.
 const MODES: &[(&str, &str)] =
     &[("batch-64", "a future per batch of 64"), ("callback", "a future each")];
-/// The timeout for electing a leader, and for all members to apply the same entries.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Bench {
     /// The first driver is the baseline for the others.
     pub drivers: Vec<Driver>,
     pub seconds: f64,
     pub folder: PathBuf,
-}
-
-struct Row {
-    per_second: f64,
-    p50_us: f64,
-    p99_us: f64,
-    cpu_seconds_per_million: f64,
 }
 
 impl Bench {
@@ -59,13 +51,16 @@ impl Bench {
     /// A row for each mode: the rate, and the line that shows it.
     fn measure(&self, driver: &Driver) -> Outcome<Vec<(f64, String)>> {
         let folder = self.folder.join(&driver.name);
-        let mut cluster = Cluster::start(driver, &folder)?;
+        let mut cluster = start(driver, &folder)?;
+        let mut measure = |mode: &str| {
+            cluster.measure(&format!("{BYTES} {IN_FLIGHT} {mode} {}", self.seconds), |_, _| Ok(()))
+        };
         // The first measurement is a warm-up: segments are still being prepared, and the JIT is
         // still compiling the state machines.
-        cluster.measure(MODES[0].0, self.seconds)?;
+        measure(MODES[0].0)?;
         let mut rows = Vec::new();
         for (mode, meaning) in MODES {
-            let row = cluster.measure(mode, self.seconds)?;
+            let row = measure(mode)?;
             rows.push((
                 row.per_second,
                 format!(
@@ -78,96 +73,38 @@ impl Bench {
                 ),
             ));
         }
-        cluster.check_states()?;
+        check_states(&mut cluster)?;
         cluster.stop()?;
         std::fs::remove_dir_all(&folder)?;
         Ok(rows)
     }
 }
 
-struct Cluster {
-    members: Vec<Member>,
+fn start(driver: &Driver, folder: &Path) -> Outcome<Members> {
+    let words = match &driver.bench {
+        Some(words) => words.clone(),
+        None => [&driver.command[..], &["bench-member".to_string()]].concat(),
+    };
+    let mut commands = Vec::new();
+    for node in 1..=MEMBERS {
+        let directory = folder.join(format!("member-{node}"));
+        std::fs::create_dir_all(&directory)?;
+        let mut command = command(&words)?;
+        command.arg(node.to_string()).arg(directory);
+        commands.push(command);
+    }
+    Members::start(commands)
 }
 
-impl Cluster {
-    fn start(driver: &Driver, folder: &Path) -> Outcome<Cluster> {
-        let mut members = Vec::new();
-        let mut list = String::new();
-        for node in 1..=MEMBERS {
-            let directory = folder.join(format!("member-{node}"));
-            std::fs::create_dir_all(&directory)?;
-            let mut member = Member::start(driver, node, &directory)?;
-            list.push_str(&format!(" {node}={}", member.read_line()?));
-            members.push(member);
+/// Checks that all members have read the same bytes, and all of them.
+fn check_states(members: &mut Members) -> Outcome<()> {
+    let states = poll(TIMEOUT, Duration::from_millis(20), || match members.ask_all("state") {
+        Ok(states) if states.iter().any(|state| *state != states[0]) => {
+            Err(format!("the members applied different things: {states:?}"))
         }
-        for member in &mut members {
-            member.send_line(&format!("start{list}"))?;
-        }
-        for member in &mut members {
-            member.read_line()?;
-        }
-        Ok(Cluster { members })
-    }
-
-    fn measure(&mut self, mode: &str, seconds: f64) -> Outcome<Row> {
-        let leader = self.leader()?;
-        let cpu_before = self.cpu_seconds()?;
-        let begun = Instant::now();
-        let run = format!("run {BYTES} {IN_FLIGHT} {mode} {seconds}");
-        let answer = self.members[leader].ask(&run)?;
-        let wall = begun.elapsed().as_secs_f64();
-        let cpu = self.cpu_seconds()? - cpu_before;
-        let numbers: Vec<f64> = answer.split(' ').map(str::parse).collect::<Result<_, _>>()?;
-        let [proposals, measured, p50_us, p99_us] = numbers[..] else {
-            return Err(format!("the leader answered '{answer}'").into());
-        };
-        let per_second = proposals / measured;
-        let cpu_seconds_per_million = cpu / (per_second * wall) * 1e6;
-        Ok(Row { per_second, p50_us, p99_us, cpu_seconds_per_million })
-    }
-
-    fn leader(&mut self) -> Outcome<usize> {
-        let deadline = Instant::now() + TIMEOUT;
-        while Instant::now() < deadline {
-            for (position, member) in self.members.iter_mut().enumerate() {
-                if member.ask("role")? == "Leader" {
-                    return Ok(position);
-                }
-            }
-        }
-        Err("no member became leader".into())
-    }
-
-    fn cpu_seconds(&mut self) -> Outcome<f64> {
-        let mut sum = 0.0;
-        for member in &mut self.members {
-            sum += member.ask("cpu")?.parse::<f64>()?;
-        }
-        Ok(sum)
-    }
-
-    /// Checks that all members have read the same bytes, and all of them.
-    fn check_states(&mut self) -> Outcome<()> {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            let states = self.members.iter_mut().map(|member| member.ask("state"));
-            let states = states.collect::<Outcome<Vec<String>>>()?;
-            if states.iter().all(|state| *state == states[0]) {
-                return check_checksum(&states[0]);
-            }
-            if Instant::now() > deadline {
-                return Err(format!("the members applied different things: {states:?}").into());
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    }
-
-    fn stop(self) -> Outcome<()> {
-        for member in self.members {
-            member.finish()?;
-        }
-        Ok(())
-    }
+        result => Ok(result),
+    })??;
+    check_checksum(&states[0])
 }
 
 /// `COUNT CHECKSUM` of payloads that are all the same.
@@ -185,63 +122,4 @@ fn check_checksum(state: &str) -> Outcome<()> {
         );
     }
     Ok(())
-}
-
-/// A process of the driver.
-struct Member {
-    child: Child,
-    input: Option<ChildStdin>,
-    output: BufReader<ChildStdout>,
-}
-
-impl Member {
-    fn start(driver: &Driver, node: usize, directory: &Path) -> Outcome<Member> {
-        let mut words = match &driver.bench {
-            Some(words) => words.clone(),
-            None => [&driver.command[..], &["bench-member".to_string()]].concat(),
-        };
-        words.extend([node.to_string(), directory.display().to_string()]);
-        let mut command = command(&words)?;
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn()?;
-        let input = child.stdin.take();
-        let output = BufReader::new(child.stdout.take().ok_or("the member has no output")?);
-        Ok(Member { child, input, output })
-    }
-
-    fn send_line(&mut self, line: &str) -> Outcome<()> {
-        let input = self.input.as_mut().ok_or("the member was told to end")?;
-        writeln!(input, "{line}")?;
-        Ok(input.flush()?)
-    }
-
-    fn read_line(&mut self) -> Outcome<String> {
-        let mut line = String::new();
-        if self.output.read_line(&mut line)? == 0 {
-            return Err("a member ended early; what it said is above".into());
-        }
-        Ok(line.trim_end().to_string())
-    }
-
-    fn ask(&mut self, line: &str) -> Outcome<String> {
-        self.send_line(line)?;
-        self.read_line()
-    }
-
-    /// Closes the member's input, which makes it exit, and waits for that.
-    fn finish(mut self) -> Outcome<()> {
-        self.input = None;
-        let status = self.child.wait()?;
-        if !status.success() {
-            return Err(format!("a member ended with {status}").into());
-        }
-        Ok(())
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }

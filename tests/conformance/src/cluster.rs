@@ -5,10 +5,11 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use libraft_rig::Port;
+
 use crate::driver::Driver;
 use crate::expectation::describe;
 use crate::pool::Pool;
-use crate::port::Port;
 use crate::process::{Answer, Process};
 use crate::relay::Relay;
 use crate::scenario::Settings;

@@ -108,7 +108,9 @@ pub fn build(drivers: &[Driver], profile: &str) -> Outcome<()> {
     for driver in drivers {
         println!("building the driver {}", driver.name);
         let words = ["tests/conformance/build", &driver.name, profile].map(str::to_string);
-        let status = command(&words)?.stdout(Stdio::null()).status()?;
+        let mut build = command(&words)?;
+        libraft_rig::dies_with_parent(&mut build);
+        let status = build.stdout(Stdio::null()).status()?;
         if !status.success() {
             return Err(format!("'{}' ended with {status}", words.join(" ")).into());
         }

@@ -3,18 +3,18 @@
 //! `exit-codes.txt` for the codes.
 
 use std::collections::VecDeque;
-use std::io::{BufRead, BufReader};
+use std::io::ErrorKind;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ExitStatus, Stdio};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::process::{ExitStatus, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use libraft_conformance::words::unhex;
+use libraft_rig::{log_tail, Process};
 
 use crate::driver::Driver;
-use crate::process::{command, last_lines};
+use crate::process::command;
 use crate::reopen::reopen;
 use crate::table::Table;
 use crate::Outcome;
@@ -136,11 +136,10 @@ impl ExitMatrix {
         let mut command = command(&words)?;
         let log = std::fs::File::create(&errors)?;
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log);
-        let mut child = KilledOnDrop(command.spawn()?);
-        let lines = lines_of(&mut child.0)?;
-        let explain = |what: String| format!("{what}{}", last_lines(&errors));
+        let mut child = Process::spawn(command)?;
+        let explain = |what: String| format!("{what}{}", log_tail(&errors));
         let (printed, took, status) =
-            self.watch(run, &mut child, &lines).map_err(|error| explain(error.to_string()))?;
+            self.watch(run, &mut child).map_err(|error| explain(error.to_string()))?;
         check_status(run, status).map_err(&explain)?;
         check_words(run, &printed).map_err(&explain)?;
         check_directory(&directory, &printed.acknowledged)
@@ -151,24 +150,19 @@ impl ExitMatrix {
     }
 
     /// Reads the output until the process has exited.
-    fn watch(
-        &self,
-        run: &Run,
-        child: &mut KilledOnDrop,
-        lines: &Receiver<String>,
-    ) -> Outcome<(Printed, Duration, ExitStatus)> {
+    fn watch(&self, run: &Run, child: &mut Process) -> Outcome<(Printed, Duration, ExitStatus)> {
         let mut printed = Printed::default();
         let mut ending = None;
         let begun = Instant::now();
         loop {
             let deadline =
                 ending.map_or(begun + START_LIMIT, |ending: Instant| ending + self.limit);
-            let line = lines.recv_timeout(deadline.saturating_duration_since(Instant::now()));
+            let line = child.read_line(deadline.saturating_duration_since(Instant::now()));
             match line.as_deref() {
                 Ok("ending") => ending = Some(Instant::now()),
                 Ok(line) => printed.add(line)?,
-                Err(RecvTimeoutError::Disconnected) => break,
-                Err(RecvTimeoutError::Timeout) => {
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => break,
+                Err(_) => {
                     return Err(match ending {
                         Some(_) => format!("it did not end within {:?}", self.limit).into(),
                         None => "it did not come to its end".into(),
@@ -177,21 +171,17 @@ impl ExitMatrix {
             }
             if run.code == KILLED && printed.acknowledged.len() == BEFORE_KILL {
                 ending = Some(Instant::now());
-                child.0.kill()?;
+                child.signal(libc::SIGKILL);
             }
         }
         let Some(ending) = ending else {
-            return Err(format!("it ended before its time: {}", child.0.wait()?).into());
+            let status = child.wait(self.limit).ok_or("it closed its output before its time")?;
+            return Err(format!("it ended before its time: {status}").into());
         };
         // Its output is closed; the process itself may take a little longer.
-        loop {
-            if let Some(status) = child.0.try_wait()? {
-                return Ok((printed, ending.elapsed(), status));
-            }
-            if ending.elapsed() > self.limit {
-                return Err(format!("it did not end within {:?}", self.limit).into());
-            }
-            std::thread::sleep(Duration::from_millis(2));
+        match child.wait(self.limit.saturating_sub(ending.elapsed())) {
+            Some(status) => Ok((printed, ending.elapsed(), status)),
+            None => Err(format!("it did not end within {:?}", self.limit).into()),
         }
     }
 }
@@ -281,29 +271,6 @@ fn check_directory(directory: &Path, acknowledged: &[u64]) -> Outcome<()> {
         .into());
     }
     Ok(())
-}
-
-/// A child process that is killed when this value is dropped.
-struct KilledOnDrop(Child);
-
-impl Drop for KilledOnDrop {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-fn lines_of(child: &mut Child) -> Outcome<Receiver<String>> {
-    let output = child.stdout.take().ok_or("the driver has no output")?;
-    let (sender, receiver) = mpsc::channel();
-    std::thread::spawn(move || {
-        for line in BufReader::new(output).lines().map_while(Result::ok) {
-            if sender.send(line).is_err() {
-                return;
-            }
-        }
-    });
-    Ok(receiver)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -16,7 +16,6 @@ mod driver;
 mod exit_matrix;
 mod expectation;
 mod pool;
-mod port;
 mod process;
 mod relay;
 mod reopen;

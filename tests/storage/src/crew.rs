@@ -2,12 +2,13 @@
 //! the test detects it and the other checks are unaffected.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use libraft_tests::process::Process;
+use libraft_rig::Process;
 
 use crate::image::Tree;
 use crate::node::Settings;
@@ -104,16 +105,16 @@ fn next(waiting: &Mutex<Receiver<Task>>) -> Option<Task> {
 
 fn judge(program: &str, process: &mut Option<Process>, root: &Path, task: &Task) -> Verdict {
     task.tree.write(root).expect("a state is written");
-    let process_now =
-        process.get_or_insert_with(|| Process::start(program, &["check".to_string()]));
+    let process_now = process.get_or_insert_with(|| {
+        let mut command = Command::new(program);
+        command.arg("check");
+        Process::piped(command).expect("the checker starts")
+    });
     let Settings { segment_bytes, segments_max, seed } = task.settings;
     let (root, notes) = (root.display(), task.notes.display());
     let line = format!("{root} {notes} {} {segment_bytes} {segments_max} {seed}", task.seen);
-    let answer = match process_now.send_line(&line) {
-        true => process_now.read_line(CHECK_TIMEOUT),
-        false => None,
-    };
-    let Some(answer) = answer else {
+    let answer = process_now.send_line(&line).and_then(|()| process_now.read_line(CHECK_TIMEOUT));
+    let Ok(answer) = answer else {
         let what = if process_now.is_alive() { "hangs" } else { "died" };
         *process = None;
         return Verdict::Wrong(format!("the process that opens it {what}"));

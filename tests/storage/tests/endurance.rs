@@ -8,10 +8,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use libraft_rig::Process;
 use libraft_storage::endurance::{Sample, LIVE_BYTES};
 use libraft_storage::plot::{self, Curve, Panel, BLUE, GREEN};
 use libraft_tests::fresh_directory;
-use libraft_tests::process::Process;
 
 const WRITTEN_MIB: u64 = 2048;
 const SAMPLES: u64 = 64;
@@ -31,9 +31,9 @@ fn what_is_written_through_a_log_leaves_directory_memory_and_opening_as_they_wer
     let mut command = Command::new(env!("CARGO_BIN_EXE_storage_node"));
     command.arg("endure").arg(directory.join("node"));
     command.args([mib * MIB, SAMPLES].map(|number| number.to_string()));
-    let mut process = Process::run(command);
+    let mut process = Process::piped(command).expect("the program starts");
     let mut samples = Vec::new();
-    while let Some(line) = process.read_line(TIMEOUT) {
+    while let Ok(line) = process.read_line(TIMEOUT) {
         samples.push(parse(&line));
     }
     assert_eq!(samples.len() as u64, SAMPLES, "the process ended too early");

@@ -8,10 +8,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use libraft_rig::Process;
 use libraft_tests::cluster::{Cluster, Settings};
 use libraft_tests::disks::{DiskFault, Disks};
 use libraft_tests::fresh_directory;
-use libraft_tests::process::Process;
 use libraft_tests::tmpfs::in_own_namespace;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_list_member");
@@ -83,7 +83,7 @@ fn a_disk_that_is_full_at_the_first_start_is_named_and_the_next_start_works(kind
     let run = || {
         let mut command = launch(0);
         command.arg("1").arg(&node).args(["0", "1", "20", "1=127.0.0.1:0"]);
-        let mut process = Process::run(command);
+        let mut process = Process::piped(command).expect("the member starts");
         let first = process.read_line(TIMEOUT).expect("it says something");
         (process, first)
     };
@@ -94,9 +94,9 @@ fn a_disk_that_is_full_at_the_first_start_is_named_and_the_next_start_works(kind
     disks.set(0, DiskFault::None);
     let (mut process, first) = run();
     assert_eq!(first, "ready");
-    assert!(process.send_line("put hello 0"));
-    assert!(process.read_line(TIMEOUT).is_some_and(|line| line.starts_with("done hello")));
-    process.finish();
+    process.send_line("put hello 0").expect("the member runs");
+    assert!(process.read_line(TIMEOUT).is_ok_and(|line| line.starts_with("done hello")));
+    process.finish().expect("the member closes");
     drop(disks);
     let _ = std::fs::remove_dir_all(&directory);
 }

@@ -17,14 +17,11 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::process::Command;
 
 use client::{Client, RequestError};
+use libraft_rig::{Port, Process, TIMEOUT};
 use libraft_tests::c_program::{compile, empty_folder};
-use libraft_tests::port::Port;
-use libraft_tests::process::Process;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Kv {
     process: Process,
@@ -35,14 +32,11 @@ impl Kv {
     /// Starts a group of one node, and returns when it serves clients.
     fn start(folder: &Path) -> Kv {
         let port = Port::reserve().expect("a free port");
-        let directory = folder.join("data").display().to_string();
-        let arguments = ["--node", "1", "--directory", &directory, "--listen", "127.0.0.1:0"]
-            .into_iter()
-            .chain(["--clients", &port.address.port().to_string(), "--member", "1=127.0.0.1:0"])
-            .map(str::to_owned)
-            .collect::<Vec<_>>();
-        let program = folder.join("kv").display().to_string();
-        let mut process = Process::start(&program, &arguments);
+        let mut command = Command::new(folder.join("kv"));
+        command.args(["--node", "1", "--listen", "127.0.0.1:0", "--member", "1=127.0.0.1:0"]);
+        command.args(["--clients", &port.address.port().to_string()]);
+        command.arg("--directory").arg(folder.join("data"));
+        let mut process = Process::piped(command).expect("kv starts");
         loop {
             let line = process.read_line(TIMEOUT).expect("kv says that it serves clients");
             if line.contains("serves clients") {

@@ -4,7 +4,7 @@
 use libraft::NodeOptions;
 use libraft_tests::cluster::{Cluster, Settings};
 use libraft_tests::counter::{count_watched, node_options};
-use libraft_tests::process::in_own_process;
+use libraft_tests::isolation::in_own_process;
 use libraft_tests::{fresh_directory, process_status};
 
 /// In an optimised program, all resident memory counts: it must be less than 30 MiB. The code of an

@@ -3,10 +3,11 @@
 //!
 //! `LIBRAFT_SNAPSHOT_MIB` (256) is the size of the state.
 
-use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
-use libraft_tests::process::Process;
+use libraft_rig::Process;
+use libraft_tests::fresh_directory;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 const GROWTH_MAX_KIB: u64 = 32 << 10;
@@ -18,7 +19,9 @@ fn start(directory: &std::path::Path, node_id: u64, bytes: u64, how: &str) -> (P
         bytes.to_string(),
         how.to_string(),
     ];
-    let mut process = Process::start(env!("CARGO_BIN_EXE_stream_member"), &arguments);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stream_member"));
+    command.args(arguments);
+    let mut process = Process::piped(command).expect("the member starts");
     let address = read_line(&mut process);
     (process, address)
 }
@@ -30,7 +33,7 @@ fn read_line(process: &mut Process) -> String {
 }
 
 fn memory(process: &mut Process) -> u64 {
-    assert!(process.send_line("memory"));
+    process.send_line("memory").expect("the member runs");
     read_line(process).parse().expect("it answers with KiB")
 }
 
@@ -38,16 +41,13 @@ fn memory(process: &mut Process) -> u64 {
 fn a_large_state_is_streamed_to_a_newcomer_in_little_memory_on_either_side() {
     let mib = std::env::var("LIBRAFT_SNAPSHOT_MIB")
         .map_or(256, |mib| mib.parse().expect("LIBRAFT_SNAPSHOT_MIB is a number"));
-    let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
-        .join(format!("snapshot-memory-{}", std::process::id()));
-    let _ = std::fs::remove_dir_all(&directory);
-    std::fs::create_dir_all(&directory).expect("the test's directory can be made");
+    let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "snapshot-memory");
 
     let (mut leader, _) = start(&directory, 1, mib << 20, "first");
     let (mut joiner, address) = start(&directory, 2, 0, "joins");
     let before = [memory(&mut leader), memory(&mut joiner)];
-    assert!(leader.send_line(&format!("add 2={address}")));
-    assert!(joiner.send_line("restored"));
+    leader.send_line(&format!("add 2={address}")).expect("the member runs");
+    joiner.send_line("restored").expect("the member runs");
     assert!(read_line(&mut leader).starts_with("added "));
     assert_eq!(read_line(&mut joiner), format!("restored {}", mib << 20));
     let after = [memory(&mut leader), memory(&mut joiner)];

@@ -9,7 +9,7 @@ use libraft_tests::allocated::{take_peak_bytes, Counting};
 use libraft_tests::attacker::Attacker;
 use libraft_tests::counter::node_options;
 use libraft_tests::fresh_directory;
-use libraft_tests::process::in_own_process;
+use libraft_tests::isolation::in_own_process;
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;

@@ -3,13 +3,12 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use libraft_tests::process::dies_with_parent;
+use libraft_rig::{dies_with_parent, poll, TIMEOUT};
 
 use crate::alerts;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub struct Operator {
@@ -146,13 +145,7 @@ fn note(notes: &mut Vec<String>, what: &str) {
 }
 
 /// Retries an attempt until it succeeds. If it never does, fails with its last error.
-pub fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        match attempt() {
-            Ok(result) => return result,
-            Err(last) => assert!(Instant::now() < deadline, "waited a minute for {what}: {last}"),
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
+pub fn wait_for<T>(what: &str, attempt: impl FnMut() -> Result<T, String>) -> T {
+    poll(TIMEOUT, POLL_INTERVAL, attempt)
+        .unwrap_or_else(|last| panic!("waited a minute for {what}: {last}"))
 }
