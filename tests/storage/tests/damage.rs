@@ -287,7 +287,9 @@ impl Outcomes {
                 }
                 // In sled, a location is a position in sled's log, or an entry.
                 let places = ["offset", " bytes", "position", "entry", "row", "missing"];
-                let names_place = places.iter().any(|place| message.contains(place));
+                // A snapshot block is verified as a whole, so it has no finer location.
+                let names_place = places.iter().any(|place| message.contains(place))
+                    || message.contains("does not match the hash in its name");
                 if code != "Corrupted" || !names_file || !names_place {
                     return Err(format!("{code}: {message}"));
                 }
