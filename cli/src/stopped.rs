@@ -175,6 +175,7 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         say(&format!(
             "The directory is marked: {mark}. Its log may still be the longest: compare them."
         ));
+        say("If this is a copy and the original directory still exists, do not recover it: that would split the group.");
         say("If this node joined a group after the copy was made, it has forgotten its votes there: do not start that group here");
         say("before the node was removed from it.");
     }
@@ -187,10 +188,10 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         [] => "start it, and add others with `raftctl add`".to_string(),
         undecided => format!(
             "the directory stays marked until the groups {undecided:?} are recovered or forgotten \
-             too. Ask the other nodes, because this directory is outdated. If a group runs on \
-             another node, run `raftctl forget-group --force` for it here, even if this node is \
-             listed as its only voter. If it has lost its majority, or has never had another \
-             voter, recover it"
+             too. Ask the other nodes, because this directory is outdated. If a group has a leader \
+             on another node, run `raftctl forget-group --force` for it here, even if this node \
+             is listed as its only voter. Otherwise delete nothing, and see \"When a directory is \
+             marked\" in docs/operations.md"
         ),
     };
     node.close()?;
