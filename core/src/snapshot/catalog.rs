@@ -169,12 +169,11 @@ impl Catalog {
         unreadable: &[(GroupId, Uuid)],
         marks: Vec<(GroupId, Index)>,
     ) {
-        let blocks = self.blocks.unused();
+        let (blocks, all) = (self.blocks.unused(), self.blocks.all());
         for (group_id, snapshot) in unreadable {
-            let all = self.blocks.all();
             all.iter().for_each(|hash| self.blocks.add_use(*hash));
             if let Some(slot) = self.slot(*group_id, *snapshot) {
-                slot.blocks = all;
+                slot.blocks = all.clone();
             }
         }
         for (group_id, index) in marks {
