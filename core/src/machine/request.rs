@@ -39,7 +39,9 @@ pub trait RequestHandler: Send + 'static {
         false
     }
 
-    /// Takes a request. The next one is sent only after this one was answered.
+    /// Takes a request. The next one is sent only after this one was answered. A group stops
+    /// without waiting for the answer, but if it starts again in this process, an on-disk state
+    /// machine is opened only after that answer.
     fn handle(&mut self, request: Request);
 }
 

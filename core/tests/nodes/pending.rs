@@ -246,6 +246,29 @@ fn a_node_closes_while_a_request_of_each_kind_is_unanswered() {
 }
 
 #[test]
+fn an_on_disk_machine_is_opened_again_only_after_its_last_request_was_answered() {
+    let folder = Folder::new();
+    let (node, members) = open(&folder);
+    let (group, requests) = start(&node, &members, 1, MachineKind::OnDisk);
+    answer(requests.recv_timeout(TIMEOUT).unwrap(), &mut Vec::new(), 0);
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    group.propose("entry").on_complete(drop).unwrap();
+    let applying = requests.recv_timeout(TIMEOUT).unwrap();
+    assert_eq!(name(&applying), "apply");
+    node.close().wait().unwrap();
+
+    let node = open(&folder).0;
+    let (_group, requests) = start(&node, &members, 1, MachineKind::OnDisk);
+    // Groups start in order, so the first one would have been opened before this one is ready.
+    let (other, other_requests) = start(&node, &members, 2, MachineKind::OnDisk);
+    let _program = Program::start(other_requests, Vec::new(), 0);
+    other.wait_ready(TIMEOUT).wait().unwrap();
+    assert!(requests.try_recv().is_err(), "it was opened while an entry was being applied");
+    answer(applying, &mut Vec::new(), 0);
+    assert_eq!(name(&requests.recv_timeout(TIMEOUT).unwrap()), "open");
+}
+
+#[test]
 fn a_request_that_is_dropped_fails_its_group_and_no_other() {
     let folder = Folder::new();
     let (node, members) = open(&folder);

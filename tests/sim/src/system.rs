@@ -25,6 +25,7 @@ const FIRST_LOOK: Duration = Duration::from_micros(400);
 /// See the module.
 pub struct Machinery {
     life: Life,
+    process: u64,
     /// Functions that are waiting to be started as tasks.
     spawned: Spawned,
     /// How many microseconds its tasks have slept since the run ended. The world's clock does not
@@ -35,11 +36,17 @@ pub struct Machinery {
 impl Machinery {
     pub fn new(life: &Life, spawned: &Spawned) -> Machinery {
         let (life, spawned) = (life.clone(), spawned.clone());
-        Machinery { life, spawned, slept_after_end: AtomicU64::new(0) }
+        static PROCESSES: AtomicU64 = AtomicU64::new(1);
+        let process = PROCESSES.fetch_add(1, Ordering::Relaxed);
+        Machinery { life, process, spawned, slept_after_end: AtomicU64::new(0) }
     }
 }
 
 impl System for Machinery {
+    fn process(&self) -> u64 {
+        self.process
+    }
+
     fn now(&self) -> Instant {
         let core = self.life.hub.core();
         let shown = core.nodes[self.life.node].shows(core.now);

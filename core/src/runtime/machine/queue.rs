@@ -8,7 +8,7 @@
 
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 
 use super::super::calls::group_handle::GroupHandle;
@@ -16,6 +16,7 @@ use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
 use super::super::calls::GroupKey;
 use super::super::system::System;
 use super::threads::MachineThreads;
+use super::unanswered::{self, StateId};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::{
     Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, SnapshotSaver,
@@ -23,7 +24,7 @@ use crate::machine::{
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::cancellation::Cancellation;
-use crate::types::ids::GroupId;
+use crate::types::ids::{GroupId, Uuid};
 use crate::types::message::AppliedEntry;
 
 /// A request to a state machine.
@@ -75,6 +76,9 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) kind: MachineKind,
     /// Whether `apply` may run on the event loop.
     pub(in crate::runtime) quick: bool,
+    state_id: StateId,
+    /// The program has a request that it has not answered.
+    is_asked: AtomicBool,
     /// Cancelled when the group stops.
     cancellation: Cancellation,
     /// How many snapshot bytes the state machine has read, which shows that a restore is making
@@ -105,20 +109,26 @@ struct State {
     failed: bool,
     /// The group has stopped: no more work is done, and answers are ignored.
     closed: bool,
+    /// The state machine was dropped with an unanswered request: see [`unanswered`].
+    is_abandoned: bool,
     on_dropped: Option<Box<dyn FnOnce() + Send>>,
 }
 
 impl MachineQueue {
     pub(in crate::runtime) fn new(
         group: &GroupHandle,
+        incarnation: Uuid,
         machine: NewMachine,
         inbox: Arc<Inbox>,
         threads: Arc<MachineThreads>,
         system: Arc<dyn System>,
     ) -> MachineQueue {
+        let group_id = group.options.group_id;
         MachineQueue {
             key: group.key,
-            group_id: group.options.group_id,
+            group_id,
+            state_id: StateId { process: system.process(), incarnation, group_id },
+            is_asked: AtomicBool::new(false),
             kind: machine.kind,
             quick: machine.quick,
             cancellation: Cancellation::default(),
@@ -224,6 +234,10 @@ impl MachineQueue {
     fn drop_machine(&self, mut state: MutexGuard<'_, State>) {
         let done = state.on_dropped.take();
         let releases = std::mem::take(&mut state.waiting);
+        if self.kind == MachineKind::OnDisk && self.is_asked.load(Ordering::Relaxed) {
+            state.is_abandoned = true;
+            unanswered::insert(self.state_id);
+        }
         drop(state);
         releases.into_iter().for_each(|release| drop_quietly(self.group_id, release));
         let machine = self.machine.lock().take();
@@ -246,13 +260,25 @@ impl MachineQueue {
 
     fn perform(self: &Arc<MachineQueue>, work: Work) {
         match work {
-            Work::Open => self.call(Request::Open(self.reply(MachineAnswer::Opened))),
+            Work::Open => self.open(),
             Work::Apply(entries) => self.apply(entries),
             Work::Task(task) => task(self),
             Work::Release(saver) => {
                 drop_quietly(self.group_id, saver);
                 self.answered(None);
             }
+        }
+    }
+
+    fn open(self: &Arc<MachineQueue>) {
+        let queue = self.clone();
+        if unanswered::wait(self.state_id, move || queue.begin_again(Work::Open)) {
+            tracing::warn!(
+                group = self.group_id,
+                "the group starts when its previous state machine has answered its last request"
+            );
+        } else {
+            self.call(Request::Open(self.reply(MachineAnswer::Opened)));
         }
     }
 
@@ -281,6 +307,7 @@ impl MachineQueue {
         let mut machine = self.machine.lock();
         let Some(machine) = machine.as_mut() else { return };
         let request = request.cancelled_by(&self.cancellation);
+        self.is_asked.store(true, Ordering::Relaxed);
         if catch_unwind(AssertUnwindSafe(|| machine.handle(request))).is_err() {
             tracing::error!(group = self.group_id, "a state machine callback panicked");
         }
@@ -292,8 +319,9 @@ impl MachineQueue {
         let mut state = self.state.lock();
         state.busy = false;
         if state.closed {
-            return;
+            return self.end_request(state);
         }
+        self.is_asked.store(false, Ordering::Relaxed);
         if answer.as_ref().is_some_and(MachineAnswer::is_failure) {
             state.failed = true;
             state.keep_releases();
@@ -312,6 +340,20 @@ impl MachineQueue {
             None => (),
         }
         self.call_thread(state);
+    }
+
+    /// Records an answer after which the work is retried: the state machine stays busy until
+    /// [`MachineQueue::begin_again`].
+    pub(in crate::runtime) fn answered_for_now(&self) {
+        self.end_request(self.state.lock());
+    }
+
+    fn end_request(&self, mut state: MutexGuard<'_, State>) {
+        self.is_asked.store(false, Ordering::Relaxed);
+        if std::mem::take(&mut state.is_abandoned) {
+            drop(state);
+            unanswered::remove(self.state_id);
+        }
     }
 
     /// The event loop has taken an answer out of the inbox.

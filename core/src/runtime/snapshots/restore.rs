@@ -140,6 +140,7 @@ impl MachineSnapshots {
             self.store.damaged(queue.group_id, snapshot, error.clone());
             return queue.answered(Some(state_lost(error, is_begun)));
         }
+        queue.answered_for_now();
         tracing::warn!(
             group = queue.group_id, %error,
             "a state machine was not restored, because its snapshot cannot be read now; this will \

@@ -33,6 +33,11 @@ pub trait System: Send + Sync {
         0
     }
 
+    /// Distinguishes the processes that a simulator runs in one address space.
+    fn process(&self) -> u64 {
+        0
+    }
+
     /// Runs `body` on a thread of its own. **Errors**: `Io` if the system cannot start one.
     fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()>;
 
