@@ -18,7 +18,7 @@ mod types;
 pub use api::events::{EventStream, Events};
 pub use api::group::Group;
 pub use api::node::Node;
-pub use api::pending::{InFlight, Pending};
+pub use api::pending::{InFlight, Pending, PendingFuture};
 pub use backup::Backup;
 pub use bytes::Bytes;
 pub use diagnostics::logging;

@@ -57,7 +57,8 @@ pub(super) enum Blocking<'a> {
 }
 
 impl<'a, T: Send + 'static> Pending<'a, T> {
-    /// Submits the call, and blocks until it has completed.
+    /// Submits the call, and blocks until it has completed. In a task, use `.await` instead:
+    /// this would block the runtime's thread, and any state machine that runs on it.
     ///
     /// **Errors**: those of the call; `WouldDeadlock` in a callback or on another thread of the
     /// library. The call is then not made, except that a stop or a close begins.
@@ -87,7 +88,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     ///
     /// **Errors**: the call was refused at once, for example with `Busy`.
     pub fn submit(self) -> Result<InFlight<T>> {
-        let slot = Slot::new(None);
+        let slot = Slot::new();
         let sender = Sender(Some(slot.clone()));
         self.on_complete_quick(move |result| sender.send(result))?;
         Ok(InFlight(slot))
@@ -137,12 +138,35 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     }
 }
 
-impl<T: Send + 'static> IntoFuture for Pending<'_, T> {
+impl<'a, T: Send + 'static> IntoFuture for Pending<'a, T> {
     type Output = Result<T>;
-    type IntoFuture = InFlight<T>;
+    type IntoFuture = PendingFuture<'a, T>;
 
-    fn into_future(self) -> InFlight<T> {
-        self.submit().unwrap_or_else(|refusal| InFlight(Slot::new(Some(Err(refusal)))))
+    fn into_future(self) -> PendingFuture<'a, T> {
+        PendingFuture { unsubmitted: Some(self), in_flight: None }
+    }
+}
+
+/// The future of a [`Pending`]. It submits the call when it is first polled, so a disabled branch
+/// of a `select!` makes no call.
+#[derive(Debug)]
+#[must_use = "the call is not made until the future is polled"]
+pub struct PendingFuture<'a, T> {
+    unsubmitted: Option<Pending<'a, T>>,
+    in_flight: Option<InFlight<T>>,
+}
+
+impl<T: Send + 'static> Future for PendingFuture<'_, T> {
+    type Output = Result<T>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<T>> {
+        if let Some(call) = self.unsubmitted.take() {
+            self.in_flight = Some(call.submit()?);
+        }
+        match &mut self.in_flight {
+            Some(in_flight) => Pin::new(in_flight).poll(context),
+            None => Poll::Ready(Err(already_returned())),
+        }
     }
 }
 
@@ -154,6 +178,7 @@ impl<T> fmt::Debug for Pending<'_, T> {
 
 /// A call that was submitted: see [`Pending::submit`]. Await it, or wait for it. Dropping it does
 /// not cancel the call.
+#[must_use = "dropping it discards the result, even an error"]
 pub struct InFlight<T>(Arc<Slot<T>>);
 
 impl<T> InFlight<T> {
@@ -216,6 +241,10 @@ impl<T> fmt::Debug for InFlight<T> {
 const WOULD_DEADLOCK: &str = "this is a thread of the library, which would wait for itself: use \
                               `on_complete`, or wait on a thread of your own";
 
+fn already_returned() -> Error {
+    Error::unknown(Code::InvalidHandle, "the result was already returned")
+}
+
 /// Carries one result to a thread or a task.
 struct Slot<T> {
     state: Mutex<State<T>>,
@@ -229,9 +258,8 @@ enum State<T> {
 }
 
 impl<T> Slot<T> {
-    fn new(result: Option<Result<T>>) -> Arc<Slot<T>> {
-        let state = result.map_or(State::Waiting(None), State::Completed);
-        Arc::new(Slot { state: Mutex::new(state), completed: Condvar::new() })
+    fn new() -> Arc<Slot<T>> {
+        Arc::new(Slot { state: Mutex::new(State::Waiting(None)), completed: Condvar::new() })
     }
 
     fn complete(&self, result: Result<T>) {
@@ -250,7 +278,7 @@ impl<T> State<T> {
         }
         Some(match std::mem::replace(self, State::Taken) {
             State::Completed(result) => result,
-            _ => Err(Error::unknown(Code::InvalidHandle, "the result was already returned")),
+            _ => Err(already_returned()),
         })
     }
 }
@@ -290,7 +318,9 @@ mod tests {
     fn a_refusal_is_returned_although_it_drops_the_callback() {
         let refused = || Pending::<()>::new(|_| Err(Error::rejected(Code::Busy, "full")));
         assert_eq!(refused().wait().unwrap_err().code, Code::Busy);
-        assert_eq!(refused().into_future().wait().unwrap_err().code, Code::Busy);
+        let polled =
+            Pin::new(&mut refused().into_future()).poll(&mut Context::from_waker(Waker::noop()));
+        assert!(matches!(polled, Poll::Ready(Err(Error { code: Code::Busy, .. }))));
     }
 
     #[test]

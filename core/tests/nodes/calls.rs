@@ -35,7 +35,11 @@ fn a_call_is_made_when_it_is_consumed_and_is_not_cancelled_with_its_future() {
     assert_eq!(group.propose("waited for").wait().unwrap().result, "waited for");
     assert_eq!(block_on(group.propose("awaited")).unwrap().result, "awaited");
     assert_eq!(block_on(group.propose("")).unwrap_err().code, Code::EmptyProposal);
-    drop(group.propose("abandoned").into_future());
+    drop(group.propose("never polled").into_future());
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    let mut abandoned = Box::pin(group.propose("abandoned").into_future());
+    let _ = std::future::Future::poll(abandoned.as_mut(), &mut context);
+    drop(abandoned);
     let first = group.propose("first").submit().unwrap();
     let second = group.propose("second").submit().unwrap();
     assert!(second.wait().unwrap().index > first.wait().unwrap().index);
