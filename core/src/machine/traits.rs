@@ -1,6 +1,7 @@
 //! One trait for each kind of state machine, and [`Machine`], which holds any of them.
 
 use std::fmt;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use bytes::Bytes;
 
@@ -14,6 +15,8 @@ use crate::types::ids::Index;
 /// No entries are applied while it is saved.
 ///
 /// **Threads**: the library's apply threads call the methods, one call at a time.
+///
+/// **Panics**: a panic counts as an error of the method, and of every later call.
 pub trait StateMachine: Send + 'static {
     /// Applies committed entries in order, and returns one result for each. `entries` is never
     /// empty. Their indexes ascend, with gaps where the log has entries of the library.
@@ -40,8 +43,8 @@ pub trait StateMachine: Send + 'static {
 /// A state machine in memory that continues to apply entries while a snapshot is saved. At each
 /// start, the library rebuilds it from a snapshot and the log.
 ///
-/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs concurrently with other
-/// calls.
+/// **Threads** and panics: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs concurrently
+/// with other calls.
 pub trait ConcurrentStateMachine: Send + 'static {
     /// An immutable view of the state.
     type Snapshot: PreparedSnapshot;
@@ -65,8 +68,8 @@ pub trait ConcurrentStateMachine: Send + 'static {
 /// A state machine that stores its own state, with the index of the last entry that it applied.
 /// The library saves its state only when another member or a backup needs it.
 ///
-/// **Threads**: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs concurrently with other
-/// calls.
+/// **Threads** and panics: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs concurrently
+/// with other calls.
 ///
 /// The library deletes log entries once `sync` has returned, so `sync` has no default:
 ///
@@ -137,17 +140,17 @@ pub struct Machine(pub(crate) Box<dyn RequestHandler>);
 impl Machine {
     /// A state machine in memory.
     pub fn in_memory(machine: impl StateMachine) -> Machine {
-        Machine::deferred(InMemory(machine))
+        Machine::deferred(InMemory(Guarded::new(machine)))
     }
 
     /// A state machine in memory that applies entries while it is saved.
     pub fn concurrent(machine: impl ConcurrentStateMachine) -> Machine {
-        Machine::deferred(Concurrent(machine))
+        Machine::deferred(Concurrent(Guarded::new(machine)))
     }
 
     /// A state machine that stores its own state.
     pub fn on_disk(machine: impl OnDiskStateMachine) -> Machine {
-        Machine::deferred(OnDisk(machine))
+        Machine::deferred(OnDisk(Guarded::new(machine)))
     }
 
     /// A state machine of any kind that may answer later, from another thread or a task.
@@ -168,7 +171,35 @@ impl fmt::Debug for Machine {
     }
 }
 
-struct InMemory<M>(M);
+/// A state machine that is not called again after a panic, which may have left it inconsistent.
+struct Guarded<M> {
+    machine: M,
+    panic: Option<MachineError>,
+}
+
+impl<M> Guarded<M> {
+    fn new(machine: M) -> Guarded<M> {
+        Guarded { machine, panic: None }
+    }
+
+    fn call<T>(&mut self, method: impl FnOnce(&mut M) -> MachineResult<T>) -> MachineResult<T> {
+        if let Some(panic) = &self.panic {
+            return Err(MachineError::new(format!("in an earlier call, {panic}")));
+        }
+        let result = catch_panic(|| method(&mut self.machine));
+        result.inspect_err(|panic| self.panic = Some(panic.clone()))?
+    }
+}
+
+fn catch_panic<T>(call: impl FnOnce() -> T) -> MachineResult<T> {
+    catch_unwind(AssertUnwindSafe(call)).map_err(|panic| {
+        let formatted = panic.downcast_ref::<String>().map(String::as_str);
+        let text = formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
+        MachineError::new(format!("the state machine panicked: {text}"))
+    })
+}
+
+struct InMemory<M>(Guarded<M>);
 
 impl<M: StateMachine> RequestHandler for InMemory<M> {
     fn kind(&self) -> MachineKind {
@@ -176,26 +207,28 @@ impl<M: StateMachine> RequestHandler for InMemory<M> {
     }
 
     fn quick(&self) -> bool {
-        self.0.quick()
+        self.0.machine.quick()
     }
 
     fn handle(&mut self, request: Request) {
         let machine = &mut self.0;
         match request {
             Request::Open(reply) => reply.send(Ok(Opened::default())),
-            Request::Apply(Apply { entries, reply }) => reply.send(machine.apply(&entries)),
+            Request::Apply(Apply { entries, reply }) => {
+                reply.send(machine.call(|m| m.apply(&entries)))
+            }
             Request::SaveSnapshot(mut writer, reply) => {
-                reply.send(machine.save_snapshot(&mut *writer));
+                reply.send(machine.call(|m| m.save_snapshot(&mut *writer)));
             }
             Request::RestoreSnapshot(mut reader, reply) => {
-                reply.send(machine.restore_snapshot(&mut reader));
+                reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
             Request::Sync(_) | Request::PrepareSnapshot(_) => refuse(request),
         }
     }
 }
 
-struct Concurrent<M>(M);
+struct Concurrent<M>(Guarded<M>);
 
 impl<M: ConcurrentStateMachine> RequestHandler for Concurrent<M> {
     fn kind(&self) -> MachineKind {
@@ -203,26 +236,28 @@ impl<M: ConcurrentStateMachine> RequestHandler for Concurrent<M> {
     }
 
     fn quick(&self) -> bool {
-        self.0.quick()
+        self.0.machine.quick()
     }
 
     fn handle(&mut self, request: Request) {
         let machine = &mut self.0;
         match request {
             Request::Open(reply) => reply.send(Ok(Opened::default())),
-            Request::Apply(Apply { entries, reply }) => reply.send(machine.apply(&entries)),
+            Request::Apply(Apply { entries, reply }) => {
+                reply.send(machine.call(|m| m.apply(&entries)))
+            }
             Request::PrepareSnapshot(reply) => {
-                reply.send(machine.prepare_snapshot().map(PreparedSnapshot::into_saver));
+                reply.send(machine.call(M::prepare_snapshot).map(PreparedSnapshot::into_saver));
             }
             Request::RestoreSnapshot(mut reader, reply) => {
-                reply.send(machine.restore_snapshot(&mut reader));
+                reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
             Request::Sync(_) | Request::SaveSnapshot(..) => refuse(request),
         }
     }
 }
 
-struct OnDisk<M>(M);
+struct OnDisk<M>(Guarded<M>);
 
 impl<M: OnDiskStateMachine> RequestHandler for OnDisk<M> {
     fn kind(&self) -> MachineKind {
@@ -230,22 +265,24 @@ impl<M: OnDiskStateMachine> RequestHandler for OnDisk<M> {
     }
 
     fn quick(&self) -> bool {
-        self.0.quick()
+        self.0.machine.quick()
     }
 
     fn handle(&mut self, request: Request) {
         let machine = &mut self.0;
         match request {
             Request::Open(reply) => {
-                reply.send(machine.open().map(|applied_index| Opened { applied_index }));
+                reply.send(machine.call(M::open).map(|applied_index| Opened { applied_index }));
             }
-            Request::Apply(Apply { entries, reply }) => reply.send(machine.apply(&entries)),
-            Request::Sync(reply) => reply.send(machine.sync()),
+            Request::Apply(Apply { entries, reply }) => {
+                reply.send(machine.call(|m| m.apply(&entries)))
+            }
+            Request::Sync(reply) => reply.send(machine.call(M::sync)),
             Request::PrepareSnapshot(reply) => {
-                reply.send(machine.prepare_snapshot().map(PreparedSnapshot::into_saver));
+                reply.send(machine.call(M::prepare_snapshot).map(PreparedSnapshot::into_saver));
             }
             Request::RestoreSnapshot(mut reader, reply) => {
-                reply.send(machine.restore_snapshot(&mut reader));
+                reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
             }
             Request::SaveSnapshot(..) => refuse(request),
         }
@@ -264,7 +301,22 @@ struct Saver<P>(Option<P>);
 impl<P: PreparedSnapshot> SnapshotSaver for Saver<P> {
     fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
         if let Some(prepared) = self.0.take() {
-            reply.send(prepared.save(&mut *writer));
+            reply.send(catch_panic(|| prepared.save(&mut *writer)).and_then(|saved| saved));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_is_reported_with_its_text_and_fails_all_later_calls() {
+        let mut guarded = Guarded::new(0);
+        guarded.call::<()>(|_| Err(MachineError::new("an error is no panic"))).unwrap_err();
+        let error = guarded.call::<()>(|count| panic!("at {count}")).unwrap_err();
+        assert_eq!(error.message, "the state machine panicked: at 0");
+        let error = guarded.call(|count| Ok(*count)).unwrap_err();
+        assert_eq!(error.message, "in an earlier call, the state machine panicked: at 0");
     }
 }
