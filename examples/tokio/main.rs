@@ -45,7 +45,7 @@ async fn count(mut requests: mpsc::UnboundedReceiver<Request>, counter: watch::S
         let counter = counter.clone();
         match request {
             Request::Open(reply) => reply.send(Ok(Opened::default())),
-            Request::Apply(Apply { entries, reply }) => {
+            Request::Apply(Apply { entries, reply, .. }) => {
                 let add_one = |_| {
                     counter.send_modify(|value| *value += 1);
                     counter.borrow().to_string().into()
@@ -60,8 +60,8 @@ async fn count(mut requests: mpsc::UnboundedReceiver<Request>, counter: watch::S
             Request::RestoreSnapshot(reader, reply) => {
                 spawn_blocking(move || reply.send(restore(reader, &counter)));
             }
-            // Only the other kinds of state machine get these.
-            Request::Sync(_) | Request::PrepareSnapshot(_) => {}
+            // Only the other kinds of state machine get other requests.
+            _ => {}
         }
     }
 }

@@ -35,6 +35,14 @@ pub struct Group {
     handle: Arc<GroupHandle>,
 }
 
+impl std::fmt::Debug for Group {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Group")
+            .field("group_id", &self.handle.options.group_id)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Group {
     pub(crate) fn new(node: Arc<NodeHandle>, handle: Arc<GroupHandle>) -> Group {
         Group { node, handle }

@@ -21,6 +21,14 @@ pub struct Node {
     inner: Arc<Inner>,
 }
 
+impl std::fmt::Debug for Node {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Node")
+            .field("node_id", &self.inner.handle.identity.node_id)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Node {
     /// Opens a node: opens its data directory, recovers the log, listens for connections, and
     /// starts the node's threads. Blocks until this is done. No group runs yet.

@@ -66,7 +66,8 @@ impl fmt::Display for MachineError {
     }
 }
 
-/// Lets a state machine use `?` on any error. For this reason the type is not an `Error` itself.
+/// Lets a state machine use `?` on any type that implements `Error`. For this reason this type does
+/// not implement it. Convert a boxed error with `MachineError::new(error.to_string())`.
 impl<E: std::error::Error> From<E> for MachineError {
     fn from(error: E) -> MachineError {
         MachineError::new(error.to_string())
@@ -121,6 +122,7 @@ impl<T> Drop for Reply<T> {
 
 /// How far an on-disk state machine had applied the log when it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Opened {
     /// The index of the last entry whose effect is in the state machine's durable state; 0 for a
     /// new state machine. After a restore, it is the index that was saved with the restored state:
@@ -128,7 +130,14 @@ pub struct Opened {
     pub applied_index: Index,
 }
 
+impl Opened {
+    pub fn new(applied_index: Index) -> Opened {
+        Opened { applied_index }
+    }
+}
+
 /// Entries to apply, in order, and the reply that takes their results.
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Apply {
     /// Never empty. Indexes ascend but may have gaps: the library does not pass on its own entries.
     pub entries: Vec<AppliedEntry>,

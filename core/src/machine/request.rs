@@ -13,6 +13,7 @@ use crate::types::cancellation::Cancellation;
 ///
 /// Answer it exactly once, from any thread. A request that is dropped without an answer has failed.
 /// The methods of the same names in the three traits say what each request must do.
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Request {
     /// The first request to every kind. Only an on-disk state machine reports an index.
     Open(Reply<Opened>),
