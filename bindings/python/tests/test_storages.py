@@ -229,9 +229,7 @@ def test_with_a_list_that_is_none_a_group_serves_without_snapshots(
     storage.list = lambda prefix: names  # type: ignore[method-assign]
     group = start(open_node(snapshot_storage=storage), Large(), initial_members=ALONE)
     group.propose(b"x").result()
-    with fails(
-        libraft.Code.BUSY, match="has not listed its snapshots yet: .*Memory.list failed"
-    ):
+    with fails(libraft.Code.BUSY, match="has not listed its snapshots yet: .*Memory.list failed"):
         group.take_snapshot().result()
 
 
