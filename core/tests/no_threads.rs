@@ -30,7 +30,7 @@ fn an_open_that_gets_no_threads_says_so_and_leaves_the_directory_free() {
     limit_memory(Some(address_space_bytes() + (768 << 20)));
     let opened = Node::open(options);
     limit_memory(None);
-    let error = opened.err().expect("there is no memory for so many threads");
+    let error = opened.expect_err("there is no memory for so many threads");
     assert_eq!(error.code, Code::Io);
     assert!(error.message.contains("libraft-apply"), "{}", error.message);
     let members = cluster(&folder, 1, |_| Behaviour::default());

@@ -111,7 +111,7 @@ fn a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force() {
     let folder = Folder::with_key();
     roll_back_node_3(&folder);
     // Together with node 2 it would elect a leader that lacks the entry.
-    let refused = Node::open(node_options(&folder, 3)).err().expect("the node starts");
+    let refused = Node::open(node_options(&folder, 3)).expect_err("the node starts");
     assert_eq!(refused.code, Code::WrongIdentity);
     for part in ["node 1 reported that it was rolled back", "else delete nothing"] {
         assert!(refused.message.contains(part), "{refused}");
@@ -231,7 +231,7 @@ fn a_copy_of_a_directory_that_runs_beside_its_original_takes_no_part() {
     propose(&original.group, "the original goes on").unwrap();
     copied.close().wait().unwrap_err();
     original.node.close().wait().unwrap();
-    let refused = Node::open(options).err().expect("the copy starts once its original is away");
+    let refused = Node::open(options).expect_err("the copy starts once its original is away");
     assert!(refused.message.contains("is marked"), "{refused}");
 }
 
@@ -299,7 +299,7 @@ fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of
     members.pop().unwrap().node.close().wait().unwrap();
     let snapshots = folder.node(3).join("snapshots");
     fs::remove_dir_all(&snapshots).unwrap();
-    let refused = Node::open(node_options(&folder, 3)).err().expect("the node starts");
+    let refused = Node::open(node_options(&folder, 3)).expect_err("the node starts");
     assert!(refused.message.contains("copy the file 'identity'"), "{refused}");
     assert!(!refused.message.contains("lost its votes and entries"), "{refused}");
 

@@ -78,7 +78,7 @@ fn a_disk_that_is_too_small_is_named_at_the_opening() {
     in_own_namespace("small_disk::a_disk_that_is_too_small_is_named_at_the_opening", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "tiny-disk").join("member");
         let _disk = Tmpfs::mount(&directory, 32 * MIB);
-        let error = Node::open(node_options(&directory)).err().expect("it does not open");
+        let error = Node::open(node_options(&directory)).expect_err("it does not open");
         assert_eq!(error.code, libraft::Code::NoSpace);
         assert!(error.message.contains("needs one of 64 MiB at least"), "{error}");
     });
