@@ -15,7 +15,7 @@ const LINES = [
   ['group.status().^snapshotIndex;', /newest snapshot; 0 if there is none/],
   ["group.^propose('x');", /Any member may be asked[^]*Ask the state machine/],
   ['machine.^sync();', /Makes durable everything/],
-  ['event.^bytes;', /bytes that were sent/],
+  ['event.^bytes;', /bytes sent or received/],
 ];
 
 const HEAD = `import * as libraft from '..';
