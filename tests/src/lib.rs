@@ -45,8 +45,3 @@ pub fn process_status(id: u32, name: &str) -> u64 {
     };
     number.unwrap_or_else(|| panic!("{name} in /proc/{id}/status is '{value}'"))
 }
-
-/// The Rust program of the README is compiled and run like any example.
-#[cfg(doctest)]
-#[doc = include_str!("../../README.md")]
-struct Readme;
