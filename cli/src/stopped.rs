@@ -175,6 +175,7 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         say(&format!(
             "The directory is marked: {mark}. Its log may still be the longest: compare them."
         ));
+        say("If it took part in an election since the rollback, it may lack earlier entries too: copy every directory first.");
         say("If this is a copy and the original directory still exists, do not recover it: that would split the group.");
         say("If this node joined a group after the copy was made, it has forgotten its votes there: do not start that group here");
         say("before the node was removed from it.");
