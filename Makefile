@@ -47,7 +47,7 @@ help-all: ## list all targets, the single parts of the tests, and the settings
 	@tests/run --list test-all long | awk -F'|' '{printf "  make test-%-16s %s\n", $$1, $$2}'
 	@echo "Settings: PREFIX=$(PREFIX) DESTDIR= PROFILE=$(PROFILE) CC=$(CC) ROUNDS=$(ROUNDS)"
 
-demo: kv ## see libraft work: four processes, a killed leader, a new node (needs cargo, gcc, make)
+demo: kv ## run a cluster, kill its leader and add a node (needs cargo, gcc, make)
 	@$(run-demo)
 
 # make runs the demo without an intermediate shell, so that the demo detects when make is killed.
@@ -66,16 +66,16 @@ RUN = @tests/run --with-parent
 test: runner ## the tests to run after every change: about ten minutes the first time
 	$(RUN) --at-once test
 
-test-all: runner ## all tests: also other compilers, sanitizers, more simulated worlds, packages
+test-all: runner ## the tests that CI runs: also conformance, power cuts, AddressSanitizer, packages
 	$(RUN) test-all
 
-test-long: runner ## the tests that take too long for every commit: deliberate bugs, valgrind, SIM_MINUTES=20 of worlds
+test-long: runner ## the tests that take too long for CI: deliberate bugs, upgrades, valgrind, more simulation
 	$(RUN) long
 
 # For example PARTS="rust c". LOAD is the number of busy processes that compete for the processors.
 PARTS ?= test-all
 LOAD  ?= 20
-test-loaded: runner ## the tests PARTS=test-all beside LOAD=20 busy processes: no test may depend on speed
+test-loaded: runner ## the tests PARTS=test-all alongside LOAD=20 busy processes: no test may depend on speed
 	$(RUN) --load $(LOAD) $(PARTS)
 
 test-%: runner
@@ -83,13 +83,13 @@ test-%: runner
 
 # For example FAULTS="--nodes 5 --rounds 3 --only disk".
 FAULTS ?= --nodes 3,5
-faults: kv ## how long nobody can write when a node, its disk or its network fails; FAULTS="--only disk"
+faults: kv ## measure the write outage when a node, its disk or its network fails; FAULTS="--only disk"
 	@$(CARGO) build --locked --quiet --profile $(PROFILE) -p libraft-faults
 	@$(BUILD)/faults --kv $(BUILD)/kv --work target/faults $(FAULTS)
 
 # Only the repairs whose name contains this text.
 REPAIRS ?=
-repairs: build ## each repair of docs/operations.md on a real cluster, and what it costs; REPAIRS=disk
+repairs: build ## run each repair of docs/operations.md on a real cluster, and measure the outage; REPAIRS=disk
 	@$(CARGO) build --locked --quiet --profile $(PROFILE) -p libraft-tests -p raftctl --bin repairs --bin list_member --bin raftctl
 	@$(BUILD)/repairs $(BUILD) target/repairs "$(REPAIRS)"
 
@@ -110,7 +110,7 @@ lib: build ## libraft.so and libraft.a
 	@echo $(TAKES)
 	@$(CARGO) build --locked --profile $(PROFILE) -p libraft-ffi
 
-check-size: lib ## whether the stripped libraft.so stays below 5 MiB
+check-size: lib ## check that the stripped libraft.so stays below 5 MiB
 	@.ci/check-size $(BUILD)/libraft.so
 
 kv: lib ## the key-value store in C, examples/c/kv.c
@@ -122,7 +122,7 @@ sql: lib ## replicated SQL on SQLite, examples/c/sql.c
 	@$(CC) $(CFLAGS) $(WARNINGS) -Iinclude examples/c/sql.c examples/c/server.c -o $(BUILD)/sql \
 	    $(BUILD)/libraft.a -lsqlite3 $(SYSTEM_LIBS)
 
-demo-sql: sql ## replicated SQL: this checkout in tables, a killed leader, a new member
+demo-sql: sql ## load this checkout into replicated SQLite, kill the leader and add a member
 	@tests/examples/sql/demo $(BUILD)/sql
 
 # The simulator is optimised, with debug assertions.
@@ -142,7 +142,7 @@ conformance-accept: ## accept the results of the conformance suite as the new ta
 
 # How often `make exit-matrix` runs each case.
 REPETITIONS ?= 50
-exit-matrix: ## every way in which a program can end, in every language, REPETITIONS=50 times
+exit-matrix: ## test every way to exit a process, in every language, REPETITIONS=50 times
 	@.ci/setup conformance
 	tests/conformance/run exit-matrix --repetitions $(REPETITIONS) --jobs 2
 
@@ -167,7 +167,7 @@ bench-chart: raftctl ## the first part of bench: throughput, latency and CPU tim
 
 # For example BENCH_SNAPSHOTS="--state-mib 256".
 BENCH_SNAPSHOTS ?=
-bench-snapshots: build ## how quickly a state reaches a new member, what is sent of a changed one, and what a backup costs
+bench-snapshots: build ## measure full and incremental snapshot transfers, and backups
 	@$(CARGO) run --locked --quiet --profile $(PROFILE) -p raftctl -- bench-snapshots $(BENCH_SNAPSHOTS)
 
 # For example BENCH_LANGUAGES="--seconds 1 --driver rust --driver java".
@@ -180,7 +180,7 @@ bench-languages: ## throughput of every language, compared with Rust
 
 # How long `make fuzz` runs each target.
 SECONDS ?= 60
-fuzz: ## SECONDS=60 of made-up bytes for each reader of the network
+fuzz: ## fuzz each parser of network input for SECONDS=60
 	@tests/fuzz/run $(SECONDS)
 
 # How many times `make soak` kills a member.
@@ -207,7 +207,7 @@ soak-bindings: ## memory use with LIBRAFT_MEMORY_PROPOSALS=10000000 proposals in
 
 # How many power cuts, and how many damaged directories, `make power-cuts` checks.
 STATES ?= 50000
-power-cuts: build ## STATES=50000 power cuts during a load, and as many damaged logs; SEED=1
+power-cuts: build ## STATES=50000 power cuts under load, and as many damaged logs; SEED=1
 	LIBRAFT_SEED=$(SEED) LIBRAFT_POWER_CUTS=$(STATES) LIBRAFT_DAMAGES=$(STATES) $(CARGO) test --locked \
 	    -p libraft-storage --test power_cut --test damage -- --nocapture --test-threads 1
 
@@ -221,7 +221,7 @@ package-python: ## build the wheel of the Python package, in target/wheels
 	target/venv/bin/maturin build --profile $(PROFILE) --manifest-path bindings/python/Cargo.toml --out target/wheels
 	@ls target/wheels/*.whl
 
-package-java: ## build the jar for Java programs, with the native library inside, and the jars for editors
+package-java: ## build the jar for Java programs, with the native library inside, and the source and Javadoc jars
 	@.ci/setup package-java
 	@echo $(TAKES)
 	bindings/java/build-native $(PROFILE)
@@ -244,18 +244,18 @@ header: ## generate include/libraft.h from ffi/src
 	@.ci/setup header
 	ffi/generate-header
 
-abi-accept: ## accept the current ABI as the one to keep
+abi-accept: ## accept the current ABI as the new baseline
 	@.ci/setup abi
 	ffi/check-abi --accept
 
 third-party: ## generate THIRD-PARTY-LICENSES
 	.ci/third-party-licenses
 
-# If there is no cargo, this installs the library that is already built. That often happens with
-# `sudo make install`, because root has no cargo.
 raftctl: build ## the command line tool for operators, target/release/raftctl
 	@$(CARGO) build --locked --profile $(PROFILE) -p raftctl
 
+# If there is no cargo, this installs the library that is already built. That often happens with
+# `sudo make install`, because root has no cargo.
 install: ## install the library, headers, raftctl, pkg-config and CMake files (PREFIX, DESTDIR)
 	@if command -v $(CARGO) >/dev/null || ! [ -f $(BUILD)/raftctl ]; then $(MAKE) --no-print-directory lib raftctl; fi
 	install -d "$(DESTDIR)$(BINDIR)" "$(DESTDIR)$(MANDIR)/man1" "$(DESTDIR)$(COMPLETIONDIR)"
