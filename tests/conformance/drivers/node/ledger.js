@@ -1,6 +1,6 @@
 'use strict';
 
-// The replicated state; see "The machine: a ledger" in tests/conformance/PROTOCOL.md.
+// The replicated state; see "The state machine: a ledger" in tests/conformance/PROTOCOL.md.
 
 const MAGIC = 'LEDGER01';
 const SET = 's'.charCodeAt(0);

@@ -1,4 +1,4 @@
-"""The state machine of the suite: see "The machine: a ledger" in PROTOCOL.md."""
+"""The state machine of the suite: see "The state machine: a ledger" in PROTOCOL.md."""
 
 import asyncio
 import os
