@@ -341,7 +341,7 @@ fn every_command_gives_up_on_a_node_that_does_not_answer() {
 }
 
 #[test]
-fn a_group_that_lost_its_majority_goes_on_with_one_node() {
+fn a_group_that_lost_its_majority_continues_with_one_node() {
     let mut cluster = Cluster::start("recovery");
     for (node, _) in cluster.members.drain(..) {
         node.close().wait().expect("it closes");
@@ -737,7 +737,7 @@ impl StateMachine for Picky {
 }
 
 #[test]
-fn an_entry_that_no_machine_can_apply_is_skipped_and_the_group_goes_on() {
+fn an_entry_that_no_machine_can_apply_is_skipped_and_the_group_continues() {
     let mut cluster = Cluster::with_election_ticks("poison", 10);
     // Restarts the groups with the defective state machine.
     let restart = |cluster: &mut Cluster| {

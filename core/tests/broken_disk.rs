@@ -44,7 +44,7 @@ fn let_writes_fail(fail: bool) {
 }
 
 #[test]
-fn groups_that_open_and_groups_that_are_started_later_are_told_that_the_disk_failed() {
+fn groups_that_open_and_groups_that_are_started_later_are_notified_that_the_disk_failed() {
     support::log::write_down();
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();

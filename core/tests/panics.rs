@@ -70,7 +70,7 @@ impl RequestHandler for Closed {
 }
 
 #[test]
-fn a_panic_on_the_event_loop_closes_the_node_and_leaves_nobody_waiting() {
+fn a_panic_on_the_event_loop_closes_the_node_and_leaves_no_caller_waiting() {
     tracing::subscriber::set_global_default(Grenade).unwrap();
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();

@@ -174,7 +174,7 @@ mod tests {
     use libraft::Leader;
 
     #[test]
-    fn an_error_object_tells_everything_and_then_nothing() {
+    fn an_error_object_reports_all_details_until_it_is_freed() {
         let leader = Leader { node_id: 3, address: "[::1]:7".to_string() };
         let error = Error::rejected(Code::NotLeader, "ask\0node 3").with_leader(Some(leader));
         let object: *mut libraft_error = handle::insert(ErrorObject::new(error)).unwrap();

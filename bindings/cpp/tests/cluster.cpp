@@ -100,7 +100,7 @@ TEST_CASE("any member proposes, the leader changes, a newcomer gets the state") 
   CHECK(wrong.error().code() == Code::invalid_argument);
 }
 
-TEST_CASE("health tells whether a node serves, and why not") {
+TEST_CASE("health reports whether a node serves, and why not") {
   Cluster cluster;
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   while (!ok(cluster.nodes[0].health()).healthy) {

@@ -28,7 +28,7 @@ test('the cluster key is changed while the cluster works', async (t) => {
   }
 });
 
-test('metrics tell the leader and the calls', async (t) => {
+test('metrics report the leader and the calls', async (t) => {
   const { nodes, groups } = await three(t, [new Recorder(), new Recorder(), new Recorder()]);
   const leader = await leaderOf(groups);
   await groups[leader].propose('x');
@@ -37,7 +37,7 @@ test('metrics tell the leader and the calls', async (t) => {
   assert.ok(lines.includes('libraft_group_call_seconds_count{group="1"} 1'));
 });
 
-test('health tells whether a node serves, and why not', async (t) => {
+test('health reports whether a node serves, and why not', async (t) => {
   const { nodes, groups } = await three(t, [new Recorder(), new Recorder(), new Recorder()]);
   const isWell = ({ healthy, canStop }) => healthy && canStop;
   await eventually('it serves', () => isWell(nodes[0].health()));

@@ -53,7 +53,7 @@ test('events are iterated over from the call on, until the group is stopped', as
   assert.equal((await group.events().next()).done, true);
 });
 
-test('the last event of a group is told, however quickly its machine is gone', async (t) => {
+test('the last event of a group is delivered, however quickly its machine is gone', async (t) => {
   const { node, group } = await alone(t, new Recorder());
   let current = group;
   for (let i = 0; i < 100; i++) {

@@ -76,7 +76,7 @@ test('folders come back as they were, with what is written around them', async (
   assert.equal(rest, 'tail');
 });
 
-test('a restore ends only when its folder is there, even if nobody waits for it', async (t) => {
+test('a restore ends only when its folder is complete, even if it is not awaited', async (t) => {
   const path = folder(t);
   fill(join(path, 'from'));
   await roundTrip(

@@ -40,7 +40,7 @@ test('npm installs the package, and a program uses it at once', async (t) => {
   assert.equal(required.stdout, `${require('../package.json').version}\n`);
 });
 
-test('a machine without a binary is told so', async (t) => {
+test('a platform without a binary gets a clear error', async (t) => {
   const program = `
     Object.defineProperty(process, 'arch', { value: 'mips' });
     try { require(${JSON.stringify(join(ROOT, 'bindings/node'))}) } catch (error) { console.log(error.message) }`;

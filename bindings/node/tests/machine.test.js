@@ -116,7 +116,7 @@ test('what an asynchronous apply throws is no different', async (t) => {
   await assertFailure(node, group, group.propose('x'));
 });
 
-test('a failure that no call has told is told by close, once', async (t) => {
+test('a failure that no call has reported is reported by close, once', async (t) => {
   const node = await openNode(folder(t));
   const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
   const failing = Object.assign(new Recorder(), { open: () => whereItHappened() });
@@ -128,7 +128,7 @@ test('a failure that no call has told is told by close, once', async (t) => {
   await node.close();
 });
 
-test('a failure that another group has told does not hide one that nobody has told', async (t) => {
+test('a failure that another group has reported does not hide an unreported one', async (t) => {
   const { node, group } = await alone(t, applying(() => whereItHappened()));
   await errorOf(group.propose('x'));
   const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
@@ -160,7 +160,7 @@ test('a machine is destroyed once: after stop, after close, and if its group can
   assert.deepEqual([stopped.destroyed, closed.destroyed], [1, 1]);
 });
 
-test('a group that was stopped goes on with its data when it is started again', async (t) => {
+test('a group that was stopped resumes with its data when it is started again', async (t) => {
   const { node, group } = await alone(t, new Recorder());
   await group.propose('kept');
   await group.stop();

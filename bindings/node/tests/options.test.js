@@ -48,6 +48,6 @@ test('the stack of an error leads to the line that made the call', async (t) => 
   assert.match((await errorOf(openAgain())).stack, /at async openAgain .*options\.test\.js/);
 });
 
-test('who makes a node by new is told how one is opened', () => {
+test('calling the constructor of a node explains how to open one', () => {
   assert.throws(() => new libraft.Node({ cluster: 'c', nodeId: 1, directory: 'd' }), /await Node\.open/);
 });

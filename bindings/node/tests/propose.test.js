@@ -155,7 +155,7 @@ test('three nodes agree, forward to their leader, and hand over leadership', asy
   }
 });
 
-test('a member is added, promoted, told to have moved, and removed', async (t) => {
+test('a member is added, promoted, given a new address, and removed', async (t) => {
   const machines = [new Recorder(), new Recorder(), new Recorder()];
   const { path, groups } = await three(t, machines);
   const leader = groups[await leaderOf(groups)];

@@ -195,7 +195,7 @@ for (const kind of ['in-memory', 'concurrent']) {
   });
 }
 
-test('a callback learns that nobody waits for it', async (t) => {
+test('an abandoned callback sees its cancellation', async (t) => {
   const found = [];
   let asked;
   const saving = new Promise((resolve) => (asked = resolve));
@@ -242,7 +242,7 @@ test('closing does not wait for a restore that does not end', async (t) => {
   assert.equal((await ready).code, 'CLOSED');
 });
 
-test('a save that fails fails the snapshot, and the group goes on', async (t) => {
+test('a save that fails fails the snapshot, and the group continues', async (t) => {
   const machine = new Recorder();
   const { group } = await alone(t, machine);
   await group.propose('x');
@@ -289,7 +289,7 @@ test('a restore that fails keeps the group out of service, with the stack', asyn
   assert.match(error.message, /RangeError: planned\n\s+at .*snapshot\.test\.js/);
 });
 
-test('a stream that is used after the callback was answered says so, and harms nobody', async (t) => {
+test('a stream that is used after the callback was answered reports an error, and does no harm', async (t) => {
   const machine = new Recorder();
   let stream;
   machine.saveSnapshot = (writable) => {

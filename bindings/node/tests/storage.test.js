@@ -106,7 +106,7 @@ test('a member whose storage damages or loses its snapshot gets the state of ano
   }
 });
 
-test('a damaged snapshot that nobody else has stops its group, and nothing is deleted', async (t) => {
+test('a damaged snapshot that no other member has stops its group, and nothing is deleted', async (t) => {
   const storage = new MemoryStorage();
   const path = await saved(t, storage);
   const get = (name) => Buffer.from(storage.objects.get(name)).fill(1);

@@ -118,7 +118,7 @@ def test_an_awaiting_task_can_be_cancelled_and_others_still_get_theirs(
     asyncio.run(program())
 
 
-def test_result_takes_a_timeout_and_the_call_goes_on(
+def test_result_takes_a_timeout_and_the_call_continues(
     group: libraft.Group, counter: Counter
 ) -> None:
     held = threading.Event()
@@ -164,7 +164,7 @@ def test_a_read_index_is_not_before_what_was_acknowledged(
     assert counter.count == 1
 
 
-def test_other_threads_go_on_while_one_waits(group: libraft.Group, counter: Counter) -> None:
+def test_other_threads_continue_while_one_waits(group: libraft.Group, counter: Counter) -> None:
     held = threading.Event()
     counter.before_apply = lambda: held.wait(TIMEOUT_S)
     futures = [group.propose(b"x") for _ in range(8)]

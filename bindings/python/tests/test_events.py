@@ -90,7 +90,7 @@ def test_events_can_be_awaited_and_a_cancelled_wait_loses_none(group: libraft.Gr
     asyncio.run(asyncio.wait_for(program(), TIMEOUT_S))
 
 
-def test_a_thread_that_waits_is_told_of_the_end(group: libraft.Group) -> None:
+def test_a_waiting_thread_is_notified_of_the_end(group: libraft.Group) -> None:
     kinds: list[EventKind] = []
     events = group.events()
     thread = threading.Thread(target=lambda: kinds.extend(event.kind for event in events))

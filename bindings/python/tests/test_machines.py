@@ -264,7 +264,7 @@ def test_a_loop_that_ends_fails_what_it_was_to_await(open_node: OpenNode) -> Non
         groups[0].propose(b"y")
 
 
-def test_what_apply_raises_is_what_everybody_sees_with_its_stack_trace(
+def test_what_apply_raises_is_reported_to_every_caller_with_its_stack_trace(
     group: libraft.Group, counter: Counter
 ) -> None:
     with fails(libraft.Code.APPLY_FAILED) as caught:

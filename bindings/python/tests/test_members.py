@@ -110,7 +110,7 @@ def test_members_come_and_go(trio: dict[int, Member], open_node: OpenNode) -> No
         leader.change_membership(4)  # type: ignore[arg-type]
 
 
-def test_metrics_tell_the_leader_and_the_calls(trio: dict[int, Member]) -> None:
+def test_metrics_report_the_leader_and_the_calls(trio: dict[int, Member]) -> None:
     leader = trio[leader_of(trio)]
     leader.group.propose_batch([b"x", b"y"]).result()
     lines = leader.node.metrics().splitlines()
@@ -118,7 +118,7 @@ def test_metrics_tell_the_leader_and_the_calls(trio: dict[int, Member]) -> None:
     assert 'libraft_group_call_seconds_count{group="1"} 1' in lines
 
 
-def test_health_tells_whether_a_node_serves_and_why_not(trio: dict[int, Member]) -> None:
+def test_health_reports_whether_a_node_serves_and_why_not(trio: dict[int, Member]) -> None:
     leader = leader_of(trio)
     node, other = trio[leader].node, trio[leader % 3 + 1].node
     wait_for(lambda: node.health() == libraft.Health(healthy=True, can_stop=True, problems=[]))

@@ -178,7 +178,7 @@ def test_close_does_not_raise_again_what_a_call_has_returned(
         ask(group)
 
 
-def test_close_raises_what_was_waited_for_and_never_looked_at(open_node: OpenNode) -> None:
+def test_close_raises_what_was_waited_for_and_never_inspected(open_node: OpenNode) -> None:
     node = open_node()
     group = node.start_group(1, Counter(), initial_members=ALONE)
     group.wait_ready(TIMEOUT_S).result()
@@ -187,7 +187,7 @@ def test_close_raises_what_was_waited_for_and_never_looked_at(open_node: OpenNod
         node.close()
 
 
-def test_close_raises_the_failure_that_nobody_knows_of_beside_one_that_is_known(
+def test_close_raises_an_unreported_failure_beside_a_reported_one(
     open_node: OpenNode,
 ) -> None:
     node, group = failed(open_node, 1)

@@ -63,7 +63,7 @@ def test_the_cluster_key_comes_from_the_environment(tmp_path: Path) -> None:
     assert "raftctl cluster-key" in told
 
 
-def test_a_refusal_of_the_server_is_told(endpoint: str, tmp_path: Path) -> None:
+def test_a_refusal_of_the_server_is_reported(endpoint: str, tmp_path: Path) -> None:
     told = run(endpoint, tmp_path, "buy milk", AWS_SECRET_ACCESS_KEY="wrong")
     assert "S3Storage.list failed" in told
     assert "SignatureDoesNotMatch" in told

@@ -111,7 +111,7 @@ def test_an_empty_snapshot_is_one(open_node: OpenNode) -> None:
     assert found == [b""]
 
 
-def test_another_thread_may_write_and_nobody_after_the_answer(open_node: OpenNode) -> None:
+def test_another_thread_may_write_but_none_after_the_answer(open_node: OpenNode) -> None:
     def save(writer: libraft.SnapshotWriter) -> None:
         thread = threading.Thread(target=writer.write, args=(b"from another thread",))
         thread.start()
@@ -251,7 +251,7 @@ def test_a_limit_is_a_number_of_bytes(open_node: OpenNode) -> None:
         open_node().limit_snapshots(send_bytes_per_second=-1, receive_bytes_per_second=0)
 
 
-def test_a_callback_learns_that_nobody_waits_for_it(open_node: OpenNode) -> None:
+def test_an_abandoned_callback_sees_its_cancellation(open_node: OpenNode) -> None:
     saving, found = threading.Event(), list[bool]()
 
     def save(writer: libraft.SnapshotWriter) -> None:

@@ -81,7 +81,7 @@ def test_a_node_starts_again_from_its_storage(open_node: OpenNode) -> None:
         assert machine.count == 3
 
 
-def test_a_call_that_nobody_waits_for_learns_it(open_node: OpenNode) -> None:
+def test_an_abandoned_call_sees_its_cancellation(open_node: OpenNode) -> None:
     storage, wanted, cancelled = Memory(), threading.Event(), threading.Event()
 
     def wait_until_cancelled(method: str) -> None:
@@ -103,7 +103,7 @@ def test_a_call_that_nobody_waits_for_learns_it(open_node: OpenNode) -> None:
     assert not storage.call_cancelled(), "no call runs on this thread"
 
 
-def test_an_exception_fails_the_snapshot_with_its_text_and_the_group_goes_on(
+def test_an_exception_fails_the_snapshot_with_its_text_and_the_group_continues(
     open_node: OpenNode,
 ) -> None:
     def fail(method: str) -> None:

@@ -24,7 +24,7 @@ def check(*arguments: str, path: str = "") -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_stubs_describe_what_is_there() -> None:
+def test_the_stubs_match_the_module() -> None:
     check("mypy.stubtest", "libraft._libraft")
 
 

@@ -122,7 +122,7 @@ mod tests {
     use crate::snapshot::DirectoryStorage;
 
     #[test]
-    fn the_mark_of_a_process_that_died_counts_for_an_hour_and_one_that_only_slept_is_told() {
+    fn the_mark_of_a_process_that_died_counts_for_an_hour_and_one_that_only_slept_is_notified() {
         let archive = DirectoryStorage::open(Arc::new(MemoryDisk::new()), 0).unwrap();
         let put = |work, id, now| Mark::put(&archive, work, Uuid([id; 16]), now);
         let mut slept = put(Work::Backup, 1, 10_000).unwrap();

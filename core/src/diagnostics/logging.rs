@@ -266,7 +266,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_thread_on_which_a_listener_panicked_goes_on_and_still_reports_its_records() {
+    fn a_thread_on_which_a_listener_panicked_continues_and_still_reports_its_records() {
         let heard = Arc::new(Mutex::new(Vec::new()));
         let heard_by_listener = heard.clone();
         // Other tests log at the same time.

@@ -176,7 +176,7 @@ fn another_cluster_or_node_is_refused_with_both_names_and_changes_nothing() {
 }
 
 #[test]
-fn a_folder_with_somebody_elses_files_is_refused_and_left_as_it_is() {
+fn a_folder_with_foreign_files_is_refused_and_left_as_it_is() {
     let scratch = Scratch::new("somebody");
     for file in ["report.txt", "tmp/report.txt", "log/00000001"] {
         let path = scratch.path("node");

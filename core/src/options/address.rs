@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_parsed_and_names_are_told_apart() {
+    fn numbers_are_parsed_and_names_are_distinguished() {
         assert_eq!(parse("127.0.0.1:80").unwrap(), Some("127.0.0.1:80".parse().unwrap()));
         assert_eq!(parse("[::1]:80").unwrap(), Some("[::1]:80".parse().unwrap()));
         assert_eq!(parse("localhost:80").unwrap(), None);

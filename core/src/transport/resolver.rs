@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_waits_longer_for_a_name_than_he_said() {
+    fn name_resolution_keeps_to_the_callers_timeout() {
         let (release, released) = channel::<()>();
         let silent = on_a_thread(Duration::from_millis(20), move || released.recv().is_ok());
         assert_eq!(silent, None);

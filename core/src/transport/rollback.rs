@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_goes_on_is_taken() {
+    fn a_directory_that_has_advanced_is_accepted() {
         let detector = informed();
         detector.check(&peer_info(&[(10, 0), (20, 100)])).unwrap();
         detector.check(&peer_info(&[(10, 0), (20, 100), (30, 500)])).unwrap();

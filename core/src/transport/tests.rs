@@ -287,7 +287,7 @@ fn a_peer_that_is_no_longer_wanted_is_disconnected() {
 }
 
 #[test]
-fn a_node_that_nobody_told_us_of_can_be_answered_while_it_is_connected() {
+fn an_unknown_node_can_be_answered_while_it_is_connected() {
     let (mut leader, mut joiner) = (Node::new(1), Node::new(2));
     leader.knows(&[&joiner]);
     drive(&mut [&mut leader, &mut joiner], "dial back", |nodes| {
@@ -302,7 +302,7 @@ fn a_node_that_nobody_told_us_of_can_be_answered_while_it_is_connected() {
 }
 
 #[test]
-fn a_peer_that_never_reads_is_bounded_and_the_others_go_on() {
+fn a_peer_that_never_reads_is_bounded_and_the_others_continue() {
     let (mut one, mut three) =
         (Node::with(1, |options| options.queue_bytes_max = 1 << 20), Node::new(3));
     // Node 2 completes the handshake and never reads again.
@@ -441,7 +441,7 @@ fn listing_the_same_peers_again_disturbs_nothing() {
 }
 
 #[test]
-fn a_listed_node_that_moved_is_found_at_the_address_it_tells() {
+fn a_listed_node_that_moved_is_found_at_the_address_it_announces() {
     let (mut one, mut two) = two_connected();
     drop(two);
     drive(&mut [&mut one], "notice", |nodes| nodes[0].disconnected(2));
@@ -452,7 +452,7 @@ fn a_listed_node_that_moved_is_found_at_the_address_it_tells() {
 }
 
 #[test]
-fn a_loop_with_idle_connections_sleeps_until_the_deadline_it_is_told() {
+fn a_loop_with_idle_connections_sleeps_until_the_given_deadline() {
     let (mut one, mut two) = two_connected();
     let since = Instant::now();
     let mut turns = 0;

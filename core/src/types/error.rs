@@ -495,7 +495,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_of_the_system_tells_a_full_disk_and_missing_permissions_apart() {
+    fn a_system_error_distinguishes_a_full_disk_from_missing_permissions() {
         for (number, code) in [
             (libc::ENOSPC, Code::NoSpace),
             (libc::EDQUOT, Code::NoSpace),

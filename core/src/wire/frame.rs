@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_that_nobody_keeps_need_one_allocation_in_all() {
+    fn frames_that_are_not_retained_need_one_allocation_in_all() {
         let mut reader = FrameReader::new(1 << 20);
         let bytes = encode(FrameKind::Messages, &[1; 1000]);
         feed(&mut reader, &bytes);

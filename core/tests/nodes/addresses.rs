@@ -44,7 +44,7 @@ fn a_member_that_moved_comes_back_by_itself_even_if_it_needs_a_snapshot() {
 }
 
 #[test]
-fn a_changed_address_is_told_to_all_members_and_used_after_restarts() {
+fn a_changed_address_is_announced_to_all_members_and_used_after_restarts() {
     let folder = Folder::new();
     let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     members.pop().unwrap().node.close().wait().unwrap();
@@ -73,7 +73,7 @@ fn a_changed_address_is_told_to_all_members_and_used_after_restarts() {
 }
 
 #[test]
-fn two_members_that_moved_at_once_find_each_other_when_the_leader_is_told() {
+fn two_members_that_moved_at_once_find_each_other_when_the_leader_is_notified() {
     let folder = Folder::new();
     let members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     propose(&members[0].group, "before").unwrap();

@@ -171,7 +171,7 @@ fn a_new_cluster_of_three_begins_with_a_backup_and_takes_in_a_fourth_member() {
 }
 
 #[test]
-fn on_disk_machines_of_a_new_cluster_begin_with_a_backup_and_go_on_after_a_restart() {
+fn on_disk_machines_of_a_new_cluster_begin_with_a_backup_and_continue_after_a_restart() {
     let (old, new) = (Folder::new(), Folder::new());
     let archive = open_archive(&old.node(9));
     let state = |folder: &Folder, node_id| folder.node(node_id).with_extension("state");
@@ -210,7 +210,7 @@ fn on_disk_machines_of_a_new_cluster_begin_with_a_backup_and_go_on_after_a_resta
 }
 
 #[test]
-fn a_member_that_begins_without_the_backup_of_the_others_is_refused_and_told_why() {
+fn a_member_that_begins_without_the_backup_of_the_others_is_refused_with_a_reason() {
     let (old, new) = (Folder::new(), Folder::new());
     let archive = open_archive(&old.node(9));
     let members = cluster_with(&old, 1, |_| Behaviour::default(), keeping_nothing);

@@ -11,7 +11,7 @@ use libraft::machine::MachineKind;
 use libraft::{Code, GroupEvent, GroupOptions};
 
 #[test]
-fn a_member_whose_state_differs_is_named_on_every_node_and_the_group_goes_on() {
+fn a_member_whose_state_differs_is_named_on_every_node_and_the_group_continues() {
     for kind in [MachineKind::InMemory, MachineKind::Concurrent] {
         let folder = Folder::new();
         let options = |options| GroupOptions { state_comparison_interval_ms: 100, ..options };
@@ -58,7 +58,7 @@ fn a_member_whose_state_differs_is_named_on_every_node_and_the_group_goes_on() {
 }
 
 #[test]
-fn a_member_that_lagged_when_the_states_were_compared_is_compared_later_although_nobody_writes() {
+fn a_member_that_lagged_when_the_states_were_compared_is_compared_later_even_without_writes() {
     let folder = Folder::new();
     let options = |options| GroupOptions { state_comparison_interval_ms: 100, ..options };
     let (entered, is_saving) = mpsc::channel();

@@ -105,7 +105,7 @@ fn time_to_close_while_a_new_node_is_asked() -> Duration {
 }
 
 #[test]
-fn completions_that_nobody_takes_count_against_the_limit_on_what_is_pending() {
+fn uncollected_completions_count_against_the_limit_on_what_is_pending() {
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let (machine, probe) = recorder(Behaviour::default());

@@ -71,7 +71,7 @@ fn a_member_whose_snapshot_is_damaged_gets_the_state_from_another_one() {
 }
 
 #[test]
-fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_go_on() {
+fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_continue() {
     let folder = Folder::new();
     let members = with_snapshots(&folder, 1);
     members[0].node.close().wait().unwrap();

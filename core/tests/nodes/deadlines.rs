@@ -64,7 +64,7 @@ impl StateMachine for Slow {
 }
 
 #[test]
-fn a_restore_that_goes_on_reading_takes_as_long_as_it_needs() {
+fn a_restore_that_keeps_reading_takes_as_long_as_it_needs() {
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let members = members_of(std::slice::from_ref(&node));

@@ -107,7 +107,7 @@ fn a_node_notices_that_a_second_start_has_claimed_its_emptied_directory() {
 }
 
 #[test]
-fn a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force() {
+fn a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force() {
     let folder = Folder::with_key();
     roll_back_node_3(&folder);
     // Together with node 2 it would elect a leader that lacks the entry.

@@ -44,7 +44,7 @@ fn an_entry_larger_than_the_journal_is_replicated_from_every_member() {
 }
 
 #[test]
-fn of_a_burst_larger_than_the_journal_what_fits_is_made_and_the_rest_is_told_to_come_again() {
+fn of_a_burst_larger_than_the_journal_what_fits_is_made_and_the_rest_is_asked_to_retry() {
     let folder = Folder::new();
     let groups = groups(&folder, 1);
     let (count, entry_bytes) = (200, 1 << 20);

@@ -36,7 +36,7 @@ fn a_fourth_node_is_added_as_a_voter_catches_up_by_snapshot_and_survives_restart
 }
 
 #[test]
-fn a_learner_receives_everything_votes_for_nobody_and_is_promoted_once_it_has_caught_up() {
+fn a_learner_receives_everything_does_not_vote_and_is_promoted_once_it_has_caught_up() {
     let folder = Folder::new();
     let mut members = cluster_to_grow(&folder, Behaviour::default(), keeping_nothing);
     propose_many(&members[0].group, "before", 10);

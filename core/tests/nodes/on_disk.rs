@@ -83,7 +83,7 @@ fn indexes_ascend(path: &Path) {
 }
 
 #[test]
-fn a_machine_goes_on_at_its_own_index_and_nothing_is_applied_twice() {
+fn a_machine_resumes_at_its_own_index_and_nothing_is_applied_twice() {
     let folder = Folder::new();
     let member = cluster(&folder, 1).pop().unwrap();
     propose_many(&member.group, "entry", 10);
@@ -262,7 +262,7 @@ fn a_machine_whose_file_is_gone_fetches_the_state_and_does_not_campaign_before()
 }
 
 #[test]
-fn a_machine_whose_file_is_an_older_copy_fetches_the_state_although_nobody_writes() {
+fn a_machine_whose_file_is_an_older_copy_fetches_the_state_even_without_writes() {
     fetches_the_state_after(|path, older| std::fs::write(path, older).unwrap());
 }
 

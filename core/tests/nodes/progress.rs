@@ -59,7 +59,7 @@ fn both_sides_hear_how_far_a_snapshot_is_and_the_newcomer_when_it_is_installed()
 }
 
 #[test]
-fn a_transfer_that_stands_still_is_reported_with_what_it_has_moved_and_then_goes_on() {
+fn a_transfer_that_stands_still_is_reported_with_what_it_has_moved_and_then_resumes() {
     let folder = Folder::new();
     folder.expect_elections();
     let members = cluster_to_grow(&folder, Behaviour::default(), keeping_nothing);

@@ -9,7 +9,7 @@ use crate::support::{
 use libraft::{Change, Code, MemberRole, Outcome};
 
 #[test]
-fn a_removed_follower_says_so_now_and_after_a_restart_and_the_others_go_on() {
+fn a_removed_follower_says_so_now_and_after_a_restart_and_the_others_continue() {
     let folder = Folder::new();
     let mut members = cluster(&folder, 3, |_| Behaviour::default());
     let leading = leader(&members);
@@ -97,7 +97,7 @@ fn a_removed_node_that_is_added_again_serves_as_before() {
 }
 
 #[test]
-fn the_second_of_two_goes_on_when_the_first_removed_itself_and_takes_it_back_as_a_learner() {
+fn the_second_of_two_continues_when_the_first_removed_itself_and_takes_it_back_as_a_learner() {
     let folder = Folder::new();
     let mut members = cluster(&folder, 2, |_| Behaviour::default());
     let old = leader(&members);

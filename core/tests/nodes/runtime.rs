@@ -91,7 +91,7 @@ fn a_batch_completes_once_with_the_results_in_its_order() {
 }
 
 #[test]
-fn a_proposal_from_its_own_completion_goes_on_for_ever_without_a_thread_of_the_program() {
+fn a_proposal_from_its_own_completion_repeats_for_ever_without_a_thread_of_the_program() {
     fn next(group: libraft::Group, left: u32, done: mpsc::Sender<()>) {
         let again = group.clone();
         group

@@ -162,7 +162,7 @@ fn a_follower_that_was_away_too_long_catches_up_by_a_snapshot() {
 }
 
 #[test]
-fn a_concurrent_machine_is_saved_while_entries_go_on_being_applied() {
+fn a_concurrent_machine_is_saved_while_entries_are_still_applied() {
     let folder = Folder::new();
     let (entered, has_entered) = mpsc::channel();
     let (release, released) = mpsc::channel::<()>();
@@ -195,7 +195,7 @@ fn a_concurrent_machine_is_saved_while_entries_go_on_being_applied() {
 }
 
 #[test]
-fn a_save_that_fails_is_told_and_the_group_goes_on() {
+fn a_save_that_fails_is_reported_and_the_group_continues() {
     for kind in IN_MEMORY_KINDS {
         let folder = Folder::new();
         let fails = Arc::new(AtomicBool::new(true));
@@ -307,7 +307,7 @@ fn a_transfer_that_is_cut_in_the_middle_is_made_again() {
 }
 
 #[test]
-fn a_new_member_gets_the_snapshot_that_is_there_and_the_leaders_machine_need_not_save_again() {
+fn a_new_member_gets_the_existing_snapshot_and_the_leaders_machine_need_not_save_again() {
     let folder = Folder::new();
     let saves = Arc::new(AtomicUsize::new(0));
     let behaviour = |_| {

@@ -179,7 +179,7 @@ fn a_listener_is_dropped_on_the_completion_thread_and_a_panic_there_ends_there()
 }
 
 #[test]
-fn a_group_that_could_not_start_holds_up_nobody_who_found_it() {
+fn a_group_that_could_not_start_blocks_none_of_its_callers() {
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let members = members_of(std::slice::from_ref(&node));

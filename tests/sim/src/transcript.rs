@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_directory_of_a_node_is_told_from_its_first() {
+    fn another_directory_of_a_node_is_distinguished_from_its_first() {
         let first = Place::first(3);
         assert_eq!(first.to_string(), "node 3");
         let second = Place { incarnation: Uuid([0x7d; 16]), ..first };

@@ -30,7 +30,7 @@ const BUSY: &str = "the directory of a busy node";
 const BLOCK_BYTES: u64 = 4096;
 
 #[test]
-fn whatever_is_damaged_all_is_there_or_an_error_names_the_file_and_the_place() {
+fn whatever_is_damaged_the_data_is_intact_or_an_error_names_the_file_and_the_place() {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "damage");
     let setting = |name: &str, default: u64| -> u64 {
         std::env::var(name).map_or(default, |text| text.parse().expect("a number"))

@@ -29,7 +29,7 @@ const SEGMENT_BYTES: [u64; 4] = [64 << 10, 128 << 10, 256 << 10, 1 << 20];
 const FAILURES_KEPT: usize = 10;
 
 #[test]
-fn after_a_power_cut_at_any_moment_all_that_was_acknowledged_is_there_and_the_log_goes_on() {
+fn after_a_power_cut_at_any_moment_all_that_was_acknowledged_survives_and_the_log_continues() {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "power-cut");
     let states = setting("LIBRAFT_POWER_CUTS", STATES as u64) as usize;
     let seed = setting("LIBRAFT_SEED", 1);

@@ -28,14 +28,14 @@ fn end(directory: &Path, mut cluster: Cluster) {
 }
 
 #[test]
-fn a_leader_whose_sync_fails_reports_it_and_the_others_go_on_without_its_vote() {
+fn a_leader_whose_sync_fails_reports_it_and_the_others_continue_without_its_vote() {
     let (directory, disks, mut cluster) = start("broken-leader");
     let (broken, _) = cluster.leader();
     storage_fails(&directory, &disks, cluster, broken);
 }
 
 #[test]
-fn a_follower_whose_sync_fails_reports_it_and_the_others_go_on_without_its_vote() {
+fn a_follower_whose_sync_fails_reports_it_and_the_others_continue_without_its_vote() {
     let (directory, disks, mut cluster) = start("broken-follower");
     let (leader, _) = cluster.leader();
     storage_fails(&directory, &disks, cluster, (leader + 1) % 3);

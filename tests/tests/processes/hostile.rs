@@ -21,7 +21,7 @@ const SILENT: usize = 200;
 const GROWTH_KIB_MAX: u64 = 32 << 10;
 
 #[test]
-fn hostile_connections_are_dropped_and_counted_while_the_cluster_goes_on() {
+fn hostile_connections_are_dropped_and_counted_while_the_cluster_continues() {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "hostile");
     let settings = Settings { tick_ms: 100, ..Settings::default() };
     let mut cluster = Cluster::start(env!("CARGO_BIN_EXE_list_member"), &directory, settings);

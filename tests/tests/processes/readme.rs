@@ -10,7 +10,7 @@ const PROGRAM: &str = "examples/hello/hello.c";
 const PROGRAM_LINES_MAX: usize = 79;
 
 #[test]
-fn the_c_program_of_the_readme_compiles_runs_and_goes_on_where_it_stopped() {
+fn the_c_program_of_the_readme_compiles_runs_and_resumes_where_it_stopped() {
     let program = fs::read_to_string(checkout().join(PROGRAM)).expect(PROGRAM);
     let lines = program.lines().count();
     assert!(lines <= PROGRAM_LINES_MAX, "the program has {lines} lines");

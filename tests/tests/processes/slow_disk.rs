@@ -12,13 +12,13 @@ const TICK_MS: u64 = 50;
 const SYNC_MS: u64 = 5 * 20 * TICK_MS;
 
 #[test]
-fn a_sync_of_seconds_on_a_follower_costs_no_election_and_the_others_go_on() {
+fn a_sync_of_seconds_on_a_follower_costs_no_election_and_the_others_continue() {
     // A busy host may cause an election, but not every time.
     assert!((0..5).any(|_| costs_no_election()), "it costs an election each time");
 }
 
 #[test]
-fn a_leader_whose_syncs_take_seconds_hands_over_and_the_others_go_on() {
+fn a_leader_whose_syncs_take_seconds_hands_over_and_the_others_continue() {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "slow-leader");
     let (mut cluster, disks) = launch(&directory);
     let (slow, _) = cluster.leader();

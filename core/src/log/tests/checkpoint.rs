@@ -128,7 +128,7 @@ fn settings_of_sled_that_are_damaged_are_made_anew() {
 }
 
 #[test]
-fn an_opening_of_sled_that_was_interrupted_starts_again_from_what_was_there_before() {
+fn an_opening_of_sled_that_was_interrupted_starts_again_from_the_previous_state() {
     let folder = Folder::new("interrupted");
     let (mut log, _) = folder.open(small()).unwrap();
     let log_id = log.create_group(1);
@@ -232,7 +232,7 @@ fn a_flipped_bit_in_sled_is_an_error_or_harmless_and_never_a_panic_or_a_loss() {
 }
 
 #[test]
-fn a_checkpoint_that_must_be_renewed_is_copied_while_readers_go_on() {
+fn a_checkpoint_that_must_be_renewed_is_copied_while_readers_continue() {
     let folder = Folder::new("renewed");
     let (mut log, _) = folder.open(small()).unwrap();
     let log_id = log.create_group(1);

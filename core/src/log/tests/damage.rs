@@ -90,7 +90,7 @@ fn damage_to_the_very_last_batch_of_an_unsealed_journal_passes_for_a_torn_write(
 }
 
 #[test]
-fn after_a_torn_write_the_log_goes_on_in_a_new_segment_and_recovers_again() {
+fn after_a_torn_write_the_log_continues_in_a_new_segment_and_recovers_again() {
     let disk = written(false);
     let (log, _) = open(&disk, 2).unwrap();
     let newest = log.live.back().unwrap();

@@ -92,7 +92,7 @@ impl Log {
 }
 
 #[test]
-fn what_was_appended_and_synced_is_there_after_a_reopening() {
+fn what_was_appended_and_synced_survives_reopening() {
     let disk = MemoryDisk::new();
     let (mut log, groups) = open(&disk, 1).unwrap();
     assert!(groups.is_empty());

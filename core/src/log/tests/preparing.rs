@@ -20,7 +20,7 @@ struct CountingFile {
 }
 
 #[test]
-fn a_segment_is_prepared_in_pieces_that_hold_up_nobody() {
+fn a_segment_is_prepared_in_pieces_that_block_no_writer() {
     let most = Arc::new(AtomicUsize::new(0));
     let disk = MemoryDisk::new();
     disk.create_dir(Path::new("journal")).unwrap();

@@ -89,7 +89,7 @@ fn an_entry_of_the_largest_size_finds_room_however_small_the_segments_are() {
 }
 
 #[test]
-fn moving_waits_for_space_and_goes_on_when_it_returns() {
+fn moving_waits_for_space_and_resumes_when_it_returns() {
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk, 1).unwrap();
     let log_id = log.create_group(1);

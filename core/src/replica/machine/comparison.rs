@@ -317,14 +317,14 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_all_are_named_once_nobody_else_can_be_waited_for() {
+    fn without_a_majority_all_are_named_once_no_other_report_can_arrive() {
         assert_eq!(told(&[(5, 1, 7), (5, 2, 8)], &[1, 2]).1, [1, 2]);
         assert_eq!(told(&[(5, 1, 7), (5, 2, 8)], &[1, 2, 3]).1, []);
         assert_eq!(told(&[(5, 1, 7), (5, 2, 8), (9, 1, 7)], &[1, 2, 3]).1, [1, 2]);
     }
 
     #[test]
-    fn a_member_that_differs_is_not_forgotten_because_only_it_has_told_its_hash() {
+    fn a_member_that_differs_is_not_forgotten_because_only_it_has_reported_its_hash() {
         let (comparisons, found) =
             told(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 3, 8), (13, 1, 7)], &[1, 2, 3]);
         assert_eq!((found, comparisons.different_at(3)), (vec![3], 5));

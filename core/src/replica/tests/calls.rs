@@ -159,7 +159,7 @@ fn what_a_later_leader_overwrote_is_proposed_again_before_all_that_came_after_it
 }
 
 #[test]
-fn a_restarted_node_does_not_complete_calls_of_its_former_life() {
+fn a_restarted_node_does_not_complete_calls_of_its_previous_run() {
     let mut world = World::formed(3);
     let before = world.propose(1, "before");
     world.sync(1);
@@ -248,7 +248,7 @@ fn a_machine_that_lags_makes_the_leader_busy() {
 }
 
 #[test]
-fn who_waits_for_room_is_told_when_proposals_are_taken_again() {
+fn a_caller_waiting_for_room_is_notified_when_proposals_are_accepted_again() {
     let mut world = World::default();
     for node_id in 1..=3 {
         let small = options_with(node_id, &[1, 2, 3], |group| group.unapplied_bytes_max = 300);
@@ -275,7 +275,7 @@ fn who_waits_for_room_is_told_when_proposals_are_taken_again() {
 }
 
 #[test]
-fn who_waits_for_room_in_vain_is_told_why() {
+fn a_failed_wait_for_room_reports_the_reason() {
     let mut world = World::formed(3);
     fill_all_disks(&mut world);
     let late = world.wait_for_room(1, Wanted::default());

@@ -61,7 +61,7 @@ fn pass(world: &mut World, ticks: u64, third_answers: bool) -> (usize, usize) {
 }
 
 #[test]
-fn a_member_that_never_tells_its_state_is_asked_ever_less_often() {
+fn a_member_that_never_reports_its_state_is_asked_ever_less_often() {
     let mut world = comparing();
     let (comparisons, requests) = pass(&mut world, 200 * INTERVAL_TICKS, false);
     assert!((4..=10).contains(&comparisons), "{comparisons} comparisons");

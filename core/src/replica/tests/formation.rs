@@ -7,7 +7,7 @@ use crate::types::ids::Uuid;
 use crate::types::status::Role;
 
 #[test]
-fn nobody_votes_before_all_initial_members_have_met() {
+fn no_member_votes_before_all_initial_members_have_met() {
     let mut world = World::default();
     for node_id in [1, 2] {
         world.add(options(node_id, &[1, 2, 3])).unwrap();
@@ -117,7 +117,7 @@ fn a_member_that_was_wiped_while_the_group_formed_is_refused_with_a_reason() {
 }
 
 #[test]
-fn a_member_that_was_wiped_after_the_group_formed_is_refused_and_the_rest_goes_on() {
+fn a_member_that_was_wiped_after_the_group_formed_is_refused_and_the_rest_continues() {
     let mut world = World::formed(3);
     world.crash(3);
     let wiped = ReplicaOptions { incarnation: Uuid([77; 16]), ..options(3, &[1, 2, 3]) };
@@ -191,7 +191,7 @@ fn existing_data_wins_over_lists_of_initial_members() {
 }
 
 #[test]
-fn a_wrong_list_is_put_right_by_a_restart_as_long_as_nobody_can_have_formed_the_group() {
+fn a_wrong_list_is_put_right_by_a_restart_as_long_as_no_member_can_have_formed_the_group() {
     let mut world = World::default();
     world.add(options(1, &[1, 2, 4])).unwrap();
     world.add(options(2, &[1, 2])).unwrap();

@@ -118,7 +118,7 @@ fn a_follower_whose_disk_hangs_neither_campaigns_nor_disturbs_the_leader() {
 }
 
 #[test]
-fn while_all_disks_hang_nobody_is_elected() {
+fn while_all_disks_hang_no_leader_is_elected() {
     let mut world = World::formed(3);
     world.propose(1, "a");
     live(&mut world, 100, &[1, 2, 3], &[]);

@@ -277,7 +277,7 @@ fn removing_a_wiped_node_again_does_not_remove_the_one_that_replaced_it() {
 }
 
 #[test]
-fn a_lone_voter_tells_its_learner_of_no_term_that_a_power_cut_can_take_back() {
+fn a_lone_voter_sends_its_learner_no_term_that_a_power_cut_can_take_back() {
     let mut world = World::formed(1);
     world.change(1, vec![learner(2)]);
     world.add(options(2, &[])).unwrap();
@@ -420,7 +420,7 @@ fn a_removed_replica_stops_and_says_so() {
 }
 
 #[test]
-fn a_replica_that_missed_its_removal_is_told() {
+fn a_replica_that_missed_its_removal_is_notified() {
     let mut world = World::formed(3);
     world.crash(3);
     let removed = world.change(1, vec![Change::remove(3)]);
@@ -544,7 +544,7 @@ fn leadership_is_transferred_and_held_proposals_follow() {
 }
 
 #[test]
-fn a_transfer_to_a_node_that_does_not_answer_fails_and_the_leader_goes_on() {
+fn a_transfer_to_a_node_that_does_not_answer_fails_and_the_leader_continues() {
     let mut world = World::formed(3);
     world.crash(2);
     let completion = world.call(1);

@@ -237,7 +237,7 @@ fn a_snapshot_of_an_impossible_index_or_membership_is_refused() {
 }
 
 #[test]
-fn a_message_for_another_life_group_formation_or_replica_is_refused() {
+fn a_message_for_another_incarnation_group_formation_or_replica_is_refused() {
     type Change = fn(&mut Envelope);
     let changes: [Change; 5] = [
         |envelope| envelope.group_id = 8,
@@ -365,7 +365,7 @@ fn a_node_that_is_no_member_gets_no_answer_and_no_state_from_a_replica_without_a
 }
 
 #[test]
-fn a_node_that_is_no_member_cannot_tell_a_replica_that_it_is_out() {
+fn a_node_that_is_no_member_cannot_make_a_replica_consider_itself_removed() {
     for code in [crate::Code::Removed, crate::Code::WrongIdentity] {
         let mut world = group();
         from_stranger(&mut world, 2, PeerMessage::Refused { code, message: "go".to_string() });

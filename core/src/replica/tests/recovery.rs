@@ -6,7 +6,7 @@ use crate::types::error::Code;
 use crate::types::status::Role;
 
 #[test]
-fn one_member_goes_on_alone_with_its_whole_log_and_takes_in_others() {
+fn one_member_continues_alone_with_its_whole_log_and_takes_in_others() {
     let mut world = World::formed(3);
     world.propose(1, "kept");
     world.settle();
@@ -78,7 +78,7 @@ fn entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit()
 }
 
 #[test]
-fn the_former_members_stop_instead_of_going_on_without_it() {
+fn the_former_members_stop_instead_of_continuing_without_it() {
     let mut world = World::formed(3);
     (1..=3).for_each(|node_id| world.crash(node_id));
     world.recover(1);
@@ -95,7 +95,7 @@ fn the_former_members_stop_instead_of_going_on_without_it() {
 }
 
 #[test]
-fn a_node_that_was_recovered_by_mistake_stops_nobody() {
+fn a_node_that_was_recovered_by_mistake_stops_no_other_member() {
     let mut world = World::formed(3);
     for _ in 0..40 {
         world.settle();

@@ -55,7 +55,7 @@ fn goes_on_alone(world: &mut World, node_id: NodeId) {
 }
 
 #[test]
-fn one_of_two_goes_on_though_it_never_heard_that_the_removal_of_its_leader_was_committed() {
+fn one_of_two_continues_though_it_never_heard_that_the_removal_of_its_leader_was_committed() {
     for restart in [false, true] {
         let mut world = pair();
         remove(&mut world, 1, 1);
@@ -75,7 +75,7 @@ fn one_of_two_goes_on_though_it_never_heard_that_the_removal_of_its_leader_was_c
 
 /// The removed leader may have the longer log, and then refuses its vote.
 #[test]
-fn the_others_go_on_whichever_of_the_last_messages_of_a_removed_leader_are_lost() {
+fn the_others_continue_whichever_of_the_last_messages_of_a_removed_leader_are_lost() {
     for (count, arriving) in
         [2, 3].into_iter().flat_map(|count| (0..64).map(move |set| (count, set)))
     {
@@ -105,7 +105,7 @@ fn the_others_go_on_whichever_of_the_last_messages_of_a_removed_leader_are_lost(
 }
 
 #[test]
-fn one_of_two_goes_on_though_it_lost_power_right_after_it_removed_the_other() {
+fn one_of_two_continues_though_it_lost_power_right_after_it_removed_the_other() {
     let mut world = pair();
     let removed = remove(&mut world, 1, 2);
     until_removed(&mut world, 2, Some(1));

@@ -360,7 +360,7 @@ fn a_version_does_not_rise_beyond_that_of_a_program_that_was_rolled_back() {
 }
 
 #[test]
-fn an_emptied_node_is_told_when_its_group_has_no_leader_to_take_it_back() {
+fn an_emptied_node_is_notified_when_its_group_has_no_leader_to_take_it_back() {
     let mut world = World::formed(3);
     world.crash(2);
     empty(&mut world, 33);

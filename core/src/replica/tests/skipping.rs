@@ -39,7 +39,7 @@ fn with_poison(world: &mut World, applying: &[NodeId]) -> Index {
 }
 
 #[test]
-fn a_group_whose_machines_all_fail_at_an_entry_skips_it_and_goes_on_after_a_restart() {
+fn a_group_whose_machines_all_fail_at_an_entry_skips_it_and_continues_after_a_restart() {
     let mut world = World::formed(3);
     let index = with_poison(&mut world, &[]);
     for _ in 0..10 {
@@ -162,7 +162,7 @@ fn a_leader_that_has_applied_and_compacted_an_entry_can_have_it_skipped() {
 }
 
 #[test]
-fn a_failed_machine_does_not_go_on_from_a_snapshot_that_has_the_skipped_entry() {
+fn a_failed_machine_does_not_resume_from_a_snapshot_that_has_the_skipped_entry() {
     let mut world = World::formed(3);
     let index = with_poison(&mut world, &[1]);
     // Node 3 misses an entry, and then gets the snapshot of node 1.
@@ -201,7 +201,7 @@ fn a_member_that_missed_the_decision_gets_a_snapshot_for_its_next_start() {
 }
 
 #[test]
-fn an_entry_that_nobody_has_failed_at_is_not_skipped_although_a_member_lacks_it() {
+fn an_entry_that_no_member_has_failed_at_is_not_skipped_although_a_member_lacks_it() {
     let mut world = World::formed(3);
     world.settle();
     world.crash(3);

@@ -164,7 +164,7 @@ fn snapshots_are_taken_by_bytes_of_log() {
 }
 
 #[test]
-fn a_snapshot_that_fails_is_reported_and_the_group_goes_on() {
+fn a_snapshot_that_fails_is_reported_and_the_group_continues() {
     let mut world = World::of(1);
     world.quiesce();
     world.propose(1, "x");
@@ -241,7 +241,7 @@ fn a_machine_that_is_below_the_log_gets_its_state_from_another_member_and_the_lo
 }
 
 #[test]
-fn a_member_without_state_acknowledges_entries_so_that_the_group_goes_on() {
+fn a_member_without_state_acknowledges_entries_so_that_the_group_continues() {
     let mut world = without_state();
     world.crash(2);
     // Node 3 asks for snapshots, but none arrives.
@@ -300,7 +300,7 @@ fn a_proposal_that_a_fetched_state_may_contain_is_never_made_again() {
 }
 
 #[test]
-fn a_member_without_state_leads_only_if_nobody_else_does_and_hands_over() {
+fn a_member_without_state_leads_only_if_no_other_member_does_and_hands_over() {
     let mut world = without_state();
     for _ in 0..29 {
         world.tick(3);

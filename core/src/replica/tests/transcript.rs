@@ -349,7 +349,7 @@ fn replay(script: &str) -> String {
 }
 
 #[test]
-fn the_transcripts_tell_what_happens() {
+fn the_transcripts_show_what_happens() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/replica/tests/transcripts");
     let rewrite = std::env::var("REPLICA_TRANSCRIPTS").is_ok_and(|value| value == "rewrite");
     let mut scripts = 0;

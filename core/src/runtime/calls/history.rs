@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_events_are_kept_and_the_end_is_told() {
+    fn the_newest_events_are_kept_and_the_end_is_reported() {
         let history = History::default();
         for at in 0..1000 {
             history.add(at, 1, GroupEvent::Warning);

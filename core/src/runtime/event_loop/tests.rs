@@ -200,7 +200,7 @@ fn a_call_that_waits_for_room_times_out_while_its_group_waits_for_the_disk() {
 }
 
 #[test]
-fn a_proposal_that_arrives_as_the_disk_fails_is_told_so_and_not_that_the_disk_is_full() {
+fn a_proposal_that_arrives_as_the_disk_fails_reports_the_failure_and_not_a_full_disk() {
     let mut stepped = Stepped::open();
     let (group, barrier) = stepped.serving_group();
     stepped.log_disk.fail_writes(true);

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_there_ends_a_wait_whether_it_looks_out_or_sleeps() {
+    fn a_ready_event_ends_a_wait_whether_it_spins_or_sleeps() {
         for (mut sockets, waker) in [sockets(), expecting()] {
             waker.wake().unwrap();
             sockets.wait(Duration::from_secs(60));
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_after_the_look_out_ends_the_sleep() {
+    fn an_event_that_arrives_after_the_spin_ends_the_sleep() {
         let (mut sockets, waker) = expecting();
         std::thread::scope(|scope| {
             scope.spawn(|| {

@@ -205,7 +205,7 @@ fn a_snapshot_that_is_here_already_is_not_sent_again() {
 }
 
 #[test]
-fn a_receiver_that_does_not_accept_tells_the_sender_why() {
+fn a_receiver_that_does_not_accept_sends_the_reason_to_the_sender() {
     let (_, from) = store_with(&content(50_000));
     let (disk, to) = empty_store();
     let (ours, theirs) = connection();
@@ -353,7 +353,7 @@ fn transfer_cut(from: &SnapshotStore, to: &SnapshotStore, bytes: usize) -> (usiz
 }
 
 #[test]
-fn a_transfer_goes_on_where_it_was_interrupted_even_after_a_restart() {
+fn a_transfer_resumes_where_it_was_interrupted_even_after_a_restart() {
     let content = content(60_000);
     let (_, from) = store_with(&content);
     for restarts in [false, true] {

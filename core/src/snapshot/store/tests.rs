@@ -403,7 +403,7 @@ fn a_block_that_was_found_damaged_is_written_again_by_the_next_snapshot() {
 }
 
 #[test]
-fn any_damaged_byte_of_a_manifest_fails_its_group_with_the_files_name_until_a_new_one_is_there() {
+fn any_damaged_byte_of_a_manifest_fails_its_group_with_the_files_name_until_a_new_one_exists() {
     let disk = MemoryDisk::new();
     put(&open(&disk), 1, 10, &content(250)).unwrap();
     let manifest = PathBuf::from(manifest_name(GROUP, uuid(1)));
@@ -474,7 +474,7 @@ fn an_incomplete_snapshot_keeps_its_own_blocks_and_no_others() {
 }
 
 #[test]
-fn what_has_arrived_of_a_snapshot_is_there_after_a_restart_until_it_is_not_needed() {
+fn what_has_arrived_of_a_snapshot_survives_a_restart_until_it_is_not_needed() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
     let arrived: Vec<Vec<u8>> = (1..=3).map(|number| content(1000 * number)).collect();

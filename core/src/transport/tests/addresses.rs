@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_node_that_nobody_answers_for_is_unreachable() {
+fn a_node_whose_address_does_not_answer_is_unreachable() {
     let own = Node::new(1).transport.peer_info();
     let nobody = "127.0.0.1:1";
     let dial = |address: &str, timeout| {

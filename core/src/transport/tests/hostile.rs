@@ -87,7 +87,7 @@ fn bad_frames_after_the_handshake_cost_the_connection_and_are_counted() {
 }
 
 #[test]
-fn large_frames_of_many_nodes_that_nobody_listed_take_a_bounded_amount_of_memory() {
+fn large_frames_of_many_unlisted_nodes_take_a_bounded_amount_of_memory() {
     let frame_bytes = 4 << 20;
     let limit = |options: &mut TransportOptions| options.frame_bytes_max = frame_bytes;
     let mut two = Node::with(2, limit);

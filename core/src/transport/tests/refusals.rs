@@ -50,7 +50,7 @@ pub(super) fn mark_of(node: &Node) -> Option<Mark> {
 }
 
 #[test]
-fn a_node_of_another_cluster_is_refused_and_told_why() {
+fn a_node_of_another_cluster_is_refused_with_a_reason() {
     let (one, mut two) = refused_dial(|o| o.cluster = "other".into(), |_| {}, identity(2));
     let why = sentence(&mut two, one.transport.peer_info(), 2);
     assert!(why.contains("\"other\"") && why.contains("\"orchard\""), "{why}");
@@ -71,7 +71,7 @@ fn a_node_of_another_cluster_cannot_send_a_snapshot() {
 }
 
 #[test]
-fn a_dial_meant_for_another_node_is_refused_and_told_why() {
+fn a_dial_meant_for_another_node_is_refused_with_a_reason() {
     let (one, mut two) = refused_dial(|_| {}, |_| {}, identity(3));
     let why = sentence(&mut two, one.transport.peer_info(), 3);
     assert!(why.contains("looks for node 3"), "{why}");
@@ -84,7 +84,7 @@ fn a_dial_meant_for_another_incarnation_is_refused() {
 }
 
 #[test]
-fn a_second_node_with_the_id_of_a_connected_one_is_refused_and_told_why() {
+fn a_second_node_with_the_id_of_a_connected_one_is_refused_with_a_reason() {
     let (mut one, mut two) = two_connected();
     let mut own = one.transport.peer_info();
     own.identity.incarnation = Uuid([77; 16]);
@@ -166,7 +166,7 @@ fn a_node_whose_data_directory_was_set_back_is_refused() {
 }
 
 #[test]
-fn of_two_copies_of_a_directory_the_second_must_stop_and_the_first_goes_on() {
+fn of_two_copies_of_a_directory_the_second_must_stop_and_the_first_continues() {
     let (mut two, mut first) = (Node::new(2), Node::with(1, |o| o.openings = opened(&[5, 6])));
     first.knows(&[&two]);
     drive(&mut [&mut two, &mut first], "connect", |nodes| nodes[1].connected_peers() == 1);
@@ -183,7 +183,7 @@ fn of_two_copies_of_a_directory_the_second_must_stop_and_the_first_goes_on() {
 }
 
 #[test]
-fn nobody_can_stop_a_node_by_telling_it_at_an_unlisted_address_that_it_is_a_copy_or_rolled_back() {
+fn no_peer_can_stop_a_node_by_claiming_at_an_unlisted_address_that_it_is_a_copy_or_rolled_back() {
     let codes = [Code::DirectoryInUse, Code::WrongIdentity];
     for (code, is_listed_elsewhere) in
         codes.into_iter().flat_map(|code| [(code, false), (code, true)])

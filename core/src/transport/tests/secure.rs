@@ -47,7 +47,7 @@ fn messages_of_all_sizes_arrive_in_order_through_tls() {
 }
 
 #[test]
-fn a_snapshot_connection_goes_on_with_its_session() {
+fn a_snapshot_connection_keeps_its_session() {
     let key = generate_cluster_key().unwrap();
     let mut two = node(&key, 2);
     let (own, address) = (Node::new(1).transport.peer_info(), two.address());
@@ -376,7 +376,7 @@ fn a_rollback_is_noticed_by_a_node_that_was_connected_before_it_listed_the_peer(
 }
 
 #[test]
-fn a_node_that_finds_a_peer_rolled_back_tells_it_on_its_own_connection() {
+fn a_node_that_finds_a_peer_rolled_back_notifies_it_on_its_own_connection() {
     let key = generate_cluster_key().unwrap();
     let (mut old, mut two) = (node(&key, 1), node(&key, 2));
     two.transport.rollback.met(&PeerInfo { openings: opened(&[5]), ..old.transport.peer_info() });

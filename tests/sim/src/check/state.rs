@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_replace_what_was_there_from_their_first_on() {
+    fn entries_replace_the_log_from_their_first_index() {
         let mut state = LogState::default();
         state.fold(&entries(&[(1, 1), (3, 2)], 5));
         assert_eq!(terms(&state), [Some(0), Some(1), Some(1), Some(2), Some(2), Some(2), None]);

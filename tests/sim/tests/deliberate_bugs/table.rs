@@ -98,9 +98,10 @@ const REPLICA: By =
 const POWER_CUT: By = By::Test {
     suite: Suite::PowerCut,
     module: "",
-    name: "after_a_power_cut_at_any_moment_all_that_was_acknowledged_is_there_and_the_log_goes_on",
+    name:
+        "after_a_power_cut_at_any_moment_all_that_was_acknowledged_survives_and_the_log_continues",
 };
-const TRANSCRIPTS: By = core("replica::tests::transcript", "the_transcripts_tell_what_happens");
+const TRANSCRIPTS: By = core("replica::tests::transcript", "the_transcripts_show_what_happens");
 
 const fn core(module: &'static str, name: &'static str) -> By {
     By::Test { suite: Suite::Core, module, name }
@@ -157,7 +158,7 @@ pub const TABLE: &[Row] = &[
         &[
             core(
                 "transport::tests::refusals",
-                "of_two_copies_of_a_directory_the_second_must_stop_and_the_first_goes_on",
+                "of_two_copies_of_a_directory_the_second_must_stop_and_the_first_continues",
             ),
         ],
     ),
@@ -170,7 +171,7 @@ pub const TABLE: &[Row] = &[
         &[By::Test {
             suite: Suite::Nodes,
             module: "directories",
-            name: "a_node_that_was_told_of_its_rollback_stops_and_starts_again_only_by_force",
+            name: "a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force",
         }, worlds(570)],
     ),
     row(
@@ -224,14 +225,14 @@ pub const TABLE: &[Row] = &[
         Bug::DeleteWhatHasArrived,
         &[core(
             "snapshot::exchange::tests",
-            "a_transfer_goes_on_where_it_was_interrupted_even_after_a_restart",
+            "a_transfer_resumes_where_it_was_interrupted_even_after_a_restart",
         ), worlds(200)],
     ),
     row(
         Bug::TrustBlocksFoundAtTheStart,
         &[core(
             "snapshot::store::tests",
-            "what_has_arrived_of_a_snapshot_is_there_after_a_restart_until_it_is_not_needed",
+            "what_has_arrived_of_a_snapshot_survives_a_restart_until_it_is_not_needed",
         )],
     ),
     row(Bug::LeaveWhatCouldNotBeDeleted, &[worlds(40)]),
@@ -278,7 +279,7 @@ pub const TABLE: &[Row] = &[
         Bug::TellOfATermBeforeItIsDurable,
         &[core(
             "replica::tests::members",
-            "a_lone_voter_tells_its_learner_of_no_term_that_a_power_cut_can_take_back",
+            "a_lone_voter_sends_its_learner_no_term_that_a_power_cut_can_take_back",
         )],
     ),
     row(Bug::ForgetTheVote, &[TRANSCRIPTS, worlds(40)]),
@@ -305,7 +306,7 @@ pub const TABLE: &[Row] = &[
         &[
             core(
                 "replica::tests::removal",
-                "one_of_two_goes_on_though_it_lost_power_right_after_it_removed_the_other",
+                "one_of_two_continues_though_it_lost_power_right_after_it_removed_the_other",
             ),
             worlds(40),
         ],
@@ -427,7 +428,7 @@ pub const TABLE: &[Row] = &[
         Bug::StopForAMistakenRecovery,
         &[core(
             "replica::tests::recovery",
-            "a_node_that_was_recovered_by_mistake_stops_nobody",
+            "a_node_that_was_recovered_by_mistake_stops_no_other_member",
         )],
     ),
     row(

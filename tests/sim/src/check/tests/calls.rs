@@ -117,7 +117,7 @@ fn a_read_has_no_effect_that_could_be_unknown() {
 }
 
 #[test]
-fn only_what_somebody_called_is_applied_and_once() {
+fn only_what_was_proposed_is_applied_and_once() {
     let mut trial = begun();
     trial.replicate(1, &[2, 3], &[entry(3, 2, 0, 1, 10), entry(4, 2, 9, 1, 10)]);
     trial.apply(1, 2).unwrap();
@@ -158,7 +158,7 @@ fn read_after_swaps(saw: u64) -> Verdict {
 }
 
 #[test]
-fn a_read_sees_what_was_there_when_it_was_called_or_later() {
+fn a_read_sees_the_state_when_it_was_called_or_later() {
     read_after_swaps(19).unwrap();
     breaks("linearizability", read_after_swaps(18));
     breaks("linearizability", read_after_swaps(20));
@@ -189,7 +189,7 @@ fn a_leader_never_returns_to_an_earlier_read_context() {
 }
 
 #[test]
-fn a_swap_of_which_nobody_knows_happens_at_any_time_after_its_call() {
+fn a_swap_with_an_unknown_outcome_happens_at_any_time_after_its_call() {
     let read = |trial: &mut Trial, call, saw| {
         trial.call(1, call, Operation::Read { key: 1 }).unwrap();
         trial.complete(call, value(saw, 2, 0))

@@ -119,7 +119,7 @@ fn what_is_committed_never_changes() {
 }
 
 #[test]
-fn nobody_replaces_what_he_knows_to_be_committed() {
+fn no_replica_replaces_what_it_knows_to_be_committed() {
     let mut trial = Trial::begun();
     trial.lead(1, 2);
     trial.replicate(1, &[2, 3], &[empty(2, 2)]);

@@ -14,7 +14,7 @@ fn a_term_has_one_leader() {
 }
 
 #[test]
-fn nobody_leads_without_the_durable_votes_of_a_quorum() {
+fn no_replica_leads_without_the_durable_votes_of_a_quorum() {
     let mut trial = Trial::begun();
     trial.vote(1, 2, 1).unwrap();
     trial.vote(2, 2, 1).unwrap();

@@ -30,7 +30,7 @@ fn the_rules_hold_in_the_old_history_after_a_second_one_has_begun() {
 }
 
 #[test]
-fn a_node_that_was_told_of_its_rollback_takes_no_part() {
+fn a_node_that_was_notified_of_its_rollback_takes_no_part() {
     let mut trial = Trial::begun();
     trial.see(Observation::ToldOfRollback { place: place(3) }).unwrap();
     trial.says(3, &trial.status(3, Role::Stopped, 1, 1)).unwrap();

@@ -47,7 +47,7 @@ fn what_was_not_durable_may_be_lost_from_any_point_on() {
 }
 
 #[test]
-fn what_was_durable_is_there_after_opening() {
+fn what_was_durable_survives_reopening() {
     let mut trial = half_durable();
     let held = trial.held(3, 1);
     breaks("durable log", trial.open(3, held));
@@ -56,7 +56,7 @@ fn what_was_durable_is_there_after_opening() {
 }
 
 #[test]
-fn a_hard_state_that_was_durable_is_there_after_opening() {
+fn a_hard_state_that_was_durable_survives_reopening() {
     let mut trial = half_durable();
     let mut held = trial.held(3, 5);
     held.group.hard_state.term = 0;

@@ -43,7 +43,7 @@ fn entries_are_applied_without_a_gap() {
 }
 
 #[test]
-fn no_entry_is_applied_twice_in_one_life_of_a_machine() {
+fn no_entry_is_applied_twice_in_one_run_of_a_state_machine() {
     let mut trial = begun();
     trial.apply(2, 3).unwrap();
     trial.apply(2, 5).unwrap();
@@ -98,7 +98,7 @@ fn what_is_applied_is_committed() {
 }
 
 #[test]
-fn a_machine_on_disk_goes_on_where_it_said() {
+fn a_machine_on_disk_resumes_at_the_index_that_it_reported() {
     let mut trial = begun();
     trial.open_machine(1, 5).unwrap();
     breaks("applied prefix", trial.apply(1, 5));

@@ -208,14 +208,14 @@ class ClusterTest {
     }
 
     @Test
-    void metricsTellTheLeaderAndTheCalls() {
+    void metricsReportTheLeaderAndTheCalls() {
         atLeader(group -> group.propose(OneNode.bytes("x")));
         List<String> lines = nodes.get(leader()).metrics().lines().toList();
         assertTrue(lines.contains("libraft_group_is_leader{group=\"7\"} 1"));
     }
 
     @Test
-    void healthTellsWhetherANodeServesAndWhyNot() throws InterruptedException {
+    void healthReportsWhetherANodeServesAndWhyNot() throws InterruptedException {
         Node node = nodes.get(0);
         long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
         while (!node.health().healthy()) {

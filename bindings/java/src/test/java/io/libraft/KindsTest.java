@@ -135,7 +135,7 @@ class KindsTest {
     }
 
     @Test
-    void anOnDiskMachineGoesOnWhereItWas() throws Exception {
+    void anOnDiskMachineResumesWhereItStopped() throws Exception {
         Path directory = OneNode.folder();
         Path file = directory.resolveSibling(directory.getFileName() + ".state");
         OnDisk machine = new OnDisk(file);
@@ -165,7 +165,7 @@ class KindsTest {
     }
 
     @Test
-    void anOpenThatFailsIsTold() throws Exception {
+    void aFailedOpenIsReported() throws Exception {
         Path directory = OneNode.folder();
         Path file = directory.resolveSibling(directory.getFileName() + ".state");
         Files.write(file, List.of("no number"));

@@ -17,7 +17,7 @@ import java.util.List;
 /** Runs one process of the example, and talks to it over its protocol. The demo runs several. */
 class KvTest {
     @Test
-    void itKeepsValuesAndEndsWellWhenItIsTold() throws Exception {
+    void itKeepsValuesAndExitsCleanlyOnRequest() throws Exception {
         Path folder = OneNode.folder();
         int port = freePort();
         for (int run = 0; run < 2; run++) {

@@ -114,7 +114,7 @@ class MachineTest {
     }
 
     @Test
-    void whatApplyThrowsIsWhatEverybodySees() throws Exception {
+    void whatApplyThrowsIsReportedToEveryCaller() throws Exception {
         Planned planned = new Planned("planned failure");
         OneNode one =
                 new OneNode(
@@ -382,7 +382,7 @@ class MachineTest {
     }
 
     @Test
-    void aCallbackLearnsThatNobodyWaitsForIt() throws Exception {
+    void anAbandonedCallbackSeesItsCancellation() throws Exception {
         CountDownLatch saving = new CountDownLatch(1);
         List<Boolean> found = new ArrayList<>();
         Ledger ledger =

@@ -109,7 +109,7 @@ class StorageTest {
     }
 
     @Test
-    void aCallThatNobodyWaitsForLearnsIt() throws Exception {
+    void anAbandonedCallSeesItsCancellation() throws Exception {
         CompletableFuture<Boolean> atFirst = new CompletableFuture<>();
         CompletableFuture<Boolean> atLast = new CompletableFuture<>();
         MemoryStorage storage =
