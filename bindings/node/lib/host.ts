@@ -20,6 +20,8 @@ import { warn } from './warning';
 
 /** The maximum length of the text of a thrown error, which becomes part of the group's failure. */
 const FAILURE_CHARACTERS_MAX = 16_384;
+/** How long `restoreSnapshot` may outlast the failure of its stream without a warning. */
+const RESTORE_END_MS = 10_000;
 /** The codes of the errors with which a callback stops its group. */
 export const STOPPING = ['APPLY_FAILED', 'OPEN_FAILED', 'RESTORE_FAILED', 'SYNC_FAILED'];
 
@@ -168,40 +170,56 @@ export class MachineHost {
     const stream = new Writer(request, isComparison);
     if (prepared !== null) this.#saving.add(request);
     await this.#transfer(request, stream, async () => {
-      const view = prepared === null ? undefined : this.#prepared.get(prepared);
-      await this.#machine.saveSnapshot(stream, view);
-      stream.end();
-      await finished(stream);
+      this.#running++;
+      const saved = this.#saveTo(stream, prepared).finally(() => this.#ran());
+      // A save changes no state, so it fails with its stream, even if the callback still runs.
+      await Promise.race([saved, new Promise((_, reject) => stream.once('error', reject))]);
     });
   }
 
-  async #restore(request: number, info: SnapshotInfo): Promise<void> {
-    const stream = new Reader(request, info);
-    await this.#transfer(request, stream, async () => {
-      await this.#machine.restoreSnapshot(stream);
-      await stream.foldersRead();
-    });
-    stream.destroy();
+  async #saveTo(stream: Writer, prepared: number | null): Promise<void> {
+    const view = prepared === null ? undefined : this.#prepared.get(prepared);
+    await this.#machine.saveSnapshot(stream, view);
+    stream.end();
+    await finished(stream);
   }
 
   /**
-   * Runs the callback of a snapshot. If the stream fails, the request fails at once, even if the
-   * callback is still waiting for something.
+   * A restore is answered only when its callback has ended, even if its stream has failed. The
+   * callback could otherwise overwrite the state that the next restore or `apply` has built.
    */
+  async #restore(request: number, info: SnapshotInfo): Promise<void> {
+    const stream = new Reader(request, info);
+    let overdue: NodeJS.Timeout | undefined;
+    const onError = (error: Error): void => {
+      if (isAbort(error)) return;
+      stream.cancelled = true;
+      overdue = setTimeout(warnOfEndlessRestore, RESTORE_END_MS).unref();
+    };
+    stream.once('error', onError);
+    try {
+      await this.#transfer(request, stream, async () => {
+        await this.#machine.restoreSnapshot(stream);
+        await stream.foldersRead();
+        if (stream.errored && !isAbort(stream.errored)) throw stream.errored;
+      });
+    } finally {
+      stream.off('error', onError).destroy();
+      clearTimeout(overdue);
+    }
+  }
+
+  /** Answers the request of a snapshot once `transfer` has ended. */
   async #transfer(
     request: number,
     stream: Reader | Writer,
-    callback: () => Promise<void>,
+    transfer: () => Promise<void>,
   ): Promise<void> {
     this.#streams.set(request, stream);
-    this.#running++;
-    const called = callback().finally(() => this.#ran());
     try {
-      const broken = new Promise<never>((_, reject) => stream.once('error', reject));
-      await Promise.race([called, broken]);
+      await transfer();
       bridge.done(request);
     } finally {
-      // If the stream has failed, the callback may still run.
       stream.cancelled = true;
       this.#streams.delete(request);
       this.#saving.delete(request);
@@ -242,7 +260,10 @@ export class MachineHost {
   #abandon(which: (request: number) => boolean): void {
     for (const [request, stream] of this.#streams) {
       if (!which(request)) continue;
-      bridge.fail(request, 'the group is stopping');
+      // The library opens an on-disk state machine again only after its last answer, so that
+      // answer must wait for a callback that may still replace the files.
+      const changesFiles = stream instanceof Reader && this.#machine.kind === 'on-disk';
+      if (!changesFiles) bridge.fail(request, 'the group is stopping');
       stream.cancelled = true;
       stream.destroy(new LibraftError('STOPPED', 'the group is stopping'));
     }
@@ -306,6 +327,19 @@ export class MachineHost {
 /** What a callback threw, for the message of an error. */
 export function textOf(error: unknown): string {
   return inspect(error).slice(0, FAILURE_CHARACTERS_MAX);
+}
+
+/** Whether this is how a stream ends when a `for await` loop leaves it early. */
+function isAbort(error: Error): boolean {
+  return error.name === 'AbortError';
+}
+
+function warnOfEndlessRestore(): void {
+  process.emitWarning(
+    'restoreSnapshot has not ended although its stream has failed, and the group waits for it: ' +
+      "handle the stream's 'error' event, or read it with pipeline() or for await",
+    'LibraftWarning',
+  );
 }
 
 function isPromise(value: unknown): value is PromiseLike<unknown> {

@@ -91,6 +91,9 @@ interface Base {
    * Replaces the state with the saved one, which it reads from `readable`. After a crash it may be
    * called again with the same snapshot. An on-disk state machine must make the new state durable
    * before this ends.
+   *
+   * This must end when `readable` fails, as it does with `pipeline` and `for await`: the group
+   * waits for it before it tries again.
    */
   restoreSnapshot(readable: SnapshotReader): Awaitable<void>;
 

@@ -4,7 +4,17 @@ const assert = require('node:assert/strict');
 const test = require('node:test');
 const { setImmediate: nextTurn } = require('node:timers/promises');
 const { inspect } = require('node:util');
-const { Recorder, alone, errorOf, eventually, folder, openNode, startAlone } = require('./support.js');
+const {
+  MemoryStorage,
+  Recorder,
+  TIMEOUT_MS,
+  alone,
+  errorOf,
+  eventually,
+  folder,
+  openNode,
+  startAlone,
+} = require('./support.js');
 
 /** A recorder with another `apply`. */
 function applying(apply) {
@@ -224,6 +234,40 @@ test('an on-disk machine says how far it is, and gets what is missing', async (t
   await startAlone(again, recording);
   assert.deepEqual(applied, ['two']);
   assert.deepEqual(recording.texts, ['one', 'two']);
+});
+
+test('an on-disk machine is opened again only after its last restore has ended', async (t) => {
+  const { group: source } = await alone(t, new Disk());
+  await source.propose('saved');
+  const archive = new MemoryStorage();
+  await source.backup(archive);
+
+  const path = folder(t);
+  const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
+  const options = { groupId: 1n, initialMembers, restoreFrom: archive };
+  const calls = [];
+  let asked;
+  const restoring = new Promise((resolve) => (asked = resolve));
+  const slow = Object.assign(new Disk(), {
+    async restoreSnapshot() {
+      await new Promise((resolve) => asked(resolve));
+      calls.push('restored');
+    },
+  });
+  const first = await openNode(path);
+  const ready = errorOf((await first.startGroup(options, slow)).waitReady(TIMEOUT_MS));
+  const endRestore = await restoring;
+  await first.close();
+  assert.equal((await ready).code, 'CLOSED');
+
+  const node = await openNode(path);
+  const next = Object.assign(new Disk(), { open: () => (calls.push('open'), 0) });
+  await node.startGroup(options, next);
+  // Groups start in order, so the first one would have been opened before this one is ready.
+  await (await node.startGroup({ groupId: 2n, initialMembers }, new Disk())).waitReady(TIMEOUT_MS);
+  endRestore();
+  await eventually('it is opened', () => calls.length === 2);
+  assert.deepEqual(calls, ['restored', 'open']);
 });
 
 test('an on-disk machine that fails to open, or is ahead of the log, keeps its group from starting', async (t) => {

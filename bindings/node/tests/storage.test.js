@@ -139,6 +139,39 @@ test('a get that fails while a machine is being restored is made again', async (
   assert.deepEqual(machine.texts, ['a']);
 });
 
+test('a restore is retried only after the callback of the failed one has ended', async (t) => {
+  const storage = new MemoryStorage();
+  const path = await saved(t, storage);
+  let failures = 0;
+  storage.get = function get(name) {
+    if (name.includes('blocks/') && failures++ === 0) throw new Error('503 Service Unavailable');
+    return MemoryStorage.prototype.get.call(this, name);
+  };
+  let failed;
+  const hasFailed = new Promise((resolve) => (failed = resolve));
+  const machine = Object.assign(new Recorder(), {
+    async restoreSnapshot(readable) {
+      try {
+        await Recorder.prototype.restoreSnapshot.call(this, readable);
+      } catch (error) {
+        await new Promise((resolve) => failed(resolve));
+        this.texts = [];
+        throw error;
+      }
+    },
+  });
+  const node = await openNode(path, 1n, { snapshotStorage: storage });
+  const group = await node.startGroup({ groupId: 1n }, machine);
+  const ready = group.waitReady(TIMEOUT_MS);
+  const cleanUp = await hasFailed;
+  // A library that did not wait would retry after five seconds, and be ready before the clean-up.
+  await group.waitReady(7000).catch(() => undefined);
+  cleanUp();
+  await ready;
+  await group.readIndex();
+  assert.deepEqual(machine.texts, ['a']);
+});
+
 test('a put that never ends holds up neither the group nor the end of the node', async (t) => {
   const storage = new MemoryStorage();
   const { node, group } = await openWith(folder(t), storage);
