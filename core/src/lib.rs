@@ -1,6 +1,7 @@
 #![doc = include_str!("tutorial.md")]
 // Parts of the internal modules serve only the other packages of this workspace.
 #![cfg_attr(not(feature = "internals"), allow(dead_code, unused_imports))]
+#![cfg_attr(not(feature = "internals"), warn(missing_docs, missing_debug_implementations))]
 
 mod api;
 pub mod backup;
@@ -102,3 +103,8 @@ pub use {
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/coming-from.md")]
 struct ComingFrom;
+
+/// The examples on that page are compiled.
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/backups.md")]
+struct Backups;

@@ -132,9 +132,9 @@ impl Group {
         Pending::new(move |callback| self.submit_read(timeout, callback))
     }
 
-    /// Completes when it makes sense to propose again after `Busy` or `NoSpace`: there is room for
-    /// the proposal that was refused last, and at least half of the limits on pending calls is
-    /// free. Nothing is reserved, so other threads may propose first.
+    /// Waits before a retry. Completes when the group has formed, there is room for the proposal
+    /// that was refused last with `Busy` or `NoSpace`, and at least half of the limits on pending
+    /// calls is free. Nothing is reserved, so other threads may propose first.
     ///
     /// A follower does not know when a leader that refused its proposals accepts them again. So it
     /// waits longer after each refusal, up to an election timeout.
@@ -263,7 +263,8 @@ impl Group {
 
     /// The group's events from now on, until it stops. Each call returns an independent iterator;
     /// [`Events::into_stream`] makes it a stream. A reader that is more than 1,024 events behind
-    /// loses the oldest ones, but [`Group::status`] is always current.
+    /// loses the oldest ones, but [`Group::status`] is always current. To track the leader, call
+    /// this first and then read the status: no change is missed in between.
     pub fn events(&self) -> Result<Events> {
         self.node.check_process()?;
         Ok(Events(self.handle.subscriptions.subscribe()))
@@ -284,6 +285,9 @@ impl Group {
     /// first transfers leadership to another member, if one is ready. Pending calls fail with
     /// `Stopped`. The data stays, so the group can be started again. Stopping a stopped group does
     /// nothing.
+    ///
+    /// It does not wait for a prepared snapshot that is being saved. Delete the files of a state
+    /// machine only when its views are dropped too, or after [`Node::close`](crate::Node::close).
     ///
     /// **Errors**: only `Forked`.
     pub fn stop(&self) -> Pending<'_, ()> {

@@ -67,6 +67,9 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         if is_library_thread() {
             if let Blocking::Stop | Blocking::Close(_) = blocking {
                 self.on_complete_quick(drop)?;
+                let message = "the stop or close has begun, but a thread of the library cannot \
+                               wait for it: use `on_complete`";
+                return Err(Error::rejected(Code::WouldDeadlock, message));
             }
             return Err(Error::rejected(Code::WouldDeadlock, WOULD_DEADLOCK));
         }
@@ -96,7 +99,8 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
 
     /// Submits the call, and returns at once. `callback` is called exactly once, on the node's
     /// completion thread; while it blocks, other callbacks wait. It may run before this method
-    /// returns. It runs inside this method only for a stop or a close that has already finished.
+    /// returns. If a group is already stopped or a node closed, `stop` and `close` call it at once,
+    /// on this thread.
     ///
     /// **Errors**: the call was refused at once, for example with `Busy`. `callback` is then
     /// dropped without being called.

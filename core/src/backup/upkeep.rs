@@ -20,6 +20,7 @@ pub struct ArchivedBackup {
     pub formation: Uuid,
     /// When it was created, in seconds since the Unix epoch; 0 if unknown.
     pub made_at_seconds: u64,
+    /// Its group, index and size.
     pub backup: Backup,
 }
 

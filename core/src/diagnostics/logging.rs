@@ -50,6 +50,7 @@ impl LogLevel {
 #[derive(Clone, Debug)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct LogRecord {
+    /// Its severity.
     pub level: LogLevel,
     /// The module of the library that logged it.
     pub target: &'static str,

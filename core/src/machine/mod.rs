@@ -50,13 +50,17 @@ pub enum MachineKind {
 /// Why a callback failed. The group then stops on this node, and its error contains the message. If
 /// a snapshot could not be prepared or saved, only the snapshot fails.
 #[derive(Clone, Debug)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct MachineError {
+    /// What went wrong, for the error of the group and the log.
     pub message: String,
 }
 
 impl MachineError {
-    pub fn new(message: impl Into<String>) -> MachineError {
-        MachineError { message: message.into() }
+    /// An error with this text. Use `.map_err(MachineError::new)?` where `?` alone does not
+    /// compile: for strings, boxed errors and `anyhow::Error`.
+    pub fn new(message: impl fmt::Display) -> MachineError {
+        MachineError { message: message.to_string() }
     }
 }
 
@@ -67,10 +71,17 @@ impl fmt::Display for MachineError {
 }
 
 /// Lets a state machine use `?` on any type that implements `Error`. For this reason this type does
-/// not implement it. Convert a boxed error with `MachineError::new(error.to_string())`.
+/// not implement it. The message includes the error's sources.
 impl<E: std::error::Error> From<E> for MachineError {
     fn from(error: E) -> MachineError {
-        MachineError::new(error.to_string())
+        let mut message = error.to_string();
+        for source in std::iter::successors(error.source(), |source| source.source()) {
+            let text = source.to_string();
+            if !message.contains(&text) {
+                message = format!("{message}: {text}");
+            }
+        }
+        MachineError { message }
     }
 }
 
@@ -84,6 +95,7 @@ pub struct Reply<T> {
 }
 
 impl<T> Reply<T> {
+    /// For tests of a [`RequestHandler`]: `deliver` receives the answer.
     pub fn new(deliver: impl FnOnce(MachineResult<T>) + Send + 'static) -> Reply<T> {
         Reply { deliver: Some(Box::new(deliver)), cancellation: Cancellation::default() }
     }
@@ -101,14 +113,22 @@ impl<T> Reply<T> {
         reply
     }
 
+    /// A handle that reports the same as [`Reply::is_cancelled`], for other threads.
     pub fn cancellation(&self) -> &Cancellation {
         &self.cancellation
     }
 
+    /// Answers the request. The next request may begin before this returns.
     pub fn send(mut self, result: MachineResult<T>) {
         if let Some(deliver) = self.deliver.take() {
             deliver(result);
         }
+    }
+}
+
+impl<T> fmt::Debug for Reply<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reply").field("is_cancelled", &self.is_cancelled()).finish_non_exhaustive()
     }
 }
 
@@ -125,18 +145,20 @@ impl<T> Drop for Reply<T> {
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Opened {
     /// The index of the last entry whose effect is in the state machine's durable state; 0 for a
-    /// new state machine. After a restore, it is the index that was saved with the restored state:
-    /// a state machine only knows the indexes of entries that it was given.
+    /// new state machine. After a restore, either the index that was saved with the state or
+    /// [`SnapshotInfo::index`] is correct: only entries of the library lie between them.
     pub applied_index: Index,
 }
 
 impl Opened {
+    /// The answer of an on-disk state machine. The other kinds answer `Opened::default()`.
     pub fn new(applied_index: Index) -> Opened {
         Opened { applied_index }
     }
 }
 
 /// Entries to apply, in order, and the reply that takes their results.
+#[derive(Debug)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Apply {
     /// Never empty. Indexes ascend but may have gaps: the library does not pass on its own entries.
@@ -157,3 +179,26 @@ pub trait SnapshotWriter: Write + Send {
 
 /// For tests of a state machine.
 impl SnapshotWriter for Vec<u8> {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_message_of_an_error_names_its_source() {
+        #[derive(Debug)]
+        struct Commit(std::io::Error);
+        impl fmt::Display for Commit {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("cannot commit")
+            }
+        }
+        impl std::error::Error for Commit {
+            fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+                Some(&self.0)
+            }
+        }
+        let error = MachineError::from(Commit(std::io::Error::other("disk full")));
+        assert_eq!(error.message, "cannot commit: disk full");
+    }
+}

@@ -2,6 +2,8 @@
 //!
 //! A state machine that answers later implements [`RequestHandler`], as all bindings do.
 
+use std::fmt;
+
 use bytes::Bytes;
 
 use super::{
@@ -29,7 +31,26 @@ pub enum Request {
     RestoreSnapshot(SnapshotReader, Reply<()>),
 }
 
+impl fmt::Debug for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Request::Open(_) => f.write_str("Open"),
+            Request::Apply(apply) => apply.fmt(f),
+            Request::Sync(_) => f.write_str("Sync"),
+            Request::PrepareSnapshot(_) => f.write_str("PrepareSnapshot"),
+            Request::SaveSnapshot(..) => f.write_str("SaveSnapshot"),
+            Request::RestoreSnapshot(reader, _) => {
+                write!(f, "RestoreSnapshot({:?})", reader.info())
+            }
+        }
+    }
+}
+
 /// A state machine of any kind that may answer later: see [`Machine::deferred`](super::Machine).
+///
+/// **Shutdown**: close the node before the runtime or the threads that answer its requests end.
+/// Otherwise the next request is dropped, and the group fails on this node. Do not drop a request
+/// while its work continues elsewhere, for example in `spawn_blocking`: move the reply there too.
 pub trait RequestHandler: Send + 'static {
     /// The kind, which decides what requests are sent. Asked once, when the group starts.
     fn kind(&self) -> MachineKind;
@@ -80,6 +101,7 @@ impl RequestKind {
 }
 
 /// What a request gives to the program.
+#[allow(missing_debug_implementations)] // Not public without the feature `internals`.
 pub enum Argument {
     None,
     Entries(Vec<AppliedEntry>),
@@ -88,6 +110,7 @@ pub enum Argument {
 }
 
 /// The reply of a request of any kind. A binding keeps it until the program has answered.
+#[derive(Debug)]
 pub enum AnyReply {
     Opened(Reply<Opened>),
     Applied(Reply<Vec<Bytes>>),

@@ -18,9 +18,17 @@ pub struct SnapshotInfo {
     /// The index of the last entry that the snapshot includes. An on-disk state machine may store
     /// it as its applied index.
     pub index: Index,
+    /// The term of that entry.
     pub term: Term,
     /// The length of the state in bytes.
     pub bytes: u64,
+}
+
+impl SnapshotInfo {
+    /// For tests of a state machine.
+    pub fn new(index: Index, term: Term, bytes: u64) -> SnapshotInfo {
+        SnapshotInfo { index, term, bytes }
+    }
 }
 
 impl SnapshotReader {
@@ -29,6 +37,7 @@ impl SnapshotReader {
         SnapshotReader { info, stream: Box::new(stream) }
     }
 
+    /// The index, term and size of the snapshot.
     pub fn info(&self) -> SnapshotInfo {
         self.info
     }

@@ -17,6 +17,10 @@ use crate::types::ids::Index;
 /// **Threads**: the library's apply threads call the methods, one call at a time.
 ///
 /// **Panics**: a panic counts as an error of the method, and of every later call.
+#[diagnostic::on_unimplemented(
+    note = "pass the other kinds as `Machine::concurrent(..)`, `Machine::on_disk(..)` or \
+            `Machine::deferred(..)`"
+)]
 pub trait StateMachine: Send + 'static {
     /// Applies committed entries in order, and returns one result for each. `entries` is never
     /// empty. Their indexes ascend, with gaps where the log has entries of the library.
@@ -118,6 +122,9 @@ pub trait OnDiskStateMachine: Send + 'static {
 /// A view of the state that does not change while more entries are applied.
 pub trait PreparedSnapshot: Sized + Send + 'static {
     /// Writes the view to `writer`. Called on a snapshot thread, while `apply` may run on another.
+    ///
+    /// It may still be running after the group has stopped, so the view must own what it reads.
+    /// [`Node::close`](crate::Node::close) waits for it.
     fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()>;
 
     /// This view as an answer to [`Request::PrepareSnapshot`].

@@ -51,6 +51,12 @@ struct Unsynced {
 /// The free space that a storage created by the program leaves on its disk.
 const FREE_BYTES_MIN: u64 = 32 << 20;
 
+impl std::fmt::Debug for DirectoryStorage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("DirectoryStorage").finish_non_exhaustive()
+    }
+}
+
 impl DirectoryStorage {
     /// Opens a storage in a folder, for example on another disk or a network drive. The folder
     /// is created if it is missing. The storage leaves 32 MiB of the disk free, because the log

@@ -22,6 +22,7 @@ pub enum ChangeKind {
 }
 
 impl ChangeKind {
+    /// Every kind, in the order of their numbers.
     pub const ALL: [ChangeKind; 6] = [
         ChangeKind::AddLearner,
         ChangeKind::AddVoter,
@@ -78,30 +79,37 @@ pub struct Change {
 }
 
 impl Change {
+    /// A step without an address.
     pub fn new(kind: ChangeKind, node_id: NodeId) -> Change {
         Change { kind, node_id, address: String::new(), incarnation: Uuid::NIL, force: false }
     }
 
+    /// See [`ChangeKind::AddLearner`].
     pub fn add_learner(node_id: NodeId, address: impl Into<String>) -> Change {
         Change { address: address.into(), ..Change::new(ChangeKind::AddLearner, node_id) }
     }
 
+    /// See [`ChangeKind::AddVoter`].
     pub fn add_voter(node_id: NodeId, address: impl Into<String>) -> Change {
         Change { address: address.into(), ..Change::new(ChangeKind::AddVoter, node_id) }
     }
 
+    /// See [`ChangeKind::Promote`].
     pub fn promote(node_id: NodeId) -> Change {
         Change::new(ChangeKind::Promote, node_id)
     }
 
+    /// See [`ChangeKind::Demote`].
     pub fn demote(node_id: NodeId) -> Change {
         Change::new(ChangeKind::Demote, node_id)
     }
 
+    /// See [`ChangeKind::Remove`].
     pub fn remove(node_id: NodeId) -> Change {
         Change::new(ChangeKind::Remove, node_id)
     }
 
+    /// See [`ChangeKind::SetAddress`].
     pub fn set_address(node_id: NodeId, address: impl Into<String>) -> Change {
         Change { address: address.into(), ..Change::new(ChangeKind::SetAddress, node_id) }
     }

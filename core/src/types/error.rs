@@ -221,6 +221,7 @@ pub struct Error {
     pub leader: Option<Leader>,
 }
 
+/// What the library's calls return.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {

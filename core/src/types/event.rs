@@ -10,6 +10,7 @@ use crate::types::status::Role;
 /// Something that happened to a group on this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[repr(i32)]
+#[allow(missing_docs)] // The fields are documented once, in `EVENT_FIELDS`.
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum GroupEvent {
     /// This replica's role changed.

@@ -44,12 +44,15 @@ pub const ADDRESS_BYTES_MAX: usize = 263;
 pub struct Uuid(pub [u8; 16]);
 
 impl Uuid {
+    /// All zeros: no identity.
     pub const NIL: Uuid = Uuid([0; 16]);
 
+    /// Whether this is [`Uuid::NIL`].
     pub fn is_nil(&self) -> bool {
         *self == Uuid::NIL
     }
 
+    /// `None` unless there are exactly sixteen bytes.
     pub fn from_slice(bytes: &[u8]) -> Option<Uuid> {
         bytes.try_into().ok().map(Uuid)
     }

@@ -137,11 +137,14 @@ pub struct Completion {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct AppliedEntry {
+    /// Its position in the group's log.
     pub index: Index,
+    /// The term of the leader that appended it.
     pub term: Term,
     /// The active version of the state machine, the same on all members: see `machine_version` in
     /// [`GroupOptions`](crate::GroupOptions).
     pub machine_version: u64,
+    /// The bytes that were proposed.
     pub data: Bytes,
 }
 

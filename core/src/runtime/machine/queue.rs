@@ -41,7 +41,7 @@ type Task = Box<dyn FnOnce(&Arc<MachineQueue>) + Send>;
 impl Work {
     /// Work of another part that must not overlap the state machine's callbacks, such as a
     /// snapshot. The state machine is busy until the task, or a reply that it has created, calls
-    /// [`MachineQueue::answered`] or [`MachineQueue::begin_again`].
+    /// [`MachineQueue::answered`] or [`MachineQueue::resume_with`].
     pub(in crate::runtime) fn task(task: impl FnOnce(&Arc<MachineQueue>) + Send + 'static) -> Work {
         Work::Task(Box::new(task))
     }
@@ -78,7 +78,7 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) quick: bool,
     state_id: StateId,
     /// The program has a request that it has not answered.
-    is_asked: AtomicBool,
+    has_open_request: AtomicBool,
     /// Cancelled when the group stops.
     cancellation: Cancellation,
     /// How many snapshot bytes the state machine has read, which shows that a restore is making
@@ -128,7 +128,7 @@ impl MachineQueue {
             key: group.key,
             group_id,
             state_id: StateId { process: system.process(), incarnation, group_id },
-            is_asked: AtomicBool::new(false),
+            has_open_request: AtomicBool::new(false),
             kind: machine.kind,
             quick: machine.quick,
             cancellation: Cancellation::default(),
@@ -149,7 +149,7 @@ impl MachineQueue {
             return;
         }
         state.waiting.push_back(work);
-        self.call_thread(state);
+        self.schedule_thread(state);
     }
 
     /// Applies entries on the calling thread, the event loop's, if the state machine is quick and
@@ -175,7 +175,7 @@ impl MachineQueue {
         state.inline = false;
         state.has_thread = false;
         let answer = state.inline_answer.take();
-        self.call_thread(state);
+        self.schedule_thread(state);
         answer
     }
 
@@ -191,7 +191,7 @@ impl MachineQueue {
         let mut state = self.state.lock();
         if !state.closed || state.on_dropped.is_some() {
             state.waiting.push_back(Work::Release(saver));
-            return self.call_thread(state);
+            return self.schedule_thread(state);
         }
         drop(state);
         // The state machine has been dropped, so none of its callbacks is running.
@@ -227,14 +227,14 @@ impl MachineQueue {
         self.cancellation.cancel();
         state.keep_releases();
         state.on_dropped = Some(done);
-        self.call_thread(state);
+        self.schedule_thread(state);
     }
 
     /// Drops the state machine on a pool thread, since its destructor is the program's code.
     fn drop_machine(&self, mut state: MutexGuard<'_, State>) {
         let done = state.on_dropped.take();
         let releases = std::mem::take(&mut state.waiting);
-        if self.kind == MachineKind::OnDisk && self.is_asked.load(Ordering::Relaxed) {
+        if self.kind == MachineKind::OnDisk && self.has_open_request.load(Ordering::Relaxed) {
             state.is_abandoned = true;
             unanswered::insert(self.state_id);
         }
@@ -249,13 +249,13 @@ impl MachineQueue {
 
     /// Resumes work that was deferred until the snapshot storage responded. The state machine
     /// counted as busy in the meantime.
-    pub(in crate::runtime) fn begin_again(self: &Arc<MachineQueue>, work: Work) {
+    pub(in crate::runtime) fn resume_with(self: &Arc<MachineQueue>, work: Work) {
         let mut state = self.state.lock();
         state.busy = false;
         if !state.closed {
             state.waiting.push_front(work);
         }
-        self.call_thread(state);
+        self.schedule_thread(state);
     }
 
     fn perform(self: &Arc<MachineQueue>, work: Work) {
@@ -272,7 +272,7 @@ impl MachineQueue {
 
     fn open(self: &Arc<MachineQueue>) {
         let queue = self.clone();
-        if unanswered::wait(self.state_id, move || queue.begin_again(Work::Open)) {
+        if unanswered::wait(self.state_id, move || queue.resume_with(Work::Open)) {
             tracing::warn!(
                 group = self.group_id,
                 "the group starts when its previous state machine has answered its last request"
@@ -307,7 +307,7 @@ impl MachineQueue {
         let mut machine = self.machine.lock();
         let Some(machine) = machine.as_mut() else { return };
         let request = request.cancelled_by(&self.cancellation);
-        self.is_asked.store(true, Ordering::Relaxed);
+        self.has_open_request.store(true, Ordering::Relaxed);
         if catch_unwind(AssertUnwindSafe(|| machine.handle(request))).is_err() {
             tracing::error!(group = self.group_id, "a state machine callback panicked");
         }
@@ -321,7 +321,7 @@ impl MachineQueue {
         if state.closed {
             return self.end_request(state);
         }
-        self.is_asked.store(false, Ordering::Relaxed);
+        self.has_open_request.store(false, Ordering::Relaxed);
         if answer.as_ref().is_some_and(MachineAnswer::is_failure) {
             state.failed = true;
             state.keep_releases();
@@ -339,17 +339,17 @@ impl MachineQueue {
             }
             None => (),
         }
-        self.call_thread(state);
+        self.schedule_thread(state);
     }
 
     /// Records an answer after which the work is retried: the state machine stays busy until
-    /// [`MachineQueue::begin_again`].
-    pub(in crate::runtime) fn answered_for_now(&self) {
+    /// [`MachineQueue::resume_with`].
+    pub(in crate::runtime) fn answered_before_retry(&self) {
         self.end_request(self.state.lock());
     }
 
     fn end_request(&self, mut state: MutexGuard<'_, State>) {
-        self.is_asked.store(false, Ordering::Relaxed);
+        self.has_open_request.store(false, Ordering::Relaxed);
         if std::mem::take(&mut state.is_abandoned) {
             drop(state);
             unanswered::remove(self.state_id);
@@ -362,13 +362,13 @@ impl MachineQueue {
     }
 
     /// Sends the event loop a notification that is not the answer to a request.
-    pub(in crate::runtime) fn tell_loop(&self, answer: MachineAnswer) {
+    pub(in crate::runtime) fn notify_event_loop(&self, answer: MachineAnswer) {
         // This fails only after close, when the result is no longer needed.
         let _ = self.inbox.command(Command::Machine { key: self.key, answer });
     }
 
     /// Schedules a pool thread if there is work to do.
-    fn call_thread(self: &Arc<MachineQueue>, mut state: MutexGuard<'_, State>) {
+    fn schedule_thread(self: &Arc<MachineQueue>, mut state: MutexGuard<'_, State>) {
         let wanted = if state.closed {
             state.on_dropped.is_some()
         } else {

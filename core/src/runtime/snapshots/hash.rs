@@ -51,7 +51,7 @@ impl MachineSnapshots {
             let result = prepared
                 .and_then(|prepared| save(StateHasher::default(), queue, prepared))
                 .and_then(|(hasher, saved)| saved.map(|()| hasher.finish()));
-            queue.tell_loop(MachineAnswer::StateHashed(result));
+            queue.notify_event_loop(MachineAnswer::StateHashed(result));
         });
     }
 }

@@ -99,7 +99,7 @@ impl MachineSnapshots {
         drop(opening);
         for (queue, restore) in waiting {
             if let Some(queue) = queue.upgrade() {
-                queue.begin_again(self.restore(restore));
+                queue.resume_with(self.restore(restore));
             }
         }
         self.store.collect_quietly();
@@ -155,7 +155,7 @@ impl MachineSnapshots {
         drop(opening);
         for (_, queue, restore) in due {
             if let Some(queue) = queue.upgrade() {
-                queue.begin_again(self.restore(restore));
+                queue.resume_with(self.restore(restore));
             }
         }
     }

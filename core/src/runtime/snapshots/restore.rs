@@ -140,13 +140,13 @@ impl MachineSnapshots {
             self.store.damaged(queue.group_id, snapshot, error.clone());
             return queue.answered(Some(state_lost(error, is_begun)));
         }
-        queue.answered_for_now();
+        queue.answered_before_retry();
         tracing::warn!(
             group = queue.group_id, %error,
             "a state machine was not restored, because its snapshot cannot be read now; this will \
              be retried"
         );
-        queue.tell_loop(MachineAnswer::RestoreDelayed(error));
+        queue.notify_event_loop(MachineAnswer::RestoreDelayed(error));
         self.restore_later(queue, restore);
     }
 }

@@ -41,7 +41,7 @@ impl MachineSnapshots {
             jobs.run(move || {
                 let saved = saved.map_err(|error| save_failed("save_snapshot", &queue, &error));
                 let result = writer.and_then(|writer| writer.finish(saved));
-                queue.tell_loop(taken(result));
+                queue.notify_event_loop(taken(result));
             });
         });
         queue.call(Request::SaveSnapshot(for_program, reply));
@@ -55,7 +55,7 @@ impl MachineSnapshots {
             let result = prepared
                 .and_then(|prepared| save(store.begin(point)?, queue, prepared))
                 .and_then(|(writer, saved)| writer.finish(saved));
-            queue.tell_loop(taken(result));
+            queue.notify_event_loop(taken(result));
         });
     }
 
@@ -74,9 +74,9 @@ impl MachineSnapshots {
             store.outdated(group_id, index);
             jobs.run(move || store.collect_quietly());
             queue.answered(None);
-            queue.tell_loop(MachineAnswer::Synced(index));
+            queue.notify_event_loop(MachineAnswer::Synced(index));
             let taken = SnapshotTaken { snapshot, index, bytes: 0 };
-            queue.tell_loop(MachineAnswer::SnapshotTaken(Ok(taken)));
+            queue.notify_event_loop(MachineAnswer::SnapshotTaken(Ok(taken)));
         });
         queue.call(Request::Sync(reply));
     }
