@@ -103,7 +103,7 @@ fn json_of(group: &StoppedGroup) -> Value {
         group.held.former_formations.iter().map(ToString::to_string).collect();
     json!({
         "group_id": group.group_id,
-        "raft_id": group.held.raft_id,
+        "raft_id": group.held.raft_id.raw(),
         "formation": group.held.formation.to_string(),
         "former_formations": former,
         "term": group.term,

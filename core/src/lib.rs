@@ -31,7 +31,7 @@ pub use types::cancellation::Cancellation;
 pub use types::change::{Change, ChangeKind};
 pub use types::error::{Code, Error, ErrorKind, Leader, Outcome, Result};
 pub use types::event::GroupEvent;
-pub use types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+pub use types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
 pub use types::message::Completion;
 pub use types::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
 pub use types::storage::{Storage, OBJECT_BYTES_MAX};

@@ -5,7 +5,7 @@
 
 use std::sync::OnceLock;
 
-use libraft::ids::Uuid;
+use libraft::ids::{RaftId, Uuid};
 use libraft::message::{Envelope, PeerIdentity, PeerMessage};
 use libraft::security::{Security, Session};
 use libraft::snapshot::exchange;
@@ -151,8 +151,8 @@ fn message_seeds() -> Vec<Vec<u8>> {
         let envelope = Envelope {
             group_id: 7,
             formation: Uuid([1; 16]),
-            from: 1,
-            to: 2,
+            from: RaftId::new(1),
+            to: RaftId::new(2),
             to_incarnation: Uuid([2; 16]),
             body,
         };

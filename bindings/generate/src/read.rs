@@ -390,7 +390,7 @@ impl Source {
     fn kind(&self, ty: &Type, place: &str) -> Result<Kind> {
         let written = written(ty);
         Ok(match written.as_str() {
-            "NodeId" | "GroupId" | "RaftId" | "Index" | "Term" => Kind::Id,
+            "NodeId" | "GroupId" | "RawRaftId" | "Index" | "Term" => Kind::Id,
             "Option<NodeId>" => Kind::OptionalId,
             "u64" => Kind::Number,
             "i64" => Kind::SignedNumber,

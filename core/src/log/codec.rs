@@ -6,7 +6,7 @@ use raft::eraftpb::{Entry, EntryType};
 use super::record::{HardState, LogId, Record};
 use super::Lsn;
 use crate::types::chain::{Chain, SHARED_BYTES_MIN};
-use crate::types::ids::{GroupId, Index, Term, Uuid, NUMBER_LIMIT};
+use crate::types::ids::{GroupId, Index, RaftId, Term, Uuid, NUMBER_LIMIT};
 
 /// The header of every frame: checksum, length of the payload, position, log id, kind and part.
 pub(super) const FRAME_HEADER_BYTES: usize = 26;
@@ -307,7 +307,7 @@ pub(super) fn put_record(chain: &mut Chain, record: &Record) {
     };
     match record {
         Record::Entries(entries) => put_entries(chain, entries),
-        Record::HardState(state) => put(&[state.term, state.vote, state.commit]),
+        Record::HardState(state) => put(&[state.term, state.vote.raw(), state.commit]),
         Record::Membership { index, membership } => {
             put(&[*index]);
             chain.copied().extend_from_slice(membership);
@@ -315,7 +315,7 @@ pub(super) fn put_record(chain: &mut Chain, record: &Record) {
         Record::Meta(meta) => chain.copied().extend_from_slice(meta),
         Record::Compact { index, term } => put(&[*index, *term]),
         Record::Reset { index, term, membership, snapshot, hard_state } => {
-            put(&[*index, *term, hard_state.term, hard_state.vote, hard_state.commit]);
+            put(&[*index, *term, hard_state.term, hard_state.vote.raw(), hard_state.commit]);
             chain.copied().extend_from_slice(&snapshot.0);
             chain.copied().extend_from_slice(membership);
         }
@@ -406,7 +406,7 @@ impl<'a> Fields<'a> {
     }
 
     pub fn hard_state(&mut self) -> Option<HardState> {
-        Some(HardState { term: self.u64()?, vote: self.u64()?, commit: self.u64()? })
+        Some(HardState { term: self.u64()?, vote: RaftId::new(self.u64()?), commit: self.u64()? })
     }
 
     pub fn varint(&mut self) -> Option<u64> {

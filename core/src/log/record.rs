@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use crate::types::ids::{GroupId, Index, Term, Uuid};
+use crate::types::ids::{GroupId, Index, RaftId, Term, Uuid};
 
 /// Identifies the log of a group on this node. An id is never reused, so a group that is removed
 /// and created again inherits nothing.
@@ -14,8 +14,8 @@ pub type LogId = u64;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HardState {
     pub term: Term,
-    /// The raft id voted for in `term`, or 0.
-    pub vote: u64,
+    /// The replica voted for in `term`, or [`RaftId::NONE`].
+    pub vote: RaftId,
     /// The commit index. It may be stale, because a change to it alone does not trigger a sync.
     pub commit: Index,
 }

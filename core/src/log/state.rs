@@ -137,7 +137,7 @@ impl RecoveredGroup {
         for number in [
             self.group_id,
             self.hard_state.term,
-            self.hard_state.vote,
+            self.hard_state.vote.raw(),
             self.hard_state.commit,
             self.compacted_index,
             self.compacted_term,
@@ -187,6 +187,7 @@ impl RecoveredGroup {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::ids::RaftId;
 
     fn entries(first: u64, term: u64, count: u32) -> Change {
         Change::Entries(EntriesHeader { first, term, count })
@@ -216,7 +217,7 @@ mod tests {
     #[test]
     fn a_row_comes_back_as_it_was_and_a_cut_one_is_refused() {
         let snapshot = Uuid([9; 16]);
-        let hard_state = HardState { term: 5, vote: 2, commit: 9 };
+        let hard_state = HardState { term: 5, vote: RaftId::new(2), commit: 9 };
         let membership = Bytes::from_static(b"members");
         let reset = Change::Reset { index: 9, term: 4, membership, snapshot, hard_state };
         let meta = Change::Meta(Bytes::from_static(b"meta"));

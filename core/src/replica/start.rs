@@ -19,7 +19,7 @@ use super::snapshots::Snapshots;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{HardState, Record, RecoveredGroup};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, Uuid};
+use crate::types::ids::{Index, RaftId, Uuid};
 
 /// What the log says about the group.
 pub enum Found<'a> {
@@ -179,7 +179,7 @@ impl<C> Starter<'_, C> {
             None => (Uuid::NIL, FORMATION_INDEX, FORMATION_TERM),
         };
         let (hard_state, bytes) =
-            (HardState { term, vote: 0, commit: index }, membership.to_bytes());
+            (HardState { term, vote: RaftId::NONE, commit: index }, membership.to_bytes());
         members.begin(index, membership, bytes.clone());
         let ticket = cx.outbox.record(Record::Reset {
             index,
@@ -218,8 +218,8 @@ impl<C> Starter<'_, C> {
 fn term_and_vote(group: &RecoveredGroup) -> HardState {
     let (recorded, log_term) = (group.hard_state, group.last_term());
     if recorded.term < log_term || recorded.term > log_term && is_on(Bug::ForgetTheTerm) {
-        return HardState { term: log_term, vote: 0, ..recorded };
+        return HardState { term: log_term, vote: RaftId::NONE, ..recorded };
     }
-    let forgets = recorded.vote != 0 && is_on(Bug::ForgetTheVote);
-    HardState { vote: if forgets { 0 } else { recorded.vote }, ..recorded }
+    let forgets = recorded.vote != RaftId::NONE && is_on(Bug::ForgetTheVote);
+    HardState { vote: if forgets { RaftId::NONE } else { recorded.vote }, ..recorded }
 }

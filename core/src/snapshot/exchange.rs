@@ -230,8 +230,8 @@ impl From<&Begin> for WireBegin {
         let point = &begin.point;
         WireBegin {
             formation: Bytes::copy_from_slice(&begin.formation.0),
-            from: begin.from,
-            to: begin.to,
+            from: begin.from.raw(),
+            to: begin.to.raw(),
             leader_term: begin.leader_term,
             group_id: point.group_id,
             snapshot: Bytes::copy_from_slice(&point.snapshot.0),
@@ -258,7 +258,14 @@ impl WireBegin {
             && self.leader_term < NUMBER_LIMIT;
         let formation = Uuid::from_slice(&self.formation).filter(|_| is_possible)?;
         let WireBegin { from, to, leader_term, stream_bytes, .. } = self;
-        Some(Begin { formation, from, to, leader_term, point, stream_bytes })
+        Some(Begin {
+            formation,
+            from: RaftId::new(from),
+            to: RaftId::new(to),
+            leader_term,
+            point,
+            stream_bytes,
+        })
     }
 }
 

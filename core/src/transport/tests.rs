@@ -16,7 +16,7 @@ use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
 use crate::types::error::Code;
-use crate::types::ids::Uuid;
+use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::PeerMessage;
 use crate::wire::frame::{self, FrameKind, HEADER_BYTES};
 use crate::wire::{Hello, PROTOCOL_MAX};
@@ -145,8 +145,8 @@ fn envelope(index: u64, data: &Bytes, entries: u64) -> Envelope {
     Envelope {
         group_id: 7,
         formation: Uuid::NIL,
-        from: 1,
-        to: 2,
+        from: RaftId::new(1),
+        to: RaftId::new(2),
         to_incarnation: Uuid::NIL,
         body: PeerMessage::Raft(message),
     }

@@ -10,9 +10,9 @@ use crate::types::error::{Code, Error, Result};
 pub type NodeId = u64;
 /// Identifies a group within its cluster. The user chooses it; it is never 0.
 pub type GroupId = u64;
-/// Identifies a replica within its group; raft-rs knows members by this id. It comes from the
-/// group's replicated counter, is never 0 and never reused: a wiped node comes back with a new one.
-pub type RaftId = u64;
+/// A replica's raft id as a plain number, as a status shows it. It is never reused within the
+/// group, and need not equal the node id: a wiped node comes back with a new one.
+pub type RawRaftId = u64;
 /// A position in a group's log. The first entry a fresh group can hold has index 2 (see
 /// `docs/format.md`).
 pub type Index = u64;
@@ -37,6 +37,36 @@ pub const FEATURE_LEVEL_MIN: u32 = 1;
 /// The longest address of a node in bytes. A host name (253) and a port need fewer; C has 264
 /// bytes, including the NUL.
 pub const ADDRESS_BYTES_MAX: usize = 263;
+
+/// Identifies a replica within its group; raft-rs knows members by this id. It comes from the
+/// group's replicated counter and is never reused: a wiped node comes back with a new one.
+///
+/// In a new group the raft ids often equal the node ids, so tests rarely notice a mix-up. This type
+/// lets the compiler notice it. It has no `Display`, because operators know members by node id.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct RaftId(u64);
+
+impl RaftId {
+    /// No replica: an unknown leader, no vote, or a node that waits to be added.
+    pub const NONE: RaftId = RaftId(0);
+    /// The id of the first initial member.
+    pub const FIRST: RaftId = RaftId(1);
+
+    /// For a number from raft-rs, the network, the disk or a status.
+    pub const fn new(raw: RawRaftId) -> RaftId {
+        RaftId(raw)
+    }
+
+    /// The number for raft-rs, the network, the disk or a status.
+    pub const fn raw(self) -> RawRaftId {
+        self.0
+    }
+
+    /// The id that a group assigns after this one.
+    pub const fn next(self) -> RaftId {
+        RaftId(self.0 + 1)
+    }
+}
 
 /// Sixteen bytes that permanently identify one thing: an incarnation of a data directory, a
 /// formation of a group, or a snapshot.

@@ -5,7 +5,7 @@
 //! never changed: C programs are compiled with them.
 
 use crate::types::error::{Error, Leader};
-use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+use crate::types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
 
 /// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -77,7 +77,7 @@ pub struct GroupStatus {
     pub group_id: GroupId,
     /// This replica's number within the group, which is never reused. 0 while the node waits to be
     /// added.
-    pub raft_id: RaftId,
+    pub raft_id: RawRaftId,
     /// Identifies this formation of the group. A group that is formed again gets a new one. Zero
     /// while the group forms.
     pub formation: Uuid,
@@ -162,7 +162,7 @@ pub enum Role {
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Member {
     /// The replica's number within the group, which is never reused.
-    pub raft_id: RaftId,
+    pub raft_id: RawRaftId,
     /// The node's id.
     pub node_id: NodeId,
     /// Identifies the node's data directory. If the directory is emptied, the node gets a new

@@ -21,7 +21,7 @@ use super::bytes::{put_varint, Reader, VARINT_BYTES_MAX};
 use super::frame::Frame;
 use super::WireError;
 use crate::types::chain::Chain;
-use crate::types::ids::{Uuid, NUMBER_LIMIT};
+use crate::types::ids::{RaftId, Uuid, NUMBER_LIMIT};
 use crate::types::message::{Envelope, PeerMessage};
 
 /// Maximum total of entries, proposals and sequences in one frame.
@@ -149,12 +149,12 @@ fn encode_content(envelope: &Envelope, piece: Piece, chain: &mut Chain) -> Resul
     out.push(kind);
     put_varint(out, envelope.group_id);
     out.extend_from_slice(&envelope.formation.0);
-    put_varint(out, envelope.from);
-    put_varint(out, envelope.to);
+    put_varint(out, envelope.from.raw());
+    put_varint(out, envelope.to.raw());
     out.extend_from_slice(&envelope.to_incarnation.0);
     match &envelope.body {
         PeerMessage::Raft(message) => {
-            if (message.from, message.to) != (envelope.from, envelope.to) {
+            if (message.from, message.to) != (envelope.from.raw(), envelope.to.raw()) {
                 return Err(WireError::new("a message and its envelope name different replicas"));
             }
             if kind == BODY_APPEND {
@@ -212,7 +212,14 @@ fn decode_envelope(content: &Bytes, items_left: &mut usize) -> Result<Envelope, 
         message.from = from;
         message.to = to;
     }
-    Ok(Envelope { group_id, formation, from, to, to_incarnation, body })
+    Ok(Envelope {
+        group_id,
+        formation,
+        from: RaftId::new(from),
+        to: RaftId::new(to),
+        to_incarnation,
+        body,
+    })
 }
 
 /// Reads a count of items. It is checked before anything is allocated: each item takes at least

@@ -31,7 +31,7 @@ impl fmt::Display for Held {
             group.compacted_index + 1,
             group.last_index,
             state.term,
-            state.vote,
+            state.vote.raw(),
             state.commit
         )
     }
@@ -95,10 +95,14 @@ impl fmt::Display for Observation<'_> {
                 show_status(f, status, voters)
             }
             Observation::ConfirmsRead { place, group_id, to, .. } => {
-                write!(f, "{place} asks member {to} of group {group_id} to confirm reads")
+                write!(f, "{place} asks member {} of group {group_id} to confirm reads", to.raw())
             }
             Observation::GrantsVote { place, group_id, term, to } => {
-                write!(f, "{place} votes for member {to} of group {group_id} in term {term}")
+                write!(
+                    f,
+                    "{place} votes for member {} of group {group_id} in term {term}",
+                    to.raw()
+                )
             }
             Observation::Stopped { place, group_id, removed } => {
                 let how = if *removed { "removes" } else { "stops" };
@@ -152,7 +156,7 @@ fn show_record(f: &mut fmt::Formatter<'_>, record: &Record) -> fmt::Result {
             write!(f, "entries {first}..={last}, terms {terms:?}")
         }
         Record::HardState(state) => {
-            write!(f, "term {}, vote {}, commit {}", state.term, state.vote, state.commit)
+            write!(f, "term {}, vote {}, commit {}", state.term, state.vote.raw(), state.commit)
         }
         Record::Membership { index, .. } => write!(f, "the membership as of {index}"),
         Record::Meta(_) => f.write_str("who this replica is"),

@@ -87,6 +87,7 @@ impl World {
         let members = self.group_on(node, group_id).filter(|_| !is_same);
         let members = members.and_then(|group| group.members().ok());
         let (place, known) = (self.nodes[node].place(), &mut self.nodes[node]);
+        let raft_id = RaftId::new(raft_id);
         let view = known.views.entry(group_id).or_insert(View::new(formation, raft_id));
         (view.formation, view.raft_id) = (formation, raft_id);
         view.commit = if status.first_index > 0 { commit_index } else { view.commit };
@@ -98,7 +99,7 @@ impl World {
         }
         if let Some(members) = members {
             let voter = |id: &RaftId| {
-                members.iter().find(|member| member.raft_id == *id).map(|m| (*id, place_of(m)))
+                members.iter().find(|member| member.raft_id == id.raw()).map(|m| (*id, place_of(m)))
             };
             view.voters = voters.each_ref().map(|half| half.iter().filter_map(voter).collect());
             known.has_voted_alone |= view.has_lone_voter(place);

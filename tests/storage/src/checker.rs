@@ -4,7 +4,7 @@ use std::fmt;
 use std::io::Read;
 use std::path::Path;
 
-use libraft::ids::Index;
+use libraft::ids::{Index, RaftId};
 use libraft::log::{HardState, LogId, Lsn, Record};
 use libraft::{Code, Error};
 
@@ -163,7 +163,7 @@ fn go_on(model: &mut Model, node: &mut Node) -> Result<(), Fault> {
         let entries = (first..).zip(LENGTHS).map(|(at, length)| entry(log_id, at, term, length));
         node.log.append(log_id, Record::Entries(entries.collect()), true);
         apply(model, log_id, &What::Entries { first, term, lengths: LENGTHS.to_vec() });
-        let hard_state = Record::HardState(HardState { term, vote: 2, commit: first });
+        let hard_state = Record::HardState(HardState { term, vote: RaftId::new(2), commit: first });
         node.log.append(log_id, hard_state.clone(), true);
         apply(model, log_id, &What::Record(hard_state));
         node.barrier()?;

@@ -9,7 +9,7 @@ use std::io;
 use std::path::Path;
 use std::time::Instant;
 
-use libraft::ids::Index;
+use libraft::ids::{Index, RaftId};
 use libraft::log::{HardState, LogId, Record};
 
 use crate::model::{content, entry};
@@ -118,7 +118,7 @@ fn append(node: &mut Node, group: &mut Group) -> u64 {
     });
     node.log.append(log_id, Record::Entries(entries.collect()), true);
     group.next += RECORD_ENTRIES;
-    let hard_state = HardState { term: 1, vote: 1, commit: group.next - 1 };
+    let hard_state = HardState { term: 1, vote: RaftId::new(1), commit: group.next - 1 };
     node.log.append(log_id, Record::HardState(hard_state), false);
     if group.next - group.first > group.kept + group.kept / 8 {
         group.first = group.next - group.kept;

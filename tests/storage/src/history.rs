@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use bytes::Bytes;
-use libraft::ids::{GroupId, Index, Term, Uuid};
+use libraft::ids::{GroupId, Index, RaftId, Term, Uuid};
 use libraft::log::{HardState, LogId, Lsn, Record};
 
 use crate::model::{Model, ModelGroup};
@@ -126,7 +126,8 @@ impl fmt::Display for Note {
 
 impl fmt::Display for What {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hard = |state: &HardState| format!("{} {} {}", state.term, state.vote, state.commit);
+        let hard =
+            |state: &HardState| format!("{} {} {}", state.term, state.vote.raw(), state.commit);
         match self {
             What::Created(group_id) => write!(f, "created {group_id}"),
             What::Removed => write!(f, "removed"),
@@ -224,7 +225,11 @@ fn number(words: &mut Words<'_>) -> Option<u64> {
 }
 
 fn hard_state(words: &mut Words<'_>) -> Option<HardState> {
-    Some(HardState { term: number(words)?, vote: number(words)?, commit: number(words)? })
+    Some(HardState {
+        term: number(words)?,
+        vote: RaftId::new(number(words)?),
+        commit: number(words)?,
+    })
 }
 
 fn uuid(words: &mut Words<'_>) -> Option<Uuid> {

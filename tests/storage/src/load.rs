@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 
 use bytes::Bytes;
-use libraft::ids::{Index, Term, Uuid};
+use libraft::ids::{Index, RaftId, Term, Uuid};
 use libraft::log::{HardState, LogId, Record};
 use libraft::snapshot::SnapshotPoint;
 use libraft_tests::random::Random;
@@ -193,7 +193,10 @@ impl Load {
             15..=16 => {
                 let (term, vote) = (group.last_term(), self.random.below(5));
                 let commit = self.committed[&log_id];
-                self.put(log_id, Record::HardState(HardState { term, vote, commit }))
+                self.put(
+                    log_id,
+                    Record::HardState(HardState { term, vote: RaftId::new(vote), commit }),
+                )
             }
             17 => {
                 let (index, membership) = (group.last(), self.some_bytes());
@@ -420,7 +423,7 @@ impl Load {
             return self.put(log_id, Record::Compact { index: compacted, term });
         }
         let (membership, term) = (self.some_bytes(), taken.term);
-        let hard_state = HardState { term, vote: 0, commit: index };
+        let hard_state = HardState { term, vote: RaftId::NONE, commit: index };
         self.committed.insert(log_id, index);
         self.put(log_id, Record::Reset { index, term, membership, snapshot, hard_state })?;
         self.put(log_id, Record::Meta(Bytes::new()))?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use libraft::disk::MemoryDisk;
-use libraft::ids::Uuid;
+use libraft::ids::{RaftId, Uuid};
 use libraft::snapshot::{
     receive_snapshot, send_snapshot, Begin, DirectoryStorage, SnapshotPoint, SnapshotStore, Source,
 };
@@ -25,7 +25,14 @@ pub fn send(store: &SnapshotStore, point: SnapshotPoint, stream: &[u8]) -> Resul
     writer.finish(Ok(()))?;
     let reader = peer.open_reader(point.group_id, point.snapshot)?;
     let (formation, leader_term) = (Uuid([1; 16]), point.term);
-    let begin = Begin { formation, from: 1, to: 2, leader_term, point, stream_bytes: 0 };
+    let begin = Begin {
+        formation,
+        from: RaftId::new(1),
+        to: RaftId::new(2),
+        leader_term,
+        point,
+        stream_bytes: 0,
+    };
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let ours = TcpStream::connect(listener.local_addr()?)?;
     let theirs = listener.accept()?.0;

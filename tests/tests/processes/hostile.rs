@@ -2,7 +2,7 @@
 //! cluster must keep serving, and memory must stay bounded.
 
 use libraft::chain::Chain;
-use libraft::ids::Uuid;
+use libraft::ids::{RaftId, Uuid};
 use libraft::replica::{Envelope, PeerMessage};
 use libraft::wire::frame::{self, FrameKind, HEADER_BYTES};
 use libraft::wire::{message, Hello, Intent, PeerInfo};
@@ -258,7 +258,14 @@ fn addressed(
     (message.from, message.to) = (from, to);
     let to_incarnation = target.identity.incarnation;
     let body = PeerMessage::Raft(message);
-    let envelope = Envelope { group_id: GROUP, formation, from, to, to_incarnation, body };
+    let envelope = Envelope {
+        group_id: GROUP,
+        formation,
+        from: RaftId::new(from),
+        to: RaftId::new(to),
+        to_incarnation,
+        body,
+    };
     let piece = message::next_piece(&envelope, 0, 1 << 20).expect("it fits into a frame");
     let mut bytes = Chain::default();
     message::encode(&envelope, piece, &mut bytes).expect("it can be encoded");

@@ -10,6 +10,7 @@ use super::super::sled_checkpoint::SledCheckpoints;
 use super::super::*;
 use super::{entries, open, small};
 use crate::disk::{FileSystem, MemoryDisk};
+use crate::types::ids::RaftId;
 
 /// A folder on the real file system, deleted when the test ends.
 pub(super) struct Folder(pub PathBuf);
@@ -334,7 +335,7 @@ fn a_group_that_the_checkpoint_lost_or_has_an_old_row_of_is_noticed() {
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk, 1).unwrap();
     let (busy, quiet) = (log.create_group(1), log.create_group(2));
-    let hard_state = |term| Record::HardState(HardState { term, vote: 1, commit: 0 });
+    let hard_state = |term| Record::HardState(HardState { term, vote: RaftId::new(1), commit: 0 });
     log.append(quiet, hard_state(1), true);
     fill(&mut log, busy, 1, 40);
     let old = log.checkpoint.store().get(&group_key(quiet)).unwrap().unwrap();

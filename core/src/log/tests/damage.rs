@@ -5,6 +5,7 @@ use std::path::Path;
 use super::super::*;
 use super::{entries, open, Random};
 use crate::disk::{Disk, MemoryDisk, OpenMode};
+use crate::types::ids::RaftId;
 
 /// A log with two groups, overwritten entries, and several segments, some of them recycled.
 fn written(is_sealed: bool) -> MemoryDisk {
@@ -13,7 +14,11 @@ fn written(is_sealed: bool) -> MemoryDisk {
     let (a, b) = (log.create_group(1), log.create_group(2));
     for round in 0..60 {
         log.append(a, entries(round * 4 + 1, 6, round / 10 + 1, 700), true);
-        log.append(b, Record::HardState(HardState { term: round, vote: 1, commit: 1 }), true);
+        log.append(
+            b,
+            Record::HardState(HardState { term: round, vote: RaftId::new(1), commit: 1 }),
+            true,
+        );
         log.barrier().unwrap();
         if round < 50 {
             log.maintain().unwrap();

@@ -20,7 +20,7 @@ use raft::eraftpb::Entry;
 
 use super::*;
 use crate::disk::MemoryDisk;
-use crate::types::ids::Term;
+use crate::types::ids::{RaftId, Term};
 
 /// SplitMix64.
 pub(super) struct Random(pub u64);
@@ -97,7 +97,7 @@ fn what_was_appended_and_synced_survives_reopening() {
     let (mut log, groups) = open(&disk, 1).unwrap();
     assert!(groups.is_empty());
     let log_id = log.create_group(42);
-    let hard_state = HardState { term: 3, vote: 1, commit: 2 };
+    let hard_state = HardState { term: 3, vote: RaftId::new(1), commit: 2 };
     log.append(log_id, Record::Compact { index: 1, term: 1 }, true);
     log.append(log_id, entries(2, 10, 3, 100), true);
     log.append(log_id, Record::HardState(hard_state), true);
@@ -134,7 +134,7 @@ fn a_commit_alone_costs_no_barrier_but_is_written_with_the_next_one_and_at_close
     let log_id = log.create_group(1);
     log.append(log_id, entries(1, 3, 1, 10), true);
     log.barrier().unwrap();
-    let commit = |commit| Record::HardState(HardState { term: 1, vote: 1, commit });
+    let commit = |commit| Record::HardState(HardState { term: 1, vote: RaftId::new(1), commit });
     log.append(log_id, commit(2), false);
     assert!(!log.wants_barrier());
     log.append(log_id, entries(4, 1, 1, 10), true);
@@ -153,7 +153,11 @@ fn a_removed_group_is_gone_and_a_new_one_with_its_id_inherits_nothing() {
     let (mut log, _) = open(&disk, 1).unwrap();
     let old = log.create_group(5);
     log.append(old, entries(1, 3, 9, 10), true);
-    log.append(old, Record::HardState(HardState { term: 9, vote: 9, commit: 3 }), true);
+    log.append(
+        old,
+        Record::HardState(HardState { term: 9, vote: RaftId::new(9), commit: 3 }),
+        true,
+    );
     log.remove_group(old);
     let new = log.create_group(5);
     log.barrier().unwrap();
@@ -173,7 +177,7 @@ fn a_reset_replaces_the_log_and_asks_for_the_restore_until_it_is_done() {
     let log_id = log.create_group(5);
     log.append(log_id, entries(1, 30, 1, 10), true);
     let snapshot = crate::types::ids::Uuid([3; 16]);
-    let hard_state = HardState { term: 4, vote: 0, commit: 20 };
+    let hard_state = HardState { term: 4, vote: RaftId::NONE, commit: 20 };
     let membership = Bytes::from_static(b"m");
     let reset = Record::Reset { index: 20, term: 4, membership, snapshot, hard_state };
     log.append(log_id, reset, true);
@@ -218,7 +222,7 @@ fn the_space_of_a_busy_log_stays_bounded_and_entries_that_are_compacted_never_re
     let (mut log, _) = open(&disk, 1).unwrap();
     let log_id = log.create_group(1);
     let quiet = log.create_group(2);
-    let hard_state = HardState { term: 7, vote: 3, commit: 0 };
+    let hard_state = HardState { term: 7, vote: RaftId::new(3), commit: 0 };
     log.append(quiet, Record::HardState(hard_state), true);
     for round in 0..400 {
         assert!(log.admits(8000));
@@ -245,7 +249,7 @@ fn an_idle_log_is_sealed_once() {
     assert!(log.begin_maintenance(true).is_none() && log.wants_barrier());
     let lsn = log.barrier().unwrap();
     assert!(log.begin_maintenance(true).is_none() && !log.wants_barrier());
-    let commit = HardState { term: 1, vote: 1, commit: 1 };
+    let commit = HardState { term: 1, vote: RaftId::new(1), commit: 1 };
     log.append(log_id, Record::HardState(commit), false);
     assert!(log.begin_maintenance(true).is_none() && log.wants_barrier(), "what waited goes along");
     let lsn = log.barrier().unwrap().max(lsn);

@@ -10,7 +10,7 @@ use super::super::*;
 use super::model::{Model, ModelGroup};
 use super::{open, Random};
 use crate::disk::MemoryDisk;
-use crate::types::ids::Uuid;
+use crate::types::ids::{RaftId, Uuid};
 
 struct World {
     random: Random,
@@ -136,7 +136,11 @@ impl World {
             }
             14..=15 => {
                 let (term, vote) = (group.last_term(), random.below(5));
-                Record::HardState(HardState { term, vote, commit: random.below(last + 1) })
+                Record::HardState(HardState {
+                    term,
+                    vote: RaftId::new(vote),
+                    commit: random.below(last + 1),
+                })
             }
             16 => Record::Membership { index: last, membership: bytes(random) },
             17 => Record::Meta(bytes(random)),
@@ -157,7 +161,11 @@ impl World {
                     term: group.last_term() + 1,
                     membership: bytes(random),
                     snapshot: Uuid([random.next() as u8; 16]),
-                    hard_state: HardState { term: group.last_term() + 1, vote: 0, commit: last },
+                    hard_state: HardState {
+                        term: group.last_term() + 1,
+                        vote: RaftId::NONE,
+                        commit: last,
+                    },
                 },
             },
         }

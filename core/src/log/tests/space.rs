@@ -4,6 +4,7 @@ use super::super::maintenance::READY_SEGMENTS_MAX;
 use super::super::*;
 use super::{entries, open, small};
 use crate::disk::MemoryDisk;
+use crate::types::ids::RaftId;
 
 const SEGMENT: u64 = 64 << 10;
 
@@ -15,7 +16,7 @@ fn a_full_disk_refuses_entries_not_hard_states_and_service_resumes_when_space_re
     log.barrier().unwrap();
     disk.set_capacity(Some(disk.used_bytes() + 2 * SEGMENT));
     log.maintain().unwrap();
-    let hard_state = |term| Record::HardState(HardState { term, vote: 1, commit: 1 });
+    let hard_state = |term| Record::HardState(HardState { term, vote: RaftId::new(1), commit: 1 });
     let mut next = 1;
     while !log.status().full {
         assert!(next < 1000, "it must become full");

@@ -5,6 +5,7 @@ use super::super::batch::Batch;
 use super::super::codec::{Kind, Part};
 use super::super::summary::Summary;
 use super::*;
+use crate::types::ids::RaftId;
 
 /// A log whose oldest segment is due to be moved into the checkpoint. The segment begins with the
 /// records of a quiet group. Entries of a busy group follow, of which those before `needed_from`
@@ -12,7 +13,7 @@ use super::*;
 fn about_to_move(disk: &MemoryDisk, needed_from: Index) -> Log {
     let (mut log, _) = open(disk, 1).unwrap();
     let (quiet, busy) = (log.create_group(1), log.create_group(2));
-    let hard_state = HardState { term: 7, vote: 3, commit: 0 };
+    let hard_state = HardState { term: 7, vote: RaftId::new(3), commit: 0 };
     log.append(quiet, Record::HardState(hard_state), true);
     let membership = Bytes::from_static(b"one and two");
     log.append(quiet, Record::Membership { index: 0, membership }, true);
@@ -42,7 +43,7 @@ fn compacted_entries_are_not_read_before_their_segment_is_used_again() {
     log.maintain().unwrap();
     assert_eq!(log.status().segments, small().segments_max, "the oldest one was moved");
     let (_, groups) = open(&disk.crash(1), 2).unwrap();
-    assert_eq!(groups[0].hard_state, HardState { term: 7, vote: 3, commit: 0 });
+    assert_eq!(groups[0].hard_state, HardState { term: 7, vote: RaftId::new(3), commit: 0 });
     assert_eq!(groups[0].membership, "one and two");
     assert_eq!(groups[1].compacted_index, 11);
 }

@@ -158,7 +158,7 @@ impl<C> CallHandler<'_, C> {
     /// The connection to a node was lost. If it is the leader, proposals may have been lost too.
     pub fn on_disconnected(&mut self, node_id: NodeId) {
         let (leader, term) = (self.consensus.leader(), self.consensus.term());
-        let is_leaders = self.members.membership().of_node(node_id).any(|m| m.raft_id == leader);
+        let is_leaders = self.members.membership().of_node(node_id).any(|m| m.raft_id() == leader);
         if is_leaders && !self.consensus.leads() && self.calls.proposals.has_sent(term, leader) {
             self.calls.forwarding.must_send_again = true;
         }
@@ -237,7 +237,7 @@ impl<C> CallHandler<'_, C> {
     /// Completes the waiting calls for which there is now room.
     pub fn complete_waiters(&mut self) {
         let Calls { proposals, reads, room, .. } = &mut *self.calls;
-        if room.is_empty() || self.consensus.leader() == 0 {
+        if room.is_empty() || self.consensus.leader() == RaftId::NONE {
             return;
         }
         let group = &self.cx.options.group;
@@ -264,8 +264,10 @@ impl<C> CallHandler<'_, C> {
     /// Requests the read indexes that are due, from raft-rs or from the leader.
     pub fn request_reads(&mut self) {
         let (consensus, reads) = (&mut *self.consensus, &mut self.calls.reads);
-        let can_ask =
-            || consensus.leader() != 0 && (!consensus.leads() || consensus.can_give_read_index());
+        let can_ask = || {
+            consensus.leader() != RaftId::NONE
+                && (!consensus.leads() || consensus.can_give_read_index())
+        };
         if !reads.is_due(self.cx.now()) || !can_ask() {
             return;
         }

@@ -117,7 +117,7 @@ impl<C> Reads<C> {
     pub fn new_context(&mut self, asker: RaftId, boot: u64, sequence: u64) -> Vec<u8> {
         self.contexts += u64::from(!is_on(Bug::ReuseReadContexts));
         let mut context = Vec::with_capacity(READ_CONTEXT_BYTES);
-        for number in [asker, boot, sequence, self.contexts] {
+        for number in [asker.raw(), boot, sequence, self.contexts] {
             context.extend_from_slice(&number.to_be_bytes());
         }
         context
@@ -235,5 +235,5 @@ impl State {
 /// [`Reads::new_context`].
 pub fn parse_context(context: &[u8]) -> Option<(RaftId, u64, u64)> {
     let number = |at: usize| Some(u64::from_be_bytes(*context.get(at..)?.first_chunk()?));
-    Some((number(0)?, number(8)?, number(16)?))
+    Some((RaftId::new(number(0)?), number(8)?, number(16)?))
 }

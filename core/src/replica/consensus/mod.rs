@@ -52,7 +52,7 @@ pub struct Consensus {
 pub struct Leadership {
     pub role: Role,
     pub term: Term,
-    /// 0 if no leader is known.
+    /// [`RaftId::NONE`] if no leader is known.
     pub leader: RaftId,
 }
 
@@ -104,12 +104,12 @@ impl Consensus {
 
     pub fn hard_state(&self) -> HardState {
         let eraftpb::HardState { term, vote, commit, .. } = self.node.raft.hard_state();
-        HardState { term, vote, commit }
+        HardState { term, vote: RaftId::new(vote), commit }
     }
 
-    /// 0 if no leader is known.
+    /// [`RaftId::NONE`] if no leader is known.
     pub fn leader(&self) -> RaftId {
-        self.node.raft.leader_id
+        RaftId::new(self.node.raft.leader_id)
     }
 
     pub fn leads(&self) -> bool {
@@ -154,7 +154,7 @@ impl Consensus {
 
     /// The target of the leadership transfer in progress.
     pub fn transferee(&self) -> Option<RaftId> {
-        self.node.raft.lead_transferee
+        self.node.raft.lead_transferee.map(RaftId::new)
     }
 
     pub fn uncommitted_bytes(&self) -> u64 {
@@ -163,7 +163,7 @@ impl Consensus {
 
     /// The last entry that a member has acknowledged; `None` if it is not in the configuration.
     pub fn matched(&self, member: RaftId) -> Option<Index> {
-        self.node.raft.prs().get(member).map(|progress| progress.matched)
+        self.node.raft.prs().get(member.raw()).map(|progress| progress.matched)
     }
 
     /// Whether a member is known to have all but the newest entries. The state `Probe` is no sign
@@ -171,7 +171,7 @@ impl Consensus {
     pub fn has_caught_up(&self, member: RaftId) -> bool {
         let in_flight = self.last_index() - self.commit_index();
         let index_min = self.commit_index().saturating_sub(CAUGHT_UP_ENTRIES.max(in_flight));
-        self.node.raft.prs().get(member).is_some_and(|progress| {
+        self.node.raft.prs().get(member.raw()).is_some_and(|progress| {
             progress.state != ProgressState::Snapshot && progress.matched >= index_min.max(1)
         })
     }
@@ -188,7 +188,7 @@ impl Consensus {
             StateRole::Follower if raft.prs().conf().voters().contains(raft.id) => Role::Follower,
             StateRole::Follower => Role::Learner,
         };
-        let leadership = Leadership { role, term: raft.term, leader: raft.leader_id };
+        let leadership = Leadership { role, term: raft.term, leader: RaftId::new(raft.leader_id) };
         if self.settled.replace(leadership) != Some(leadership) {
             self.election_timeout_ticks = clock.draw_election_timeout();
         }
@@ -224,7 +224,8 @@ impl Consensus {
     /// log.
     pub fn offer_snapshot(&mut self, from: RaftId, term: Term, snapshot: &SnapshotMeta) {
         let Some(snapshot) = snapshot.to_raft() else { return };
-        let mut message = Message { from, to: self.node.raft.id, term, ..Message::default() };
+        let mut message =
+            Message { from: from.raw(), to: self.node.raft.id, term, ..Message::default() };
         message.set_msg_type(MessageType::MsgSnapshot);
         message.set_snapshot(snapshot);
         self.step(message);
@@ -261,7 +262,7 @@ impl Consensus {
     }
 
     pub fn transfer_to(&mut self, voter: RaftId) {
-        self.node.transfer_leader(voter);
+        self.node.transfer_leader(voter.raw());
     }
 
     /// Otherwise raft-rs would wait for an election timeout, and accept no proposals meanwhile.
@@ -270,19 +271,19 @@ impl Consensus {
     }
 
     pub fn report_unreachable(&mut self, member: RaftId) {
-        self.node.report_unreachable(member);
+        self.node.report_unreachable(member.raw());
     }
 
     pub fn report_snapshot(&mut self, to: RaftId, succeeded: bool) {
         let status = if succeeded { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
-        self.node.report_snapshot(to, status);
+        self.node.report_snapshot(to.raw(), status);
     }
 
     /// Treats the stored snapshot as sent to a member whose log is empty, and returns it. raft-rs
     /// would not send a snapshot that was taken before the member was added.
     pub fn send_older_snapshot(&mut self, to: RaftId) -> Option<SnapshotMeta> {
         let snapshot = self.log().snapshot()?;
-        let progress = self.node.raft.mut_prs().get_mut(to);
+        let progress = self.node.raft.mut_prs().get_mut(to.raw());
         // A member with an empty log has rejected every append, down to the first entry.
         let empty = progress.filter(|progress| progress.matched == 0 && progress.next_idx <= 1)?;
         empty.become_snapshot(snapshot.index);
@@ -392,7 +393,7 @@ impl Consensus {
         let upcoming_bytes = upcoming.iter().map(entry_bytes).max().unwrap_or(0);
         let largest_bytes = self.log().largest_cached_bytes().max(upcoming_bytes);
         let Some(messages_max) = self.flow.fit(largest_bytes) else { return };
-        let members: Vec<RaftId> = self.node.raft.prs().iter().map(|(id, _)| *id).collect();
+        let members: Vec<u64> = self.node.raft.prs().iter().map(|(id, _)| *id).collect();
         for member in members {
             self.node.raft.adjust_max_inflight_msgs(member, messages_max);
         }
@@ -416,9 +417,10 @@ fn new_node<C>(
         configuration.voters.append(&mut configuration.learners);
     }
     let HardState { term, vote, commit } = hard_state;
-    log.set_initial(eraftpb::HardState { term, vote, commit, ..Default::default() }, configuration);
+    let hard_state = eraftpb::HardState { term, vote: vote.raw(), commit, ..Default::default() };
+    log.set_initial(hard_state, configuration);
     let config = Config {
-        id: cx.raft_id(),
+        id: cx.raft_id().raw(),
         election_tick: cx.clock.elections(1) as usize,
         heartbeat_tick: cx.clock.heartbeat_ticks() as usize,
         applied,

@@ -17,7 +17,7 @@ use crate::replica::data::entry::entry_bytes;
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, Term};
+use crate::types::ids::{Index, RaftId, Term};
 
 /// A ready that must be passed to [`Consensus::persist`] before raft-rs is used again.
 pub struct Ready {
@@ -91,8 +91,11 @@ impl Consensus {
         let responses = self.readies.take_heartbeat_responses(&mut held);
         let (committed, read_states) = (ready.take_committed_entries(), ready.take_read_states());
         let entries = ready.take_entries();
-        let hard_state =
-            ready.hs().map(|hs| HardState { term: hs.term, vote: hs.vote, commit: hs.commit });
+        let hard_state = ready.hs().map(|hs| HardState {
+            term: hs.term,
+            vote: RaftId::new(hs.vote),
+            commit: hs.commit,
+        });
         if ready.must_sync() {
             cx.outbox.request_sync();
         }

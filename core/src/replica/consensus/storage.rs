@@ -398,7 +398,7 @@ impl Storage for ReplicaStorage {
             None => {
                 let mut requests = self.requests.borrow_mut();
                 if self.snapshot_index() >= least {
-                    requests.unnamed = Some((to, least));
+                    requests.unnamed = Some((RaftId::new(to), least));
                 } else {
                     requests.snapshot_wanted = requests.snapshot_wanted.max(Some(least));
                 }

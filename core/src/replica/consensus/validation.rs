@@ -19,7 +19,7 @@ type Check = Result<(), &'static str>;
 impl Consensus {
     /// Checks a message of the replica `from`, which is known to be the sender.
     pub fn validate(&self, from: RaftId, message: &Message) -> Check {
-        if message.from != from || message.to != self.node.raft.id {
+        if message.from != from.raw() || message.to != self.node.raft.id {
             return Err("its ids contradict its envelope");
         }
         check_numbers(message)?;

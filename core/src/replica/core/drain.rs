@@ -19,7 +19,7 @@ use crate::types::ids::{Index, RaftId, Term};
 use crate::types::message::PeerMessage;
 
 /// This member campaigns at once, so that a new group need not wait for an election timeout.
-const FIRST_CANDIDATE: RaftId = 1;
+const FIRST_CANDIDATE: RaftId = RaftId::FIRST;
 
 impl<C> Replica<C> {
     /// An error puts the replica out of service.
@@ -136,14 +136,14 @@ impl<C> Replica<C> {
                     continue;
                 }
                 MessageType::MsgHeartbeat => {
-                    self.diagnosis().report_for(message.to).write(&mut message)
+                    self.diagnosis().report_for(RaftId::new(message.to)).write(&mut message)
                 }
                 MessageType::MsgHeartbeatResponse => {
                     self.diagnosis().own_report().write(&mut message)
                 }
                 _ => {}
             }
-            self.members.send(&mut self.cx, message.to, PeerMessage::Raft(message));
+            self.members.send(&mut self.cx, RaftId::new(message.to), PeerMessage::Raft(message));
         }
     }
 

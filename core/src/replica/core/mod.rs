@@ -122,7 +122,8 @@ impl<C> Replica<C> {
     /// The raft ids that vote: in the configuration, and in the old half of a joint one.
     pub fn voters(&self) -> [Vec<RaftId>; 2] {
         let mut configuration = self.members.membership().conf_state();
-        [configuration.take_voters(), configuration.take_voters_outgoing()]
+        let halves = [configuration.take_voters(), configuration.take_voters_outgoing()];
+        halves.map(|half| half.into_iter().map(RaftId::new).collect())
     }
 
     /// The members from which this leader has heard nothing for an election timeout.
@@ -130,7 +131,7 @@ impl<C> Replica<C> {
         let leading = self.diagnosis().roster().filter(|roster| roster.leads());
         leading.into_iter().flat_map(|roster| {
             let members = roster.membership().members.iter();
-            members.filter(move |member| !roster.answers(member.raft_id)).map(Member::identity)
+            members.filter(move |member| !roster.answers(member.raft_id())).map(Member::identity)
         })
     }
 
@@ -279,7 +280,7 @@ impl<C> Replica<C> {
         if leadership.leader == self.cx.raft_id() {
             return;
         }
-        if leadership.leader != 0 {
+        if leadership.leader != RaftId::NONE {
             self.health_handler().on_other_leader(leadership.leader);
         }
         if !self.changes.is_empty() {

@@ -320,7 +320,7 @@ impl<C> Replica<C> {
     fn on_unreachable(&mut self, node_id: NodeId) {
         let Some(consensus) = self.phase.consensus_mut() else { return };
         for member in self.members.membership().of_node(node_id) {
-            consensus.report_unreachable(member.raft_id);
+            consensus.report_unreachable(member.raft_id());
         }
     }
 
@@ -345,7 +345,7 @@ impl<C> Replica<C> {
             _ if group_id != self.cx.group_id() || peer.node_id == self.cx.node_id() => {
                 self.cx.drop_message("it belongs to another group, or comes from this node itself");
             }
-            _ if from >= NUMBER_LIMIT || to >= NUMBER_LIMIT => {
+            _ if from.raw() >= NUMBER_LIMIT || to.raw() >= NUMBER_LIMIT => {
                 self.cx.drop_message("its raft ids are out of range");
             }
             PeerMessage::Formation { .. } => self.on_formation(peer, &envelope),
@@ -371,7 +371,7 @@ impl<C> Replica<C> {
             return;
         };
         let (cx, from) = (&mut self.cx, envelope.from);
-        if incarnation != peer.incarnation || from == 0 || from == cx.raft_id() {
+        if incarnation != peer.incarnation || from == RaftId::NONE || from == cx.raft_id() {
             return cx.drop_message("a formation message contradicts its connection");
         }
         match &mut self.phase {
@@ -608,7 +608,7 @@ impl<C> Replica<C> {
         } else if is_named {
             consensus.offer_snapshot(from, term, &snapshot);
         } else if consensus.log().last_log_index() == 0
-            && membership.next_raft_id <= self.cx.raft_id()
+            && membership.next_raft_id() <= self.cx.raft_id()
         {
             self.snapshots.set_first(snapshot);
         } else {

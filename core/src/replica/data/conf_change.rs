@@ -14,6 +14,7 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{
     Index, NodeId, RaftId, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
 };
+use crate::types::message::PeerIdentity;
 
 /// The raft-rs transition type in which a separate entry leaves the joint configuration.
 const EXPLICIT: i32 = 2;
@@ -49,25 +50,25 @@ impl ConfChange {
     /// The entry that takes the group from `current` to the joint configuration `next`.
     fn enter(current: &Membership, next: &Membership) -> ConfChange {
         let mut changes: Vec<SingleChange> = Vec::new();
-        let mut change = |change_type: ChangeType, raft_id| {
-            changes.push(SingleChange { change_type: change_type as i32, raft_id });
+        let mut change = |change_type: ChangeType, raft_id: RaftId| {
+            changes.push(SingleChange { change_type: change_type as i32, raft_id: raft_id.raw() });
         };
         for member in &next.members {
-            let before = current.get(member.raft_id).map(|member| member.role());
+            let before = current.get(member.raft_id()).map(|member| member.role());
             match member.role() {
                 role if before == Some(role) => {}
-                ConfiguredRole::Voter => change(ChangeType::AddVoter, member.raft_id),
-                ConfiguredRole::Learner => change(ChangeType::AddLearner, member.raft_id),
-                ConfiguredRole::Leaving => change(ChangeType::Remove, member.raft_id),
+                ConfiguredRole::Voter => change(ChangeType::AddVoter, member.raft_id()),
+                ConfiguredRole::Learner => change(ChangeType::AddLearner, member.raft_id()),
+                ConfiguredRole::Leaving => change(ChangeType::Remove, member.raft_id()),
             }
         }
-        for member in current.members.iter().filter(|member| next.get(member.raft_id).is_none()) {
-            change(ChangeType::Remove, member.raft_id);
+        for member in current.members.iter().filter(|member| next.get(member.raft_id()).is_none()) {
+            change(ChangeType::Remove, member.raft_id());
         }
         if changes.is_empty() {
             // Only addresses change. Re-add an existing voter, because raft-rs would interpret an
             // empty change as leaving the joint configuration.
-            let voter = next.voters().next().map_or(0, |member| member.raft_id);
+            let voter = next.voters().next().map_or(RaftId::NONE, Member::raft_id).raw();
             changes.push(SingleChange { change_type: ChangeType::AddVoter as i32, raft_id: voter });
         }
         ConfChange { transition: EXPLICIT, changes, membership: next.to_bytes() }
@@ -90,7 +91,8 @@ impl ConfChange {
         version_max: u64,
     ) -> ConfChange {
         ConfChange::with_same_members(current, |next| {
-            if let Some(member) = next.members.iter_mut().find(|member| member.raft_id == raft_id) {
+            if let Some(member) = next.members.iter_mut().find(|member| member.raft_id() == raft_id)
+            {
                 member.text = text.to_string();
                 member.machine_version = machine_version;
             }
@@ -111,10 +113,10 @@ impl ConfChange {
     /// re-added as a learner, if the membership has room.
     pub fn mark_lost(current: &Membership, raft_id: RaftId, takes_back: bool) -> ConfChange {
         let mut next = joint(current);
-        if let Some(lost) = next.members.iter_mut().find(|member| member.raft_id == raft_id) {
+        if let Some(lost) = next.members.iter_mut().find(|member| member.raft_id() == raft_id) {
             let step =
                 Change::add_learner(lost.node_id, lost.address.clone()).of(lost.incarnation());
-            lost.incarnation = Bytes::copy_from_slice(&u128::from(raft_id).to_be_bytes());
+            lost.incarnation = Bytes::copy_from_slice(&u128::from(raft_id.raw()).to_be_bytes());
             if takes_back && next.members.len() < MEMBERS_MAX {
                 // A node that already has two members is taken back once one of them is removed.
                 let _ = apply(&mut next, &step);
@@ -210,7 +212,7 @@ pub fn plan(current: &Membership, steps: &[Change]) -> Result<Plan> {
 /// size.
 fn check_replacement(current: &Membership, next: &Membership) -> Result<()> {
     let votes_of = |node_id| next.voters().filter(|voter| voter.node_id == node_id).count();
-    let is_new = |new: &&Member| current.voters().all(|voter| voter.raft_id != new.raft_id);
+    let is_new = |new: &&Member| current.voters().all(|voter| voter.raft_id() != new.raft_id());
     let doubled = next.voters().filter(is_new).find(|new| votes_of(new.node_id) > 1);
     let replaced = current.voters().find(|voter| votes_of(voter.node_id) == 0);
     let Some((Member { node_id, address, .. }, replaced)) = doubled.zip(replaced) else {
@@ -279,9 +281,9 @@ fn apply(next: &mut Membership, step: &Change) -> Result<()> {
         }
         ChangeKind::Remove => {
             let member = find(next, step)?;
-            let raft_id = member.raft_id;
+            let raft_id = member.raft_id();
             member.set_role(ConfiguredRole::Leaving);
-            next.members.retain(|member| member.raft_id != raft_id || member.outgoing);
+            next.members.retain(|member| member.raft_id() != raft_id || member.outgoing);
             Ok(())
         }
         ChangeKind::SetAddress => {
@@ -333,22 +335,11 @@ fn add(next: &mut Membership, step: &Change, role: ConfiguredRole) -> Result<()>
             "node {node_id} is already being replaced; remove its old replica first"
         )));
     }
-    let unused = next.members.last().map_or(1, |last| last.raft_id + 1);
-    if unused < next.next_raft_id && is_on(Bug::ReuseRaftIds) {
-        next.next_raft_id = unused;
-    }
-    let member = Member {
-        raft_id: next.next_raft_id,
-        node_id,
-        incarnation: Bytes::copy_from_slice(&incarnation.0),
-        address: address.to_string(),
-        role: role as i32,
-        outgoing: false,
-        text: String::new(),
-        machine_version: 0,
-    };
-    next.next_raft_id += 1;
-    next.members.push(member);
+    let unused = next.members.last().map_or(RaftId::FIRST, |last| last.raft_id().next());
+    let reuses = unused < next.next_raft_id() && is_on(Bug::ReuseRaftIds);
+    let raft_id = if reuses { unused } else { next.next_raft_id() };
+    next.set_next_raft_id(raft_id.next());
+    next.members.push(Member::new(raft_id, PeerIdentity { node_id, incarnation }, address, role));
     Ok(())
 }
 

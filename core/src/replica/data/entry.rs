@@ -25,8 +25,8 @@ pub const PROPOSAL_ID_BYTES_MAX: usize = 27;
 
 impl ProposalId {
     pub fn write(&self, buffer: &mut impl BufMut) {
-        debug_assert!(self.raft_id.max(self.boot).max(self.sequence) < NUMBER_LIMIT);
-        write_varint(buffer, self.raft_id);
+        debug_assert!(self.raft_id.raw().max(self.boot).max(self.sequence) < NUMBER_LIMIT);
+        write_varint(buffer, self.raft_id.raw());
         write_varint(buffer, self.boot);
         write_varint(buffer, self.sequence);
     }
@@ -41,7 +41,7 @@ impl ProposalId {
         if raft_id == 0 || sequence == 0 {
             return None;
         }
-        Some((ProposalId { raft_id, boot, sequence }, at))
+        Some((ProposalId { raft_id: RaftId::new(raft_id), boot, sequence }, at))
     }
 }
 
@@ -170,7 +170,7 @@ mod tests {
         for (raft_id, boot, sequence) in
             [(1, 0, 1), (127, 128, 16_384), (NUMBER_LIMIT - 1, NUMBER_LIMIT - 1, NUMBER_LIMIT - 1)]
         {
-            let id = ProposalId { raft_id, boot, sequence };
+            let id = ProposalId { raft_id: RaftId::new(raft_id), boot, sequence };
             let mut buffer = BytesMut::new();
             id.write(&mut buffer);
             let bytes = buffer.len();
@@ -199,7 +199,8 @@ mod tests {
         for number in [1, 127, 128, 1 << 40, largest] {
             for length in [0, 1, SHARED_BYTES_MIN - 1, SHARED_BYTES_MIN, 100_000] {
                 let payload: Vec<u8> = (0..length).map(|position| position as u8).collect();
-                let id = ProposalId { raft_id: number, boot: number, sequence: number };
+                let id =
+                    ProposalId { raft_id: RaftId::new(number), boot: number, sequence: number };
                 let mut shared = BytesMut::with_capacity(BLOCK_BYTES);
                 let data = Payload::from(Bytes::from(payload.clone())).leave(id, &mut shared);
                 assert!(shared.is_empty());
@@ -214,7 +215,7 @@ mod tests {
     fn a_long_payload_is_not_copied_when_it_leaves() {
         let payload = Payload::long(&[7; SHARED_BYTES_MIN]);
         let address = payload.as_ptr();
-        let id = ProposalId { raft_id: 1, boot: 2, sequence: 3 };
+        let id = ProposalId { raft_id: RaftId::new(1), boot: 2, sequence: 3 };
         let data = payload.leave(id, &mut BytesMut::new());
         let (_, id_bytes) = ProposalId::read(&data).unwrap();
         assert_eq!(data[id_bytes..].as_ptr(), address);

@@ -22,10 +22,8 @@ pub const MEMBERS_MAX: usize = 64;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Membership {
-    /// The raft id of the next new member. Ids are never reused: a lower one that belongs to no
-    /// member is dead.
     #[prost(uint64, tag = "1")]
-    pub next_raft_id: u64,
+    next_raft_id: u64,
     /// Ascending by raft id.
     #[prost(message, repeated, tag = "2")]
     pub members: Vec<Member>,
@@ -59,7 +57,7 @@ pub struct MachineVersion {
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Member {
     #[prost(uint64, tag = "1")]
-    pub raft_id: u64,
+    raft_id: u64,
     #[prost(uint64, tag = "2")]
     pub node_id: u64,
     #[prost(bytes = "bytes", tag = "3")]
@@ -89,6 +87,22 @@ pub enum ConfiguredRole {
 }
 
 impl Member {
+    /// A member that has not introduced itself yet.
+    pub fn new(raft_id: RaftId, node: PeerIdentity, address: &str, role: ConfiguredRole) -> Member {
+        Member {
+            raft_id: raft_id.raw(),
+            node_id: node.node_id,
+            incarnation: Bytes::copy_from_slice(&node.incarnation.0),
+            address: address.to_string(),
+            role: role as i32,
+            ..Member::default()
+        }
+    }
+
+    pub fn raft_id(&self) -> RaftId {
+        RaftId::new(self.raft_id)
+    }
+
     pub fn identity(&self) -> PeerIdentity {
         PeerIdentity { node_id: self.node_id, incarnation: self.incarnation() }
     }
@@ -107,6 +121,21 @@ impl Member {
 }
 
 impl Membership {
+    /// A membership without members.
+    pub fn new(next_raft_id: RaftId) -> Membership {
+        Membership { next_raft_id: next_raft_id.raw(), ..Membership::default() }
+    }
+
+    /// The raft id of the next new member. Ids are never reused: a lower one that belongs to no
+    /// member is dead.
+    pub fn next_raft_id(&self) -> RaftId {
+        RaftId::new(self.next_raft_id)
+    }
+
+    pub fn set_next_raft_id(&mut self, raft_id: RaftId) {
+        self.next_raft_id = raft_id.raw();
+    }
+
     pub fn to_bytes(&self) -> Bytes {
         self.encode_to_vec().into()
     }
@@ -211,7 +240,7 @@ impl Membership {
     }
 
     pub fn get(&self, raft_id: RaftId) -> Option<&Member> {
-        let position = self.members.binary_search_by_key(&raft_id, |member| member.raft_id);
+        let position = self.members.binary_search_by_key(&raft_id, Member::raft_id);
         position.ok().map(|position| &self.members[position])
     }
 
@@ -225,12 +254,12 @@ impl Membership {
 
     /// Whether `is_counted` is true for a majority of the voters.
     pub fn is_majority(&self, is_counted: impl Fn(RaftId) -> bool) -> bool {
-        let counted = self.voters().filter(|voter| is_counted(voter.raft_id)).count();
+        let counted = self.voters().filter(|voter| is_counted(voter.raft_id())).count();
         counted > self.voters().count() / 2
     }
 
     pub fn raft_ids(&self) -> impl Iterator<Item = RaftId> + '_ {
-        self.members.iter().map(|member| member.raft_id)
+        self.members.iter().map(Member::raft_id)
     }
 
     pub fn is_joint(&self) -> bool {
@@ -246,7 +275,7 @@ impl Membership {
 
     /// Whether the id belonged to a member that was removed.
     pub fn is_dead(&self, raft_id: RaftId) -> bool {
-        raft_id < self.next_raft_id && self.get(raft_id).is_none()
+        raft_id < self.next_raft_id() && self.get(raft_id).is_none()
     }
 
     /// The replicas of a node, oldest first. A node that was wiped and added again has two until

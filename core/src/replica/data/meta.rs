@@ -72,7 +72,7 @@ struct StoredIncarnation {
 /// A replica's persistent metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Meta {
-    /// 0 while the replica waits to be added.
+    /// [`RaftId::NONE`] while the replica waits to be added.
     pub raft_id: RaftId,
     pub incarnation: Uuid,
     /// Nil until the group is formed.
@@ -126,7 +126,7 @@ impl Meta {
 
     /// Whether the node has forgotten the group, and was not added again since.
     pub fn is_tombstone(&self) -> bool {
-        self.raft_id == 0 && !self.forgotten.is_empty()
+        self.raft_id == RaftId::NONE && !self.forgotten.is_empty()
     }
 
     /// The `machine_version` with which an initial member began to form the group.
@@ -152,16 +152,16 @@ impl Meta {
         let uuid = |uuid: &Uuid| Bytes::copy_from_slice(&uuid.0);
         let or_empty = |id: &Uuid| if id.is_nil() { Bytes::new() } else { uuid(id) };
         let stored = self.stored.iter().map(|(raft_id, incarnation)| StoredIncarnation {
-            raft_id: *raft_id,
+            raft_id: raft_id.raw(),
             incarnation: uuid(incarnation),
             machine_version: self.version_of(*raft_id),
         });
         let forgotten = self.forgotten.iter().map(|(formation, raft_id)| ForgottenMember {
-            raft_id: *raft_id,
+            raft_id: raft_id.raw(),
             formation: uuid(formation),
         });
         let record = MetaRecord {
-            raft_id: self.raft_id,
+            raft_id: self.raft_id.raw(),
             incarnation: uuid(&self.incarnation),
             formation: or_empty(&self.formation),
             initial_nodes: self.initial_nodes.clone(),
@@ -193,18 +193,22 @@ impl Meta {
         let or_nil = |bytes: &Bytes| if bytes.is_empty() { Ok(Uuid::NIL) } else { uuid(bytes) };
         let mut stored = BTreeMap::new();
         for one in &record.stored {
-            stored.insert(one.raft_id, uuid(&one.incarnation)?);
+            stored.insert(RaftId::new(one.raft_id), uuid(&one.incarnation)?);
         }
-        let versions = record.stored.iter().map(|one| (one.raft_id, one.machine_version));
+        let versions =
+            record.stored.iter().map(|one| (RaftId::new(one.raft_id), one.machine_version));
         let versions = versions.filter(|(_, version)| *version != 0).collect();
         let former = record.former_formations.iter().map(uuid).collect::<Result<Vec<Uuid>>>()?;
-        let forgotten = record.forgotten.iter().map(|one| Ok((uuid(&one.formation)?, one.raft_id)));
+        let forgotten = record
+            .forgotten
+            .iter()
+            .map(|one| Ok((uuid(&one.formation)?, RaftId::new(one.raft_id))));
         let forgotten = forgotten.collect::<Result<BTreeMap<Uuid, RaftId>>>()?;
         if record.raft_id == 0 && forgotten.is_empty() {
             return Err(damaged());
         }
         Ok(Meta {
-            raft_id: record.raft_id,
+            raft_id: RaftId::new(record.raft_id),
             incarnation: uuid(&record.incarnation)?,
             formation: or_nil(&record.formation)?,
             initial_nodes: record.initial_nodes,
@@ -268,7 +272,7 @@ pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>, version
     hash.update(b"libraft formation");
     hash.update(digest.0);
     for (raft_id, incarnation) in incarnations {
-        hash.update(raft_id.to_be_bytes());
+        hash.update(raft_id.raw().to_be_bytes());
         hash.update(incarnation.0);
     }
     if version != 0 {
@@ -293,7 +297,7 @@ pub fn snapshot_id(formation: Uuid, raft_id: RaftId, boot: u64, counter: u64) ->
     let mut hash = Sha256::new();
     hash.update(b"libraft snapshot");
     hash.update(formation.0);
-    hash.update(raft_id.to_be_bytes());
+    hash.update(raft_id.raw().to_be_bytes());
     hash.update(boot.to_be_bytes());
     hash.update(counter.to_be_bytes());
     uuid_of(hash)
@@ -322,12 +326,15 @@ mod tests {
     #[test]
     fn a_replica_reads_back_who_it_is() {
         let meta = Meta {
-            raft_id: 2,
+            raft_id: RaftId::new(2),
             incarnation: Uuid([7; 16]),
             formation: Uuid::NIL,
             initial_nodes: vec![10, 20],
-            stored: BTreeMap::from([(1, Uuid([8; 16])), (2, Uuid([7; 16]))]),
-            versions: BTreeMap::from([(2, 5)]),
+            stored: BTreeMap::from([
+                (RaftId::new(1), Uuid([8; 16])),
+                (RaftId::new(2), Uuid([7; 16])),
+            ]),
+            versions: BTreeMap::from([(RaftId::new(2), 5)]),
             members: Uuid([6; 16]),
             last_user_index: Some(99),
             former_formations: vec![Uuid([5; 16])],
@@ -335,7 +342,7 @@ mod tests {
             skipped_index: 60,
             repaired_index: 71,
             failed_through: 71,
-            forgotten: BTreeMap::from([(Uuid([4; 16]), 3)]),
+            forgotten: BTreeMap::from([(Uuid([4; 16]), RaftId::new(3))]),
             stop_reason: "why".to_string(),
             is_contested: true,
             expects_empty_machine: true,

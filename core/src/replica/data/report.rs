@@ -96,7 +96,7 @@ pub struct MemberSet(u64);
 
 impl MemberSet {
     pub fn of(raft_ids: impl Iterator<Item = RaftId>) -> MemberSet {
-        MemberSet(raft_ids.fold(0, |bits, raft_id| bits | 1 << (raft_id % 53)))
+        MemberSet(raft_ids.fold(0, |bits, raft_id| bits | 1 << (raft_id.raw() % 53)))
     }
 
     pub fn is_empty(self) -> bool {
@@ -183,7 +183,7 @@ pub struct LeaderReport {
     /// A majority of the voters has the membership as of `commit_index` on disk: see
     /// `members/roster.rs`.
     pub is_confirmed: bool,
-    /// The voter that is to campaign when the leader has given up its vote; 0 if there is none.
+    /// The voter that is to campaign when the leader has given up its vote, or [`RaftId::NONE`].
     pub successor: RaftId,
     /// A member whose state machine has failed may compact its log up to here: see
     /// `machine/released_log.rs`.
@@ -211,7 +211,7 @@ impl LeaderReport {
             | flag(self.is_left_behind, IS_LEFT_BEHIND)
             | flag(self.is_confirmed, IS_CONFIRMED)
             | self.unlinked.0 << FLAG_BITS;
-        heartbeat.priority = i64::try_from(self.successor).unwrap_or(0);
+        heartbeat.priority = i64::try_from(self.successor.raw()).unwrap_or(0);
         heartbeat.request_snapshot = self.released_index;
     }
 
@@ -226,7 +226,7 @@ impl LeaderReport {
             is_stalled: has(IS_STALLED),
             is_left_behind: has(IS_LEFT_BEHIND),
             is_confirmed: has(IS_CONFIRMED),
-            successor: u64::try_from(heartbeat.priority).unwrap_or(0),
+            successor: u64::try_from(heartbeat.priority).map_or(RaftId::NONE, RaftId::new),
             released_index: heartbeat.request_snapshot,
             unlinked: MemberSet(heartbeat.commit_term >> FLAG_BITS),
         }

@@ -166,7 +166,7 @@ impl<'a, C> Diagnosis<'a, C> {
             failed_index: self.failed_entry().unwrap_or(0),
             ailment: self.ailment(),
             is_out: self.health.handover.is_stopping() || self.disk_hangs_since().is_some(),
-            unreachable: MemberSet::of(unreachable.map(|voter| voter.raft_id)),
+            unreachable: MemberSet::of(unreachable.map(|voter| voter.raft_id())),
             configured_index: if self.members.is_durable(outbox) {
                 self.machine.applying()
             } else {
@@ -192,7 +192,11 @@ impl<'a, C> Diagnosis<'a, C> {
             is_stalled: self.is_stalled(&reports),
             is_confirmed,
             is_left_behind: released_log::is_left_behind(&self.cx.meta, &reports, member),
-            successor: self.health.handover.successor_of_leaving_leader(&reports).unwrap_or(0),
+            successor: self
+                .health
+                .handover
+                .successor_of_leaving_leader(&reports)
+                .unwrap_or(RaftId::NONE),
             released_index: released_log::released_index(&self.cx.meta, &reports, member),
             unlinked: quorum.unlinked_from(member),
         }

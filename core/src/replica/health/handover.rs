@@ -104,7 +104,7 @@ impl<C> Handover<C> {
         self.offered_to.is_some_and(is_open)
             && match roster.leads() {
                 true => roster.consensus.transferee().is_some(),
-                false => roster.consensus.leader() == 0,
+                false => roster.consensus.leader() == RaftId::NONE,
             }
     }
 
@@ -118,7 +118,8 @@ impl<C> Handover<C> {
     /// ranked by fewest ignored offers, then known good health, then highest priority, and then
     /// longest log.
     fn successor(&self, roster: &Roster<'_>, reason: Reason) -> Option<RaftId> {
-        let rank = |&Member { raft_id: id, .. }: &Member| {
+        let rank = |member: &Member| {
+            let id = member.raft_id();
             let peer = roster.peers().get(id).filter(|_| roster.can_take_over(id))?;
             let is_blind = || is_on(Bug::OfferLeadershipBlindly);
             let report = roster.report_of_peer(id);
@@ -141,7 +142,7 @@ impl<C> Handover<C> {
             let matched = roster.consensus.matched(id)?;
             (suits && is_due).then_some((ignored, is_well, peer.reported.priority, matched, id))
         };
-        let others = roster.membership().voters().filter(|voter| voter.raft_id != roster.own_id);
+        let others = roster.membership().voters().filter(|voter| voter.raft_id() != roster.own_id);
         others.filter_map(rank).max().map(|(.., raft_id)| raft_id)
     }
 }
@@ -238,9 +239,12 @@ impl<C> HealthHandler<'_, C> {
         let Some(roster) = self.diagnosis().roster() else { return };
         let (membership, leader) = (roster.membership(), roster.consensus.leader());
         let named = roster.peers().leader_report_in(term).map(|report| report.successor);
-        let lowest = membership.voters().map(|voter| voter.raft_id).min();
+        let lowest = membership.voters().map(|voter| voter.raft_id()).min();
         let successor = named.filter(|named| membership.is_voter(*named)).or(lowest);
-        if leader != 0 && !membership.is_voter(leader) && successor == Some(roster.own_id) {
+        if leader != RaftId::NONE
+            && !membership.is_voter(leader)
+            && successor == Some(roster.own_id)
+        {
             self.take_over_in(term);
         }
     }
@@ -296,7 +300,7 @@ impl<C> HealthHandler<'_, C> {
         }
         // A node that is being taken back has two members.
         let answers = |id| self.diagnosis().roster().is_some_and(|roster| roster.answers(id));
-        let rank = |m: &&Member| (m.role() == ConfiguredRole::Voter, answers(m.raft_id));
+        let rank = |m: &&Member| (m.role() == ConfiguredRole::Voter, answers(m.raft_id()));
         let member = self.members.membership().of_node(to).max_by_key(rank).ok_or_else(|| {
             Error::rejected(Code::UnknownMember, format!("node {to} is not a member of the group"))
         })?;
@@ -304,7 +308,7 @@ impl<C> HealthHandler<'_, C> {
             let message = format!("node {to} is not a voter and cannot lead");
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }
-        Ok(member.raft_id)
+        Ok(member.raft_id())
     }
 
     /// Another member has become the leader.

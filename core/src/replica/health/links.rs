@@ -30,7 +30,7 @@ impl Quorum<'_> {
     /// The voters besides this leader that store entries.
     fn working_followers(&self) -> impl Iterator<Item = &Member> {
         let works = |id| id != self.roster.own_id && self.stores_entries(id);
-        self.roster.membership().voters().filter(move |voter| works(voter.raft_id))
+        self.roster.membership().voters().filter(move |voter| works(voter.raft_id()))
     }
 
     /// The working voters with which a voter has no link.
@@ -38,7 +38,7 @@ impl Quorum<'_> {
         if !self.has_dial_reports() || !self.roster.membership().is_voter(voter) {
             return MemberSet::default();
         }
-        let others = self.working_followers().map(|other| other.raft_id);
+        let others = self.working_followers().map(|other| other.raft_id());
         MemberSet::of(others.filter(|other| !self.are_linked(voter, *other)))
     }
 
@@ -47,7 +47,8 @@ impl Quorum<'_> {
         if !self.has_dial_reports() {
             return spare;
         }
-        let followers: Vec<RaftId> = self.working_followers().map(|voter| voter.raft_id).collect();
+        let followers: Vec<RaftId> =
+            self.working_followers().map(|voter| voter.raft_id()).collect();
         let votes_for = |candidate: &RaftId| {
             followers.iter().filter(|voter| self.are_linked(**voter, *candidate)).count() as u64
         };
@@ -64,7 +65,7 @@ impl Quorum<'_> {
 
     /// The working voters that a voter cannot dial, worded to follow "node 3".
     pub fn link_problem_of(&self, voter: RaftId) -> Option<String> {
-        let missed = self.working_followers().filter(|to| self.cannot_dial(voter, to.raft_id));
+        let missed = self.working_followers().filter(|to| self.cannot_dial(voter, to.raft_id()));
         let missed: Vec<String> =
             missed.map(|to| format!("node {} at {}", to.node_id, to.address)).collect();
         (!missed.is_empty() && self.roster.membership().is_voter(voter))
@@ -89,7 +90,7 @@ pub fn describe_missing(roster: &Roster<'_>, actual: &str) -> String {
         };
         format!("this node cannot connect to node {node_id} at {address} ({why})")
     };
-    let voters = roster.membership().voters().filter(|voter| unlinked.contains(voter.raft_id));
+    let voters = roster.membership().voters().filter(|voter| unlinked.contains(voter.raft_id()));
     let mut causes: Vec<String> = voters.map(describe).collect();
     if !actual.is_empty() && actual != listed {
         causes.push(format!("this node is at {actual}, but listed at {listed}"));

@@ -25,7 +25,7 @@ use super::members::{Changes, Members, Phase};
 use super::snapshots::Snapshots;
 use crate::types::error::Code;
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId};
+use crate::types::ids::{Index, NodeId, RaftId};
 use crate::types::status::Role;
 
 pub struct Health<C> {
@@ -163,10 +163,10 @@ impl<C> HealthHandler<'_, C> {
         let term = actual.map_or(before.term, |actual| actual.term);
         let now = match actual {
             _ if self.diagnosis().is_out_of_service() => {
-                Leadership { role: Role::Stopped, term, leader: 0 }
+                Leadership { role: Role::Stopped, term, leader: RaftId::NONE }
             }
             Some(actual) => actual,
-            None => Leadership { role: Role::Forming, term, leader: 0 },
+            None => Leadership { role: Role::Forming, term, leader: RaftId::NONE },
         };
         self.health.announced.leadership = now;
         let has_new_leader = (now.leader, now.term) != (before.leader, before.term);

@@ -10,6 +10,7 @@ use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::report::Ailment;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
+use crate::types::ids::RaftId;
 
 /// One thing that keeps a replica from serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -222,7 +223,7 @@ impl<C> Diagnosis<'_, C> {
             }
             // The member that this node was before its directory was emptied is still listed.
             Problem::Returning => {
-                roster.membership().of_node(self.cx.node_id()).any(|m| m.raft_id < roster.own_id)
+                roster.membership().of_node(self.cx.node_id()).any(|m| m.raft_id() < roster.own_id)
             }
             Problem::OutOfService
             | Problem::Refused
@@ -358,13 +359,13 @@ impl<C> Diagnosis<'_, C> {
 
     pub(super) fn describe_missing_leader(&self, roster: &Roster<'_>) -> String {
         // Only a replica that asks for votes expects to hear from every voter.
-        let is_asking = roster.consensus.is_voter() && roster.consensus.leader() == 0;
+        let is_asking = roster.consensus.is_voter() && roster.consensus.leader() == RaftId::NONE;
         let is_missed = |member: &&Member| {
             let is_expected = is_asking
                 || Some(member.node_id) == self.health.announced.leader
                 || roster.peers().dial_failure(member.node_id).is_some();
             member.role() != ConfiguredRole::Learner
-                && !roster.answers(member.raft_id)
+                && !roster.answers(member.raft_id())
                 && is_expected
         };
         let missed = roster.membership().members.iter().filter(is_missed);
@@ -404,7 +405,8 @@ impl<C> Diagnosis<'_, C> {
             );
         };
         let next = consensus.commit_index() + 1;
-        let cause = |&Member { raft_id, node_id, .. }: &Member| {
+        let cause = |member: &Member| {
+            let (raft_id, node_id) = (member.raft_id(), member.node_id);
             let lacks_next =
                 next <= consensus.last_index() && consensus.matched(raft_id) < Some(next);
             let problem = self.problem_of(raft_id);

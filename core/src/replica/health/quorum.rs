@@ -34,7 +34,7 @@ impl Quorum<'_> {
         let spare_among = |votes: fn(&Member) -> bool| {
             let voters = membership.members.iter().filter(|member| votes(member));
             let stores = |voter: &&Member| {
-                Some(voter.raft_id) != without && self.stores_entries(voter.raft_id)
+                Some(voter.raft_id()) != without && self.stores_entries(voter.raft_id())
             };
             voters.clone().filter(stores).count().checked_sub(voters.count() / 2 + 1)
         };
@@ -66,7 +66,7 @@ impl Quorum<'_> {
         };
         !membership.is_voter(member)
             || self.spare_voters(Some(member)).is_some()
-                && membership.voters().any(|voter| can_lead(voter.raft_id))
+                && membership.voters().any(|voter| can_lead(voter.raft_id()))
     }
 
     /// This leader's diagnosis of a member, worded to follow "node 3".

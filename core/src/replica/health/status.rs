@@ -1,6 +1,7 @@
 //! The status of a replica and of its members, as programs see it.
 
 use super::diagnosis::Diagnosis;
+use crate::types::ids::RaftId;
 use crate::types::status::{GroupStatus, Member};
 
 impl<C> Diagnosis<'_, C> {
@@ -10,7 +11,7 @@ impl<C> Diagnosis<'_, C> {
         let (pending_proposals, pending_bytes) = self.calls.pending();
         let mut status = GroupStatus {
             group_id: self.cx.group_id(),
-            raft_id: self.cx.raft_id(),
+            raft_id: self.cx.raft_id().raw(),
             formation: self.cx.meta.formation,
             role: leadership.role,
             term: leadership.term,
@@ -39,7 +40,7 @@ impl<C> Diagnosis<'_, C> {
     pub fn fill_in_progress(&self, members: &mut [Member]) {
         let leading = self.phase.leads().then(|| self.reports().zip(self.quorum())).flatten();
         for member in members {
-            let id = member.raft_id;
+            let id = RaftId::new(member.raft_id);
             member.different_at_index = self.machine.comparisons().different_at(id);
             let Some((reports, quorum)) = &leading else {
                 (member.match_index, member.applied_index, member.last_contact_ms) = (0, 0, 0);

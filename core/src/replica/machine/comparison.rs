@@ -297,14 +297,16 @@ fn interval_ticks<C>(cx: &Context<C>) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn told(hashes: &[(Index, RaftId, u8)], members: &[RaftId]) -> (Comparisons, Vec<RaftId>) {
+    /// Compares after each hash. Returns the raft ids that were found to differ.
+    fn told(hashes: &[(Index, u64, u8)], members: &[u64]) -> (Comparisons, Vec<u64>) {
+        let members: Vec<RaftId> = members.iter().copied().map(RaftId::new).collect();
         let (mut comparisons, mut found) = (Comparisons::default(), Vec::new());
         for (index, member, hash) in hashes {
-            comparisons.note(*member, *index, [*hash; 32]);
+            comparisons.note(RaftId::new(*member), *index, [*hash; 32]);
             let indexes: Vec<Index> = comparisons.hashes.keys().copied().collect();
-            indexes.iter().for_each(|index| found.extend(comparisons.compare(*index, members)));
+            indexes.iter().for_each(|index| found.extend(comparisons.compare(*index, &members)));
         }
-        (comparisons, found)
+        (comparisons, found.into_iter().map(RaftId::raw).collect())
     }
 
     #[test]
@@ -312,7 +314,7 @@ mod tests {
         let (comparisons, found) =
             told(&[(5, 1, 7), (5, 2, 8), (5, 3, 7), (9, 2, 8), (9, 1, 7), (9, 3, 7)], &[1, 2, 3]);
         assert_eq!(found, [2]);
-        assert_eq!(comparisons.different_at(2), 9);
+        assert_eq!(comparisons.different_at(RaftId::new(2)), 9);
         assert_eq!(comparisons.equal_index(), 0);
     }
 
@@ -327,14 +329,14 @@ mod tests {
     fn a_member_that_differs_is_not_forgotten_because_only_it_has_reported_its_hash() {
         let (comparisons, found) =
             told(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 3, 8), (13, 1, 7)], &[1, 2, 3]);
-        assert_eq!((found, comparisons.different_at(3)), (vec![3], 5));
+        assert_eq!((found, comparisons.different_at(RaftId::new(3))), (vec![3], 5));
     }
 
     #[test]
     fn a_member_that_got_its_state_again_is_named_no_more() {
         let (comparisons, _) =
             told(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 1, 6), (9, 2, 6), (9, 3, 6)], &[1, 2, 3]);
-        assert_eq!(comparisons.different_at(3), 0);
+        assert_eq!(comparisons.different_at(RaftId::new(3)), 0);
         assert_eq!(comparisons.equal_index(), 9);
     }
 }

@@ -41,7 +41,7 @@ fn kept_by_majority(meta: &Meta, reports: &Reports<'_>) -> Index {
         return 0;
     }
     let applied_by = |member: &Member| {
-        let report = reports.report_of(member.raft_id)?;
+        let report = reports.report_of(member.raft_id())?;
         let is_useless =
             |ailment: Ailment| ailment.lacks_state() || ailment == Ailment::StateDiffers;
         // A state from before a skip may have the effect of the skipped entry.

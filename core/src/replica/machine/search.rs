@@ -72,9 +72,9 @@ impl StateSearch {
         let patience_ticks = clock.elections(PATIENCE_ELECTIONS << self.silent_count.min(10));
         let others = roster.membership().members.iter().filter(|member| {
             let is_reachable = roster.peers().dial_failure(member.node_id).is_none();
-            member.raft_id != roster.own_id && (is_reachable || roster.answers(member.raft_id))
+            member.raft_id() != roster.own_id && (is_reachable || roster.answers(member.raft_id()))
         });
-        let others: Vec<RaftId> = others.map(|member| member.raft_id).collect();
+        let others: Vec<RaftId> = others.map(|member| member.raft_id()).collect();
         let may_send = others.contains(&asked) && !self.is_refused;
         if may_send && (roster.answers(asked) || clock.since(self.asked_since) < patience_ticks) {
             return Some(asked);
@@ -84,7 +84,9 @@ impl StateSearch {
         let first = in_turn.clone().next();
         let next = match self.is_refused {
             true => first,
-            false => in_turn.find(|id| roster.answers(*id)).or(first.filter(|_| asked != 0)),
+            false => {
+                in_turn.find(|id| roster.answers(*id)).or(first.filter(|_| asked != RaftId::NONE))
+            }
         }?;
         (self.asked, self.asked_since, self.is_refused) = (next, clock.now(), false);
         self.silent_count += u32::from(may_send);

@@ -41,9 +41,9 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
         return refuse(format!("the group already skips {SKIPPED_MAX} entries"));
     }
     // An emergency does not wait for members that are down. One that is too old stops at the entry.
-    let answering = || membership.members.iter().filter(|member| reports.answers(member.raft_id));
+    let answering = || membership.members.iter().filter(|member| reports.answers(member.raft_id()));
     let is_too_old = |member: &&Member| {
-        let level = reports.last_report_of(member.raft_id).feature_level;
+        let level = reports.last_report_of(member.raft_id()).feature_level;
         (1..FEATURE_LEVEL_SKIPS_AND_VERSIONS).contains(&level)
     };
     if let Some(Member { node_id, .. }) = answering().find(is_too_old) {
@@ -53,11 +53,12 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
     }
     // Such a member can build the state without the entry. Without one, all would wait for a state.
     let has_failed_at_it = |member: &Member| {
-        reports.report_of(member.raft_id).is_some_and(|report| report.failed_index == index)
-            && consensus.matched(member.raft_id) >= Some(consensus.log().compacted_index())
+        reports.report_of(member.raft_id()).is_some_and(|report| report.failed_index == index)
+            && consensus.matched(member.raft_id()) >= Some(consensus.log().compacted_index())
     };
     if reports.own.failed_index != index && !answering().any(has_failed_at_it) {
-        let is_released = |member: &&Member| released_index(meta, reports, member.raft_id) >= index;
+        let is_released =
+            |member: &&Member| released_index(meta, reports, member.raft_id()) >= index;
         return refuse(match answering().find(is_released) {
             Some(Member { node_id, .. }) => format!(
                 "entry {index} cannot be skipped: a majority has applied and compacted it. Start \

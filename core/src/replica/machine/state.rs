@@ -76,7 +76,7 @@ impl Machine {
         let is_bounded = cx.has_on_disk_machine() && !is_on(Bug::AdoptAForeignState);
         let last_index = consensus.as_ref().map_or(0, |consensus| consensus.last_index());
         check_not_ahead(cx, applied, if is_bounded { index_max } else { last_index })?;
-        if std::mem::take(&mut cx.meta.expects_empty_machine) && cx.raft_id() != 0 {
+        if std::mem::take(&mut cx.meta.expects_empty_machine) && cx.raft_id() != RaftId::NONE {
             self.gated_by = cx.sync_meta();
         }
         // A snapshot that has arrived in the meantime replaces whatever the state machine has.
@@ -123,7 +123,7 @@ impl Machine {
         };
         if applied < compacted {
             let outlook = match &membership.members[..] {
-                [only] if only.raft_id == cx.raft_id() => ALONE,
+                [only] if only.raft_id() == cx.raft_id() => ALONE,
                 _ => WAITS,
             };
             self.search_state(format!(

@@ -410,7 +410,7 @@ impl<C> ChangeHandler<'_, C> {
         let mut named = self.members.membership().of_node(step.node_id);
         matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
             && named
-                .any(|m| m.incarnation() == step.incarnation && self.reports().answers(m.raft_id))
+                .any(|m| m.incarnation() == step.incarnation && self.reports().answers(m.raft_id()))
     }
 
     /// Fails the changes that have timed out. Called at every tick.

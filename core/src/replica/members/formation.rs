@@ -9,7 +9,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use raft::eraftpb::MessageType;
 
 use super::roster::Roster;
@@ -72,7 +71,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         cx.meta = Meta { expects_empty_machine, ..Meta::new(incarnation) };
         return Unformed::Waiting;
     };
-    let is_resumed = cx.raft_id() != 0 && !may_begin_anew(cx);
+    let is_resumed = cx.raft_id() != RaftId::NONE && !may_begin_anew(cx);
     let backup = cx.options.initial_state.as_ref();
     let lacks_backup = cx.options.group.restore_from.is_some() && backup.is_none();
     if lacks_backup && !(is_resumed && is_on(Bug::ForgetTheBackupAtARestart)) {
@@ -95,7 +94,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         cx.meta.formation = Uuid::NIL;
         forming.durable = cx.meta.stored.clone();
     } else {
-        let (meta, raft_id) = (&mut cx.meta, own as u64 + 1);
+        let (meta, raft_id) = (&mut cx.meta, initial_raft_id(own));
         meta.raft_id = raft_id;
         meta.initial_nodes = forming.members.iter().map(|member| member.node_id).collect();
         meta.stored = BTreeMap::from([(raft_id, cx.options.incarnation)]);
@@ -129,13 +128,12 @@ impl Forming {
     }
 
     fn node_of(&self, raft_id: RaftId) -> Option<NodeId> {
-        let position = usize::try_from(raft_id.checked_sub(1)?).ok()?;
-        self.members.get(position).map(|member| member.node_id)
+        self.members.get(initial_position(raft_id)?).map(|member| member.node_id)
     }
 
     /// The other members that may not have stored the incarnations of all yet.
     fn incomplete(&self, own: RaftId) -> impl Iterator<Item = (RaftId, NodeId)> + '_ {
-        let all = (1..).zip(self.members.iter().map(|member| member.node_id));
+        let all = initial_raft_ids().zip(self.members.iter().map(|member| member.node_id));
         all.filter(move |(raft_id, _)| *raft_id != own && !self.complete.contains(raft_id))
     }
 
@@ -212,7 +210,7 @@ impl Forming {
     pub fn on_formed_peer<C>(&mut self, cx: &Context<C>, formation: Uuid) -> bool {
         let is_same = self.durable.len() == self.members.len() && self.id(cx) == formation;
         if is_same {
-            self.complete.extend(1..=self.members.len() as u64);
+            self.complete.extend(initial_raft_ids().take(self.members.len()));
         }
         is_same
     }
@@ -240,25 +238,16 @@ impl Forming {
     fn membership(&self, version: u64) -> Membership {
         let member = |(raft_id, member): (RaftId, &InitialMember)| {
             let incarnation = self.durable.get(&raft_id).copied().unwrap_or(Uuid::NIL);
-            Member {
-                raft_id,
-                node_id: member.node_id,
-                incarnation: Bytes::copy_from_slice(&incarnation.0),
-                address: member.address.clone(),
-                role: ConfiguredRole::Voter as i32,
-                outgoing: false,
-                text: String::new(),
-                // A member that supports a newer version introduces itself later.
-                machine_version: version,
-            }
+            let node = PeerIdentity { node_id: member.node_id, incarnation };
+            let mut member = Member::new(raft_id, node, &member.address, ConfiguredRole::Voter);
+            // A member that supports a newer version introduces itself later.
+            member.machine_version = version;
+            member
         };
-        let mut membership = Membership {
-            next_raft_id: self.members.len() as u64 + 1,
-            members: (1..).zip(&self.members).map(member).collect(),
-            // The leader learns later, from heartbeat responses, whether the members support more.
-            feature_level: FEATURE_LEVEL_MIN,
-            ..Membership::default()
-        };
+        let mut membership = Membership::new(initial_raft_id(self.members.len()));
+        membership.members = initial_raft_ids().zip(&self.members).map(member).collect();
+        // The leader learns later, from heartbeat responses, whether the members support more.
+        membership.feature_level = FEATURE_LEVEL_MIN;
         if version != 0 {
             // All members support the level, since each has sent a version.
             membership.feature_level = FEATURE_LEVEL_SKIPS_AND_VERSIONS;
@@ -269,7 +258,9 @@ impl Forming {
 
     /// A human-readable description of what the formation waits for.
     pub fn describe<C>(&self, cx: &Context<C>, members: &Members) -> String {
-        let unmet = (1..).zip(&self.members).filter(|(id, _)| !cx.meta.stored.contains_key(id));
+        let unmet = initial_raft_ids()
+            .zip(&self.members)
+            .filter(|(id, _)| !cx.meta.stored.contains_key(id));
         let unmet = unmet.map(|(_, InitialMember { node_id, address })| {
             let cause = members.peers().describe_dial_failure(*node_id);
             format!("node {node_id} at {address} has not been reached{cause}")
@@ -310,6 +301,20 @@ fn initial_version<C>(cx: &Context<C>) -> u64 {
     version * u64::from(version == 0 || !is_on(Bug::BeginAtVersionZero))
 }
 
+/// The raft id of the initial member at `position`, in the order of their node ids.
+fn initial_raft_id(position: usize) -> RaftId {
+    RaftId::new(position as u64 + 1)
+}
+
+/// The inverse of [`initial_raft_id`].
+fn initial_position(raft_id: RaftId) -> Option<usize> {
+    usize::try_from(raft_id.raw().checked_sub(1)?).ok()
+}
+
+fn initial_raft_ids() -> impl Iterator<Item = RaftId> {
+    (0..).map(initial_raft_id)
+}
+
 fn any_incarnation_of(node_id: NodeId) -> PeerIdentity {
     PeerIdentity { node_id, incarnation: Uuid::NIL }
 }
@@ -345,7 +350,7 @@ pub fn answer_when_formed<C>(
     answer_wanted: bool,
 ) {
     if cx.meta.stored.get(&from) == Some(&peer.incarnation) {
-        let node_id = cx.meta.initial_nodes.get(from as usize - 1).copied();
+        let node_id = initial_position(from).and_then(|at| cx.meta.initial_nodes.get(at)).copied();
         if let Some(node_id) = node_id.filter(|_| answer_wanted) {
             send_incarnations(cx, (from, node_id), &cx.meta.stored.clone(), false);
         }
@@ -371,7 +376,7 @@ pub fn answer_when_formed<C>(
 /// **Errors**: `InitialMembersConflict` if the list of initial members has only this node.
 pub fn join<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> Result<bool> {
     let is_invitation =
-        names_a_member(envelope) && !envelope.formation.is_nil() && envelope.to != 0;
+        names_a_member(envelope) && !envelope.formation.is_nil() && envelope.to != RaftId::NONE;
     if !is_invitation || tombstone::refuses(cx, peer, envelope) {
         return Ok(false);
     }

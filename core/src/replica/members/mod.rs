@@ -90,7 +90,8 @@ impl Members {
     /// Takes over a membership that is in the log already. `bytes` encode it.
     pub fn load(&mut self, index: Index, membership: Membership, bytes: Bytes) {
         debug_assert!(self.history.back().is_none_or(|(last, _)| *last < index));
-        self.membership = Membership { last_user_index: None, ..membership };
+        self.membership = membership;
+        self.membership.last_user_index = None;
         self.history.push_back((index, bytes));
     }
 
@@ -140,7 +141,7 @@ impl Members {
     }
 
     fn announce<C>(&mut self, cx: &mut Context<C>, index: Index) {
-        let next_raft_id = self.membership.next_raft_id;
+        let next_raft_id = self.membership.next_raft_id();
         self.contacts.retain(|(raft_id, _)| *raft_id >= next_raft_id);
         self.connect(cx);
         cx.outbox.emit(GroupEvent::Membership { index });
@@ -219,7 +220,9 @@ impl Members {
                 }
                 "its raft id belongs to another node, or to another incarnation of it"
             }
-            None if from == 0 || from == cx.raft_id() => "its raft id is this replica's own",
+            None if from == RaftId::NONE || from == cx.raft_id() => {
+                "its raft id is this replica's own"
+            }
             None if self.membership.is_dead(from) => return Sender::Removed,
             None if self.follows_a_member(consensus) && !is_on(Bug::FollowAnyRaftId) => {
                 "its sender is not a member, and the group has a leader"
@@ -271,7 +274,7 @@ impl Members {
     /// The node and incarnation behind a raft id, if they are known.
     pub fn route(&self, raft_id: RaftId) -> Option<PeerIdentity> {
         let Some(member) = self.membership.get(raft_id) else { return self.contact(raft_id) };
-        let is_older = || self.membership.of_node(member.node_id).any(|m| m.raft_id > raft_id);
+        let is_older = || self.membership.of_node(member.node_id).any(|m| m.raft_id() > raft_id);
         (!(is_older() && is_on(Bug::IgnoreTheOlderMemberOfANode))).then(|| member.identity())
     }
 
@@ -289,7 +292,7 @@ impl Members {
     /// The connection to a node was lost.
     pub fn on_disconnected<C>(&mut self, cx: &Context<C>, node_id: NodeId) {
         for member in self.membership.of_node(node_id) {
-            self.peers.on_disconnected(member.raft_id, cx.now());
+            self.peers.on_disconnected(member.raft_id(), cx.now());
         }
     }
 }
@@ -301,7 +304,7 @@ fn log_differences(group: GroupId, index: Index, before: &Membership, next: &Mem
     for member in next.members.iter().filter(|member| member.role() != ConfiguredRole::Leaving) {
         let (node, address) = (member.node_id, &member.address);
         let role = if member.role() == ConfiguredRole::Voter { "voter" } else { "learner" };
-        let what = match before.get(member.raft_id) {
+        let what = match before.get(member.raft_id()) {
             None => format!("was added as a {role}, at {address}"),
             Some(before) if before.role != member.role => format!("is a {role} now"),
             Some(before) if before.address != *address => format!("has moved to {address}"),
@@ -309,7 +312,7 @@ fn log_differences(group: GroupId, index: Index, before: &Membership, next: &Mem
         };
         tracing::info!(group, index, "node {node} {what}");
     }
-    for member in before.members.iter().filter(|member| next.get(member.raft_id).is_none()) {
+    for member in before.members.iter().filter(|member| next.get(member.raft_id()).is_none()) {
         let (node, incarnation) = (member.node_id, member.incarnation());
         if next.of_node(node).next().is_none() {
             tracing::info!(group, index, "node {node} was removed");

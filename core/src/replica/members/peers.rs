@@ -153,7 +153,9 @@ impl Peers {
     /// lacks, and after a pause a member answers thousands of heartbeats at once.
     pub fn is_redundant(&self, clock: &Clock, consensus: &Consensus, message: &Message) -> bool {
         message.get_msg_type() == MessageType::MsgHeartbeatResponse
-            && self.get(message.from).is_some_and(|peer| peer.answered_at == Some(clock.now()))
+            && self
+                .get(RaftId::new(message.from))
+                .is_some_and(|peer| peer.answered_at == Some(clock.now()))
             && !consensus.awaits_read(&message.context)
     }
 
@@ -166,7 +168,7 @@ impl Peers {
         message: &Message,
     ) -> Option<LeaderReport> {
         let now = clock.now();
-        let peer = self.peers.entry(message.from).or_default();
+        let peer = self.peers.entry(RaftId::new(message.from)).or_default();
         (peer.heard_at, peer.is_disconnected) = (now, false);
         match message.get_msg_type() {
             MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),

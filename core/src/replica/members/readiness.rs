@@ -48,7 +48,7 @@ impl Readiness {
 
     /// Why the change to `next` may not begin yet. A change that keeps the voters always may.
     pub fn obstacle(&self, reports: &Reports<'_>, next: &Membership) -> Option<String> {
-        let id = |voter: &Member| voter.raft_id;
+        let id = |voter: &Member| voter.raft_id();
         let keeps_voters = next.voters().map(id).eq(reports.membership().voters().map(id));
         if keeps_voters || is_on(Bug::CountVotersThatAreAway) {
             return None;
@@ -70,7 +70,7 @@ impl Readiness {
     }
 
     fn why_not_ready(&self, reports: &Reports<'_>, member: &Member) -> Option<String> {
-        let Member { raft_id, node_id, .. } = *member;
+        let (raft_id, node_id) = (member.raft_id(), member.node_id);
         if !self.has_reported(reports, raft_id) {
             let is_connected = reports.peers().dial_failure(node_id).is_none();
             let advice = if is_connected { ": `raftctl health` on that node says why" } else { "" };
@@ -113,7 +113,7 @@ impl Readiness {
         snapshots: &SnapshotActivity,
         next: &Membership,
     ) -> Progress {
-        let new_voters = || new_voters(reports.membership(), next).map(|voter| voter.raft_id);
+        let new_voters = || new_voters(reports.membership(), next).map(|voter| voter.raft_id());
         let consensus = reports.consensus;
         let matched = |id| consensus.matched(id).unwrap_or(0);
         let backlog_of = |id| {
@@ -142,5 +142,5 @@ impl Readiness {
 }
 
 fn new_voters<'a>(now: &'a Membership, next: &'a Membership) -> impl Iterator<Item = &'a Member> {
-    next.voters().filter(|voter| !now.is_voter(voter.raft_id))
+    next.voters().filter(|voter| !now.is_voter(voter.raft_id()))
 }

@@ -24,7 +24,7 @@ const RECOVERY_TERMS: Term = 1_000_000;
 /// What the log of a stopped node says about a group.
 #[derive(Clone, Debug)]
 pub struct HeldGroup {
-    /// 0 if the node waited to be added.
+    /// [`RaftId::NONE`] if the node waited to be added.
     pub raft_id: RaftId,
     pub formation: Uuid,
     /// The formations that the group had before it was recovered from the loss of its majority.
@@ -36,7 +36,12 @@ impl HeldGroup {
     pub fn of(group: &RecoveredGroup) -> Result<HeldGroup> {
         if group.meta.is_empty() {
             let (formation, members) = (Uuid::NIL, Vec::new());
-            return Ok(HeldGroup { raft_id: 0, formation, former_formations: Vec::new(), members });
+            return Ok(HeldGroup {
+                raft_id: RaftId::NONE,
+                formation,
+                former_formations: Vec::new(),
+                members,
+            });
         }
         let Meta { raft_id, formation, former_formations, .. } = Meta::from_bytes(&group.meta)?;
         let members = match group.membership.is_empty() {
@@ -48,8 +53,9 @@ impl HeldGroup {
 
     /// Whether this node is a voter, and not the only member.
     pub fn votes_with_others(&self) -> bool {
-        let is_own_vote =
-            |member: &Member| member.raft_id == self.raft_id && member.role == MemberRole::Voter;
+        let is_own_vote = |member: &Member| {
+            member.raft_id == self.raft_id.raw() && member.role == MemberRole::Voter
+        };
         self.members.len() > 1 && self.members.iter().any(is_own_vote)
     }
 }
@@ -80,9 +86,12 @@ pub fn recover_alone(
         // if it was about to be removed.
         let names_it = newest.get(meta.raft_id).is_some();
         let members = if names_it { newest.members.clone() } else { membership.members };
-        membership = Membership { members, ..newest };
+        membership = newest;
+        membership.members = members;
     }
-    membership.members.retain(|member| member.raft_id == meta.raft_id && member.node_id == node_id);
+    membership
+        .members
+        .retain(|member| member.raft_id() == meta.raft_id && member.node_id == node_id);
     let [own] = &mut membership.members[..] else {
         return Err(refuse("this node is no longer a member of the group"));
     };
@@ -103,7 +112,7 @@ pub fn recover_alone(
     let membership =
         Record::Membership { index: group.last_index, membership: membership.to_bytes() };
     let term = group.hard_state.term.max(group.last_term()) + RECOVERY_TERMS;
-    let hard_state = HardState { term, vote: 0, commit: group.last_index };
+    let hard_state = HardState { term, vote: RaftId::NONE, commit: group.last_index };
     // Write the formation first: an interrupted recovery must not leave a second quorum within the
     // old formation.
     Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])

@@ -58,7 +58,7 @@ impl Removal {
     pub fn confirmed_by(self, membership: &Membership, own: RaftId, from: RaftId) -> Removal {
         let Removal::Unconfirmed(mut confirming) = self else { return self };
         // Any node can make up a raft id, so the set grows only by those of members.
-        confirming.extend(membership.get(from).map(|member| member.raft_id));
+        confirming.extend(membership.get(from).map(|member| member.raft_id()));
         // A replica that has missed the whole change does not know the voters, and waits for their
         // leader's confirmation.
         let is_leaving =
@@ -105,7 +105,7 @@ pub fn rejoin<C>(
     let Some(consensus) = phase.consensus_mut() else { return Ok(()) };
     cx.meta.raft_id = raft_id;
     cx.sync_meta();
-    tracing::info!(group = cx.group_id(), raft_id, "added to the group again");
+    tracing::info!(group = cx.group_id(), raft_id = raft_id.raw(), "added to the group again");
     members.connect(cx);
     let (hard_state, membership) = (consensus.hard_state(), members.membership());
     consensus.restart(cx, Start { hard_state, applied, membership })
@@ -134,7 +134,7 @@ pub fn ask_all<C>(cx: &mut Context<C>, reports: &Reports<'_>) {
 /// that knows of the removal refuses it, and it has no effect on others.
 pub fn ask<C>(cx: &mut Context<C>, reports: &Reports<'_>, to: RaftId) {
     let (from, term) = (reports.own_id, reports.consensus.term());
-    let mut message = Message { from, to, term, ..Message::default() };
+    let mut message = Message { from: from.raw(), to: to.raw(), term, ..Message::default() };
     message.set_msg_type(MessageType::MsgHeartbeatResponse);
     reports.own.write(&mut message);
     reports.members.send(cx, to, PeerMessage::Raft(message));

@@ -26,7 +26,7 @@ impl<C> ChangeHandler<'_, C> {
         let members: Vec<&Member> = self.members.membership().of_node(node_id).collect();
         let is_known = members.iter().any(|member| member.incarnation() == incarnation);
         // If another one answers, two processes use this node id, and an operator must stop one.
-        let answers = members.iter().any(|member| self.reports().answers(member.raft_id));
+        let answers = members.iter().any(|member| self.reports().answers(member.raft_id()));
         let is_allowed = self.consensus.leads() && !self.cx.options.group.refuse_emptied_nodes;
         if !is_allowed || is_known || answers {
             return;
@@ -83,10 +83,10 @@ impl<C> ChangeHandler<'_, C> {
     fn succession(&self, live: &Member) -> Option<Vec<Change>> {
         let (node_id, roster) = (live.node_id, self.reports());
         let mut of_node = roster.membership().of_node(node_id);
-        let gone = of_node.find(|other| other.raft_id != live.raft_id)?;
+        let gone = of_node.find(|other| other.raft_id() != live.raft_id())?;
         let is_manual =
             self.cx.options.group.refuse_emptied_nodes || self.changes.concerns(node_id);
-        if is_manual || roster.answers(gone.raft_id) || !roster.is_in_step(live.raft_id) {
+        if is_manual || roster.answers(gone.raft_id()) || !roster.is_in_step(live.raft_id()) {
             return None;
         }
         let remove = Change::remove(node_id).of(gone.incarnation());
@@ -106,13 +106,15 @@ impl<C> ChangeHandler<'_, C> {
         let (membership, patience_ticks) =
             (reports.membership(), clock.ticks(after_ms).max(clock.elections(1)));
         let away = membership.voters().find(|voter| {
-            let heard_at = reports.peers().heard_at(voter.raft_id).max(leads_since);
-            voter.raft_id != reports.own_id && clock.since(heard_at) >= patience_ticks
+            let heard_at = reports.peers().heard_at(voter.raft_id()).max(leads_since);
+            voter.raft_id() != reports.own_id && clock.since(heard_at) >= patience_ticks
         })?;
         let next = membership.members.iter().find(|member| {
             member.role() == ConfiguredRole::Learner
-                && reports.report_of(member.raft_id).is_some_and(|report| report.ailment.is_none())
-                && reports.can_take_over(member.raft_id)
+                && reports
+                    .report_of(member.raft_id())
+                    .is_some_and(|report| report.ailment.is_none())
+                && reports.can_take_over(member.raft_id())
                 && membership.of_node(member.node_id).count() == 1
         })?;
         tracing::info!(

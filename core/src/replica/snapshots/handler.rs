@@ -67,9 +67,9 @@ impl<C> SnapshotHandler<'_, C> {
         let mut membership = self.members.membership_at(index)?;
         let term = self.consensus.log().term_of(index)?;
         if self.cx.has_on_disk_machine() {
-            let (decoded, last_user_index) =
-                (Membership::from_bytes(&membership).ok()?, Some(machine.last_user_index()));
-            membership = Membership { last_user_index, ..decoded }.to_bytes();
+            let mut decoded = Membership::from_bytes(&membership).ok()?;
+            decoded.last_user_index = Some(machine.last_user_index());
+            membership = decoded.to_bytes();
         }
         let snapshot = self.snapshots.schedule.next_id(self.cx);
         Some(SnapshotMeta { snapshot, index, term, membership })
@@ -181,8 +181,8 @@ impl<C> SnapshotHandler<'_, C> {
     /// Carries out a `MsgSnapshot` of raft-rs.
     pub fn on_raft_message(&mut self, message: &Message) {
         match SnapshotMeta::from_raft(message.get_snapshot()) {
-            Some(snapshot) => self.send(message.to, message.term, &snapshot),
-            None => self.on_sent(message.to, false),
+            Some(snapshot) => self.send(RaftId::new(message.to), message.term, &snapshot),
+            None => self.on_sent(RaftId::new(message.to), false),
         }
     }
 

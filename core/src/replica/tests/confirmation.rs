@@ -4,7 +4,7 @@ use super::world::{learner, options, World};
 use crate::replica::Event;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error};
-use crate::types::ids::NodeId;
+use crate::types::ids::{NodeId, RaftId};
 
 fn voter(node_id: NodeId) -> Change {
     Change { kind: ChangeKind::AddVoter, ..learner(node_id) }
@@ -21,7 +21,7 @@ fn change_until_left(world: &mut World, steps: Vec<Change>, voters: &[NodeId]) -
     world.run_until(|world| {
         let [current, outgoing] = world.node(1).replica.as_ref().unwrap().voters();
         // In these groups, raft ids and node ids are the same.
-        outgoing.is_empty() && current == voters
+        outgoing.is_empty() && current.into_iter().map(RaftId::raw).eq(voters.iter().copied())
     });
     call
 }

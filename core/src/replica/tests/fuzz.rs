@@ -6,7 +6,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use super::random::Chance;
 use super::world::{options_with, World, GROUP};
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage, SnapshotMeta};
-use crate::types::ids::Uuid;
+use crate::types::ids::{RaftId, Uuid};
 
 const KINDS: [MessageType; 19] = [
     MessageType::MsgHup,
@@ -107,7 +107,7 @@ fn body(chance: &mut Chance, message: Message, last: u64) -> PeerMessage {
         6 => PeerMessage::Formation {
             members: Uuid::NIL,
             incarnation: Uuid([message.from as u8; 16]),
-            stored: vec![(sequence, Uuid::NIL)],
+            stored: vec![(RaftId::new(sequence), Uuid::NIL)],
             machine_version: sequence,
             answer_wanted: true,
         },
@@ -141,13 +141,13 @@ fn run(seed: u64) {
             let machine = world.node(to).machine.clone();
             let stored = super::world::StoredSnapshot { received: snapshot.clone(), machine };
             world.node_mut(to).store.insert(snapshot.snapshot, stored);
-            Event::SnapshotReceived { from, peer, term: message.term, snapshot }
+            Event::SnapshotReceived { from: RaftId::new(from), peer, term: message.term, snapshot }
         } else {
             let envelope = Envelope {
                 group_id: GROUP,
                 formation: status.formation,
-                from,
-                to: message.to,
+                from: RaftId::new(from),
+                to: RaftId::new(message.to),
                 to_incarnation: Uuid([to as u8; 16]),
                 body: body(&mut chance, message, status.last_index),
             };

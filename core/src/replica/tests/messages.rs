@@ -5,7 +5,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::world::{World, GROUP};
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage, SnapshotMeta};
-use crate::types::ids::{NodeId, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
+use crate::types::ids::{NodeId, RaftId, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
 use crate::types::status::Role;
 
 fn message(kind: MessageType, from: u64, term: u64) -> Message {
@@ -34,8 +34,8 @@ fn envelope(world: &World, message: Message) -> Envelope {
     Envelope {
         group_id: GROUP,
         formation: world.status(2).formation,
-        from: message.from,
-        to: message.to,
+        from: RaftId::new(message.from),
+        to: RaftId::new(message.to),
         to_incarnation: Uuid([2; 16]),
         body: PeerMessage::Raft(message),
     }
@@ -59,7 +59,7 @@ fn is_refused(mut world: World, message: Message) {
     let dropped = |world: &World| world.node(2).replica.as_ref().unwrap().dropped_messages();
     let envelope = envelope(&world, message);
     let before = dropped(&world);
-    let peer = identity(envelope.from);
+    let peer = identity(envelope.from.raw());
     world.step(2, Event::Message { peer, envelope });
     assert!(world.network.is_empty(), "it is not answered");
     assert_eq!(dropped(&world), before + 1, "it is counted");
@@ -207,7 +207,7 @@ fn snapshot(world: &World, index: u64, term: u64, membership: Vec<u8>) -> Event<
     let snapshot =
         SnapshotMeta { snapshot: Uuid([9; 16]), index, term, membership: membership.into() };
     let term = world.status(2).term;
-    Event::SnapshotReceived { from: 1, peer: identity(1), term, snapshot }
+    Event::SnapshotReceived { from: RaftId::new(1), peer: identity(1), term, snapshot }
 }
 
 #[test]
@@ -243,8 +243,8 @@ fn a_message_for_another_incarnation_group_formation_or_replica_is_refused() {
         |envelope| envelope.group_id = 8,
         |envelope| envelope.formation = Uuid([1; 16]),
         |envelope| envelope.to_incarnation = Uuid([1; 16]),
-        |envelope| envelope.to = 3,
-        |envelope| envelope.from = 3,
+        |envelope| envelope.to = RaftId::new(3),
+        |envelope| envelope.from = RaftId::new(3),
     ];
     for change in changes {
         let mut world = group();
@@ -334,7 +334,14 @@ fn the_answer_to_a_read_of_an_earlier_boot_answers_none_of_this_one() {
 /// assigned.
 fn from_stranger(world: &mut World, to: NodeId, body: PeerMessage) {
     let (formation, to_incarnation) = (world.status(to).formation, identity(to).incarnation);
-    let envelope = Envelope { group_id: GROUP, formation, from: 9, to, to_incarnation, body };
+    let envelope = Envelope {
+        group_id: GROUP,
+        formation,
+        from: RaftId::new(9),
+        to: RaftId::new(to),
+        to_incarnation,
+        body,
+    };
     world.step(to, Event::Message { peer: identity(9), envelope });
 }
 

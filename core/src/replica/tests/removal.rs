@@ -5,7 +5,7 @@ use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage};
 use crate::types::change::Change;
 use crate::types::error::{Code, Outcome};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{NodeId, Uuid};
+use crate::types::ids::{NodeId, RaftId, Uuid};
 use crate::types::status::Role;
 
 /// Two voters; node 1 leads.
@@ -325,7 +325,14 @@ fn a_stranger_does_not_remove_a_leader_that_is_alive() {
     let say = |world: &mut World, to: NodeId, body: PeerMessage| {
         let (peer, to_incarnation) =
             (PeerIdentity { node_id: 9, incarnation: Uuid([9; 16]) }, Uuid([to as u8; 16]));
-        let envelope = Envelope { group_id: GROUP, formation, from: 99, to, to_incarnation, body };
+        let envelope = Envelope {
+            group_id: GROUP,
+            formation,
+            from: RaftId::new(99),
+            to: RaftId::new(to),
+            to_incarnation,
+            body,
+        };
         world.deliver(Packet { from: 9, to, peer, envelope });
     };
     // One message without any effect, in the moment after a restart. The group has a leader all the

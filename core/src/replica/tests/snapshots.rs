@@ -10,7 +10,7 @@ use crate::replica::{Event, MachineWork, PeerIdentity, PeerMessage, ReplicaOptio
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::event::GroupEvent;
-use crate::types::ids::Uuid;
+use crate::types::ids::{RaftId, Uuid};
 use crate::types::status::Role;
 
 /// Three nodes, the third of which lags behind a compacted log.
@@ -416,7 +416,10 @@ fn a_state_that_ends_before_the_log_begins_is_of_no_use() {
         .store
         .insert(snapshot, StoredSnapshot { received: received.clone(), machine });
     let peer = PeerIdentity { node_id: 1, incarnation: world.node(1).options.incarnation };
-    world.step(3, Event::SnapshotReceived { from: 1, peer, term: 2, snapshot: received });
+    world.step(
+        3,
+        Event::SnapshotReceived { from: RaftId::new(1), peer, term: 2, snapshot: received },
+    );
     for _ in 0..10 {
         world.settle();
     }

@@ -5,7 +5,7 @@ use super::world::{learner, options, Reader, World};
 use crate::log::Record;
 use crate::replica::{recover_alone, Event, PeerIdentity};
 use crate::types::change::Change;
-use crate::types::ids::NodeId;
+use crate::types::ids::{NodeId, RaftId};
 
 /// The records of a node that are not durable yet.
 fn unsynced(world: &World, node_id: NodeId) -> Vec<Record> {
@@ -100,7 +100,7 @@ fn a_replica_starts_after_any_prefix_of_a_snapshot_and_the_entries_that_came_wit
         let node = world.node_mut(3);
         node.store.insert(stored.received.snapshot, stored.clone());
         let snapshot = stored.received;
-        let received = Event::SnapshotReceived { from: 1, peer, term, snapshot };
+        let received = Event::SnapshotReceived { from: RaftId::new(1), peer, term, snapshot };
         node.replica.as_mut().unwrap().step(received);
         world.step(3, Event::Message { peer, envelope });
 

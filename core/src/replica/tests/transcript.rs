@@ -105,14 +105,21 @@ fn record_text(record: &Record) -> String {
     match record {
         Record::Entries(entries) => format!("entries {}", entries_text(entries)),
         Record::HardState(state) => {
-            format!("hard state: term {}, vote {}, commit {}", state.term, state.vote, state.commit)
+            format!(
+                "hard state: term {}, vote {}, commit {}",
+                state.term,
+                state.vote.raw(),
+                state.commit
+            )
         }
         Record::Membership { index, .. } => format!("membership at {index}"),
         Record::Meta(_) => "meta".to_string(),
         Record::Compact { index, term } => format!("compact {index}/{term}"),
         Record::Reset { index, term, hard_state: state, .. } => format!(
             "reset {index}/{term}, hard state: term {}, vote {}, commit {}",
-            state.term, state.vote, state.commit
+            state.term,
+            state.vote.raw(),
+            state.commit
         ),
         Record::Restored { .. } => "restored".to_string(),
         Record::Restoring { index, .. } => format!("restoring {index}"),
@@ -148,7 +155,7 @@ fn message_text(envelope: &Envelope) -> String {
             format!("ReadRefused {sequence} {code:?}")
         }
         PeerMessage::Formation { stored, answer_wanted, .. } => {
-            let ids: Vec<u64> = stored.iter().map(|(raft_id, _)| *raft_id).collect();
+            let ids: Vec<u64> = stored.iter().map(|(raft_id, _)| raft_id.raw()).collect();
             let wanted = if *answer_wanted { ", and you?" } else { "" };
             format!("Formation: stored {ids:?}{wanted}")
         }

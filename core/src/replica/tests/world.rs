@@ -14,7 +14,7 @@ use crate::replica::*;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId, Term, Uuid, FEATURE_LEVEL};
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, FEATURE_LEVEL};
 use crate::types::status::Role;
 
 pub const GROUP: u64 = 7;
@@ -437,7 +437,7 @@ impl World {
         let sends = std::mem::take(&mut self.node_mut(node_id).sends);
         let any = !sends.is_empty();
         for send in sends {
-            let from = self.status(node_id).raft_id;
+            let from = RaftId::new(self.status(node_id).raft_id);
             let stored = self.node(node_id).store.get(&send.snapshot).cloned();
             let target = self.nodes.get(&send.peer.node_id);
             let reached = target.is_some_and(|n| {

@@ -315,21 +315,22 @@ mod tests {
     use super::*;
     use crate::types::ids::RaftId;
 
-    fn envelope(kind: MessageType, to: RaftId, commit: u64, entries: usize) -> Envelope {
+    /// In these tests, a node's replica has the node id as its raft id.
+    fn envelope(kind: MessageType, to: NodeId, commit: u64, entries: usize) -> Envelope {
         let mut message = Message { to, commit, ..Message::default() };
         message.set_msg_type(kind);
         message.set_entries(vec![Entry::default(); entries].into());
         Envelope {
             group_id: 1,
             formation: Uuid::NIL,
-            from: 1,
-            to,
+            from: RaftId::FIRST,
+            to: RaftId::new(to),
             to_incarnation: Uuid::NIL,
             body: PeerMessage::Raft(message),
         }
     }
 
-    fn append(to: RaftId, commit: u64, entries: usize) -> Envelope {
+    fn append(to: NodeId, commit: u64, entries: usize) -> Envelope {
         envelope(MessageType::MsgAppend, to, commit, entries)
     }
 
@@ -345,7 +346,7 @@ mod tests {
     /// Returns the types of the messages that are sent because of `envelope`.
     fn sort(updates: &mut CommitUpdates, envelope: Envelope) -> Vec<MessageType> {
         let mut leaving = Vec::new();
-        updates.sort(envelope.to, envelope, &mut leaving);
+        updates.sort(envelope.to.raw(), envelope, &mut leaving);
         let kind = |(_, envelope): &(NodeId, Envelope)| match &envelope.body {
             PeerMessage::Raft(message) => message.get_msg_type(),
             _ => MessageType::MsgHup,

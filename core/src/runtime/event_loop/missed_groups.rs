@@ -63,13 +63,21 @@ mod tests {
     use raft::eraftpb::Message;
 
     use super::*;
+    use crate::types::ids::RaftId;
     use crate::types::ids::Uuid;
 
     fn heartbeat(group_id: GroupId) -> Envelope {
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgHeartbeat);
         let (formation, to_incarnation, body) = (Uuid::NIL, Uuid::NIL, PeerMessage::Raft(message));
-        Envelope { group_id, formation, from: 1, to: 2, to_incarnation, body }
+        Envelope {
+            group_id,
+            formation,
+            from: RaftId::new(1),
+            to: RaftId::new(2),
+            to_incarnation,
+            body,
+        }
     }
 
     #[test]

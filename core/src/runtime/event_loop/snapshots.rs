@@ -17,7 +17,7 @@ use crate::os::stream::Stream;
 use crate::replica::{Event, SendSnapshot};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error};
-use crate::types::ids::Uuid;
+use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::PeerIdentity;
 
 impl EventLoop {
@@ -47,7 +47,7 @@ impl EventLoop {
             key,
             group_id: status.group_id,
             formation: status.formation,
-            from: status.raft_id,
+            from: RaftId::new(status.raft_id),
             stall_max: Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms),
             addresses,
             order,

@@ -18,7 +18,7 @@ use crate::os::stream::Stream;
 use crate::replica::SendSnapshot;
 use crate::snapshot::{send_snapshot, Begin, SnapshotPoint, Source};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Uuid};
+use crate::types::ids::{GroupId, RaftId, Uuid};
 use crate::wire::Intent;
 
 impl MachineSnapshots {
@@ -45,7 +45,7 @@ pub(in crate::runtime) struct SnapshotTransfer {
     pub(in crate::runtime) group_id: GroupId,
     pub(in crate::runtime) formation: Uuid,
     /// The raft id of this replica.
-    pub(in crate::runtime) from: u64,
+    pub(in crate::runtime) from: RaftId,
     /// The transfer is aborted if it makes no progress for this long.
     pub(in crate::runtime) stall_max: Duration,
     /// Addresses at which to try the peer, best first.

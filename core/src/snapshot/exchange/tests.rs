@@ -44,7 +44,14 @@ fn point() -> SnapshotPoint {
 
 fn begin() -> Begin {
     let (formation, point, stream_bytes) = (Uuid([8; 16]), point(), 9);
-    Begin { formation, from: 1, to: 2, leader_term: 6, point, stream_bytes }
+    Begin {
+        formation,
+        from: RaftId::new(1),
+        to: RaftId::new(2),
+        leader_term: 6,
+        point,
+        stream_bytes,
+    }
 }
 
 /// Deterministic pseudo-random bytes.
@@ -211,7 +218,7 @@ fn a_receiver_that_does_not_accept_sends_the_reason_to_the_sender() {
     let (ours, theirs) = connection();
     let receiver = thread::spawn(move || {
         let refuse = |begin: &Begin| {
-            let message = format!("replica {} is not here", begin.to);
+            let message = format!("replica {} is not here", begin.to.raw());
             Err(Error::rejected(Code::GroupNotFound, message))
         };
         receive_snapshot(theirs, &to, refuse, 1 << 20, STALL_MAX, |_| {})

@@ -7,7 +7,7 @@ use raft::eraftpb::{Message, MessageType};
 use super::{in_range, Piece, ITEMS_PER_FRAME_MAX};
 use crate::options::MEMBER_TEXT_BYTES_MAX;
 use crate::types::error::Code;
-use crate::types::ids::Uuid;
+use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::PeerMessage;
 use crate::wire::{sentence, WireError};
 
@@ -180,7 +180,7 @@ pub fn encode(body: &PeerMessage, piece: Piece, out: &mut Vec<u8>) -> Result<(),
             }
             let uuid = |uuid: &Uuid| Bytes::copy_from_slice(&uuid.0);
             let stored = stored.iter().map(|(raft_id, incarnation)| WireStored {
-                raft_id: *raft_id,
+                raft_id: raft_id.raw(),
                 incarnation: uuid(incarnation),
             });
             let message = WireFormation {
@@ -295,7 +295,7 @@ fn decode_formation(wire: WireFormation) -> Result<PeerMessage, WireError> {
     }
     let mut stored = Vec::with_capacity(wire.stored.len());
     for member in &wire.stored {
-        stored.push((member.raft_id, uuid(&member.incarnation)?));
+        stored.push((RaftId::new(member.raft_id), uuid(&member.incarnation)?));
     }
     Ok(PeerMessage::Formation {
         members: uuid(&wire.members)?,

@@ -118,7 +118,9 @@ fn random_envelope(random: &mut Random) -> Envelope {
         _ => PeerMessage::Formation {
             members: random.uuid(),
             incarnation: random.uuid(),
-            stored: (0..random.below(6)).map(|_| (random.next(), random.uuid())).collect(),
+            stored: (0..random.below(6))
+                .map(|_| (RaftId::new(random.next()), random.uuid()))
+                .collect(),
             machine_version: random.next(),
             answer_wanted: random.below(2) == 0,
         },
@@ -128,7 +130,14 @@ fn random_envelope(random: &mut Random) -> Envelope {
         (message.from, message.to) = (from, to);
     }
     let (formation, to_incarnation) = (random.uuid(), random.uuid());
-    Envelope { group_id: random.next(), formation, from, to, to_incarnation, body }
+    Envelope {
+        group_id: random.next(),
+        formation,
+        from: RaftId::new(from),
+        to: RaftId::new(to),
+        to_incarnation,
+        body,
+    }
 }
 
 fn encoded(envelopes: &[Envelope]) -> Vec<u8> {
@@ -248,7 +257,14 @@ fn append(entries: usize, data: &Bytes) -> Envelope {
     message.set_entries(entries.collect::<Vec<_>>().into());
     let body = PeerMessage::Raft(message);
     let (formation, to_incarnation) = (Uuid([1; 16]), Uuid([2; 16]));
-    Envelope { group_id: 9, formation, from: 1, to: 2, to_incarnation, body }
+    Envelope {
+        group_id: 9,
+        formation,
+        from: RaftId::new(1),
+        to: RaftId::new(2),
+        to_incarnation,
+        body,
+    }
 }
 
 /// A frame body with one forged append. `rest` follows the numbers: the count of entries, then the

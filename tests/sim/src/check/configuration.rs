@@ -22,7 +22,7 @@ impl Electorate {
             });
             members.map(|member| {
                 let place = Place { node_id: member.node_id, incarnation: member.incarnation() };
-                (member.raft_id, place)
+                (member.raft_id(), place)
             })
         };
         Electorate { halves: [half(false).collect(), half(true).collect()] }

@@ -36,7 +36,7 @@ impl Elections {
                 format!("{place:?} goes back in group {history}: from {before:?} to {next:?}")
             });
         }
-        if next.term == before.term && before.vote != 0 && next.vote != before.vote {
+        if next.term == before.term && before.vote != RaftId::NONE && next.vote != before.vote {
             return broken("one vote", || {
                 format!(
                     "{place:?} changes its vote in group {history}: from {before:?} to {next:?}"
@@ -48,7 +48,7 @@ impl Elections {
 
     /// Called when a hard state becomes durable.
     pub fn promised(&mut self, place: Place, history: History, hard_state: HardState) {
-        if hard_state.vote == 0 {
+        if hard_state.vote == RaftId::NONE {
             return;
         }
         let votes = self.votes.entry((history, hard_state.term, hard_state.vote)).or_default();
@@ -121,7 +121,7 @@ impl Elections {
         logs: &Logs,
         commits: &Commits,
     ) -> Verdict {
-        let (term, vote) = (status.term, status.raft_id);
+        let (term, vote) = (status.term, RaftId::new(status.raft_id));
         let own = logs.current(place, history).map(|log| log.hard_state);
         let votes = self.votes.get(&(history, term, vote));
         let voted = |voter: Place| match voter == place {

@@ -151,7 +151,7 @@ impl Histories {
     /// A member that has forgotten its votes never participates again under the same raft id.
     pub fn require_memory(&self, place: Place, history: History, status: &GroupStatus) -> Verdict {
         let takes_part = !matches!(status.role, Role::Forming | Role::Stopped);
-        let has_forgotten = self.forgotten.contains(&(history, status.raft_id))
+        let has_forgotten = self.forgotten.contains(&(history, RaftId::new(status.raft_id)))
             || self.rolled_back.contains(&place);
         if !takes_part || !has_forgotten {
             return Ok(());

@@ -206,6 +206,7 @@ impl LogState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use libraft::ids::RaftId;
 
     fn entries(runs: &[(Index, Term)], last: Index) -> Change {
         let runs = runs.iter().map(|(index, term)| Position { index: *index, term: *term });
@@ -246,7 +247,7 @@ mod tests {
         );
         let at = Position { index: 20, term: 4 };
         let (membership, snapshot) = (Bytes::from_static(b"m"), Uuid([3; 16]));
-        let hard_state = HardState { term: 5, vote: 1, commit: 20 };
+        let hard_state = HardState { term: 5, vote: RaftId::new(1), commit: 20 };
         state.fold(&Change::Reset { at, membership, snapshot, hard_state });
         assert_eq!(
             (state.last, state.term_at(20), state.unrestored),

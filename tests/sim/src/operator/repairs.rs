@@ -1,6 +1,7 @@
 //! Repairs by a careful operator who follows the manual. The operator does no more than the manual
 //! asks for, so a group that should repair itself gets no help.
 
+use libraft::ids::RaftId;
 use libraft::{Change, Code, Member, MemberRole};
 
 use super::Asked;
@@ -95,7 +96,9 @@ impl World {
 
     fn gone<'a>(&'a self, led: &'a Asked) -> impl Iterator<Item = &'a Member> {
         let formation = led.status.formation;
-        led.members.iter().filter(move |m| self.is_gone(formation, m.raft_id, place_of(m)))
+        led.members
+            .iter()
+            .filter(move |m| self.is_gone(formation, RaftId::new(m.raft_id), place_of(m)))
     }
 
     /// Adds members to a group of one, and replaces lost members unless the library does so.

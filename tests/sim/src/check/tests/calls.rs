@@ -1,3 +1,4 @@
+use libraft::ids::RaftId;
 use libraft::{Code, Completion, Error, Outcome};
 
 use super::trial::{empty, membership};
@@ -182,7 +183,13 @@ fn a_leader_never_returns_to_an_earlier_read_context() {
     let mut trial = Trial::begun();
     let mut ask = |context: &'static str| {
         let (place, context) = (place(1), context.into());
-        trial.see(Observation::ConfirmsRead { place, group_id: GROUP, term: 2, to: 2, context })
+        trial.see(Observation::ConfirmsRead {
+            place,
+            group_id: GROUP,
+            term: 2,
+            to: RaftId::new(2),
+            context,
+        })
     };
     ["a", "a", "b"].into_iter().try_for_each(&mut ask).unwrap();
     breaks("read context", ask("a"));

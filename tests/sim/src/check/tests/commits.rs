@@ -1,3 +1,4 @@
+use libraft::ids::RaftId;
 use libraft::Role;
 
 use super::trial::{change, empty, membership};
@@ -137,7 +138,7 @@ fn a_snapshot_ends_with_the_entry_that_is_committed_there() {
         trial
     };
     let reset = |trial: &mut Trial, index, term| {
-        let hard_state = HardState { term: 2, vote: 0, commit: index };
+        let hard_state = HardState { term: 2, vote: RaftId::NONE, commit: index };
         trial.reset(3, index, term, membership(&[1, 2, 3], &[]).to_bytes(), hard_state)
     };
     reset(&mut begun(), 3, 2).unwrap();
@@ -206,7 +207,7 @@ fn a_membership_that_is_recorded_is_the_one_in_force() {
     record(2, &[1, 2, 3]).unwrap();
     record(3, &[1, 2]).unwrap();
     breaks("configuration", record(3, &[1, 2, 3]));
-    let hard_state = HardState { term: 2, vote: 0, commit: 3 };
+    let hard_state = HardState { term: 2, vote: RaftId::NONE, commit: 3 };
     let lost = membership(&[1, 2, 3], &[]).to_bytes();
     breaks("configuration", begun().reset(3, 3, 2, lost, hard_state));
 }

@@ -1,3 +1,4 @@
+use libraft::ids::RaftId;
 use libraft::log::HardState;
 use libraft::Role;
 
@@ -73,7 +74,7 @@ fn a_vote_is_not_forgotten_after_a_crash() {
 fn a_term_never_goes_back_in_the_log() {
     let mut trial = Trial::begun();
     trial.vote(3, 4, 1).unwrap();
-    let hard_state = HardState { term: 3, vote: 0, commit: 1 };
+    let hard_state = HardState { term: 3, vote: RaftId::NONE, commit: 1 };
     breaks("term", trial.record(3, Record::HardState(hard_state)));
 }
 

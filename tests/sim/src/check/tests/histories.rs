@@ -1,3 +1,4 @@
+use libraft::ids::RaftId;
 use libraft::log::HardState;
 use libraft::Role;
 
@@ -6,7 +7,7 @@ use super::*;
 
 /// Node 4 forms the group alone.
 fn form_again(trial: &mut Trial) -> Verdict {
-    let hard_state = HardState { term: 1, vote: 0, commit: 1 };
+    let hard_state = HardState { term: 1, vote: RaftId::NONE, commit: 1 };
     trial.reset(4, 1, 1, membership(&[4], &[]).to_bytes(), hard_state)
 }
 

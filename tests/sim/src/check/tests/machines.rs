@@ -1,3 +1,4 @@
+use libraft::ids::RaftId;
 use libraft::machine::AppliedEntry;
 
 use super::trial::{change, empty, membership};
@@ -156,7 +157,7 @@ fn a_snapshot_that_replaced_the_log_has_all_that_it_replaced() {
         let mut trial = begun();
         trial.commit(1, 6).unwrap();
         let membership = membership(&[1, 2, 3], &[]).to_bytes();
-        let hard_state = HardState { term: 2, vote: 0, commit: index };
+        let hard_state = HardState { term: 2, vote: RaftId::NONE, commit: index };
         trial.reset(3, index, 2, membership, hard_state).unwrap();
         trial.apply(2, 3).unwrap();
         let hash = trial.registers(2).hash;

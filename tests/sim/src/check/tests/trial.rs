@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
-use libraft::ids::{GroupId, Index, Term, Uuid};
+use libraft::ids::{GroupId, Index, RaftId, Term, Uuid};
 use libraft::log::{HardState, Lsn, Record, RecoveredGroup};
 use libraft::machine::{AppliedEntry, MachineKind};
+use libraft::message::PeerIdentity;
 use libraft::replica::{ConfChange, ConfiguredRole, Member, Membership, ProposalId};
 use libraft::{Completion, GroupStatus, Role};
 use raft::eraftpb::{Entry, EntryType};
@@ -24,7 +25,7 @@ pub fn place(node: u64) -> Place {
 /// An entry with a swap: `call` puts `value` into the register `key`.
 pub fn entry(index: Index, term: Term, call: CallId, key: u8, value: u64) -> Entry {
     let mut data = BytesMut::new();
-    ProposalId { raft_id: 1, boot: 1, sequence: call + 1 }.write(&mut data);
+    ProposalId { raft_id: RaftId::new(1), boot: 1, sequence: call + 1 }.write(&mut data);
     data.extend_from_slice(&Payload { call, key, value }.encode(3));
     Entry { index, term, data: data.freeze(), ..Entry::default() }
 }
@@ -42,23 +43,18 @@ pub fn change(index: Index, term: Term, voters: &[u64]) -> Entry {
 
 /// A membership with these voters, and with these voters in the old half of a joint configuration.
 pub fn membership(voters: &[u64], outgoing: &[u64]) -> Membership {
-    let member = |node: u64| Member {
-        raft_id: node,
-        node_id: node,
-        incarnation: Bytes::copy_from_slice(&place(node).incarnation.0),
-        address: format!("node{node}:1"),
-        role: if voters.contains(&node) {
-            ConfiguredRole::Voter as i32
-        } else {
-            ConfiguredRole::Leaving as i32
-        },
-        outgoing: outgoing.contains(&node),
-        text: String::new(),
-        machine_version: 0,
+    let member = |node: u64| {
+        let role =
+            if voters.contains(&node) { ConfiguredRole::Voter } else { ConfiguredRole::Leaving };
+        let identity = PeerIdentity { node_id: node, incarnation: place(node).incarnation };
+        let mut member = Member::new(RaftId::new(node), identity, &format!("node{node}:1"), role);
+        member.outgoing = outgoing.contains(&node);
+        member
     };
     let is_member = |node: &u64| voters.contains(node) || outgoing.contains(node);
-    let members = (1..=9).filter(is_member).map(member).collect();
-    Membership { next_raft_id: 10, members, ..Membership::default() }
+    let mut membership = Membership::new(RaftId::new(10));
+    membership.members = (1..=9).filter(is_member).map(member).collect();
+    membership
 }
 
 /// What was reported to the checks about one place.
@@ -101,7 +97,7 @@ impl Trial {
 
     pub fn form(&mut self, node: u64) -> Verdict {
         let membership = self.formed.to_bytes();
-        self.reset(node, 1, 1, membership, HardState { term: 1, vote: 0, commit: 1 })?;
+        self.reset(node, 1, 1, membership, HardState { term: 1, vote: RaftId::NONE, commit: 1 })?;
         self.record(node, Record::Restored { snapshot: Uuid([5; 16]) })?;
         self.record(node, Record::Meta(Bytes::from_static(b"meta")))
     }
@@ -155,7 +151,7 @@ impl Trial {
 
     pub fn vote(&mut self, node: u64, term: Term, vote: u64) -> Verdict {
         let commit = self.node(node).hard_state.commit;
-        self.record(node, Record::HardState(HardState { term, vote, commit }))
+        self.record(node, Record::HardState(HardState { term, vote: RaftId::new(vote), commit }))
     }
 
     /// Makes all of a node's appended records durable.
@@ -183,6 +179,7 @@ impl Trial {
     }
 
     pub fn says_with(&mut self, node: u64, status: &GroupStatus, voters: [Vec<u64>; 2]) -> Verdict {
+        let voters = voters.map(|half| half.into_iter().map(RaftId::new).collect());
         self.see(Observation::Status { place: place(node), group_id: GROUP, status, voters })
     }
 
@@ -207,7 +204,7 @@ impl Trial {
         let term = self.node(leader).hard_state.term;
         for node in [leader].iter().chain(followers).copied() {
             let HardState { term: own, vote, .. } = self.node(node).hard_state;
-            self.vote(node, term, if own == term { vote } else { 0 }).unwrap();
+            self.vote(node, term, if own == term { vote.raw() } else { 0 }).unwrap();
             self.append(node, entries).unwrap();
             self.sync(node);
         }
