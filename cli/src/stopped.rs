@@ -68,6 +68,7 @@ fn print(groups: &[StoppedGroup]) {
         0 => println!("it holds no group"),
         _ => print_table(&rows),
     }
+    groups.iter().filter_map(missing_snapshot).for_each(|warning| println!("{warning}"));
     for group in groups.iter().filter(|group| !group.held.former_formations.is_empty()) {
         let times = group.held.former_formations.len();
         println!(
@@ -75,6 +76,17 @@ fn print(groups: &[StoppedGroup]) {
             group.group_id
         );
     }
+}
+
+/// A warning, if the directory lacks the snapshot from which the group would start.
+fn missing_snapshot(group: &StoppedGroup) -> Option<String> {
+    group.lacks_snapshot().then(|| {
+        format!(
+            "! the log of group {} begins at index {}, and no snapshot here covers the entries \
+             before it: this node has lost its state, unless its program has a `snapshot_storage`",
+            group.group_id, group.first_index
+        )
+    })
 }
 
 /// The position to compare across nodes: the highest term wins, and then the highest index.
@@ -113,29 +125,38 @@ fn json_of(group: &StoppedGroup) -> Value {
         "last_term": group.last_term,
         "members": group.held.members.iter().map(member).collect::<Vec<Value>>(),
         "snapshots": group.snapshots.iter().map(snapshot).collect::<Vec<Value>>(),
+        "lacks_snapshot": group.lacks_snapshot(),
     })
 }
 
 pub fn verify(target: &StoppedTarget) -> Outcome<()> {
     let node = open_for_reading(target)?;
     let mut bytes = 0;
-    let damage = node.verify(&mut |read| {
+    let mut damage = node.verify(&mut |read| {
         if std::io::stderr().is_terminal() && read / (64 << 20) > bytes / (64 << 20) {
             eprint!("\rread {}", size(read));
         }
         bytes = read;
     });
+    // Metadata that cannot be read is damage too, and must not hide the rest of the report.
+    let groups = node.groups().unwrap_or_else(|error| {
+        damage.push(error);
+        Vec::new()
+    });
+    let warnings: Vec<String> = groups.iter().filter_map(missing_snapshot).collect();
     drop(node);
     if target.json {
         let damage: Vec<&str> = damage.iter().map(|error| error.message.as_str()).collect();
-        println!("{}", json!({ "verified_bytes": bytes, "damage": damage }));
+        println!("{}", json!({ "verified_bytes": bytes, "damage": damage, "warnings": warnings }));
     } else {
         damage.iter().for_each(|error| println!("{error}"));
+        warnings.iter().for_each(|warning| println!("{warning}"));
     }
     match damage.len() {
         0 if target.json => Ok(()),
         0 => {
-            println!("{} of entries and snapshots were read, and nothing is damaged", size(bytes));
+            let what = if warnings.is_empty() { "nothing" } else { "nothing else" };
+            println!("{} of entries and snapshots were read, and {what} is damaged", size(bytes));
             Ok(())
         }
         1 => Err("one part is damaged".into()),
@@ -171,6 +192,9 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
     say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those after {position}."));
     say("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
+    if let Some(warning) = missing_snapshot(group) {
+        say(&warning);
+    }
     if let Some(mark) = node.mark()? {
         say(&format!(
             "The directory is marked: {mark}. Its log may still be the longest: compare them."

@@ -541,6 +541,37 @@ fn verify_names_a_damaged_file() {
     assert!(said.contains(&format!("{} is damaged", block.display())), "{said}");
 }
 
+#[test]
+fn a_missing_snapshot_that_the_log_needs_is_reported_before_a_recovery() {
+    let cluster = stopped_cluster("missing");
+    let (node, mut options) = (cluster.open(1), GroupOptions::new(8));
+    options.retained_entries = 0;
+    let options = options.with_initial_members([(1, node.status().expect("it is open").address)]);
+    let group = node.start_group(options, Machine).expect("it starts");
+    group.wait_ready(TIMEOUT).wait().expect("it leads");
+    group.propose("entry").wait().expect("it is applied");
+    group.take_snapshot().wait().expect("it is saved");
+    group.propose("entry").wait().expect("it is applied, after the compaction");
+    node.close().wait().expect("it closes");
+    assert!(cluster.raftctl(1, &["verify"]).ends_with("nothing is damaged\n"));
+
+    for (path, metadata) in tree(&cluster.directory(1).join("snapshots")) {
+        if metadata.is_file() && !path.ends_with("identity") {
+            std::fs::remove_file(path).expect("it is deleted");
+        }
+    }
+    for command in [&["verify"][..], &["inspect"], &["recover", "--group", "8", "--yes"]] {
+        let said = cluster.raftctl(1, command);
+        assert!(said.contains("! the log of group 8 begins at index"), "{command:?}: {said}");
+        assert!(!said.contains("! the log of group 7"), "its log is complete: {said}");
+    }
+
+    let mistyped = cluster.folder.join("mistyped");
+    let folder = mistyped.to_str().expect("it is UTF-8");
+    cluster.refused(1, &["recover", "--group", "8", "--yes", "--log-directory", folder]);
+    assert!(!mistyped.exists());
+}
+
 /// Every file and folder in `path`, and `path` itself.
 fn tree(path: &Path) -> Vec<(PathBuf, std::fs::Metadata)> {
     let mut found = vec![(path.to_path_buf(), path.symlink_metadata().expect("it is there"))];

@@ -95,6 +95,9 @@ pub trait OnDiskStateMachine: Send + 'static {
 
     /// Returns the index of the last entry whose effect is in the durable state, or 0 for a new
     /// state machine. Called once at each start of the group, before any other call.
+    ///
+    /// If the state has a volume of its own, fail while that is not mounted, instead of starting
+    /// empty. The library identifies a state only by this index.
     fn open(&mut self) -> MachineResult<Index>;
 
     /// See [`StateMachine::apply`]. Store the index of an entry in the same transaction as its

@@ -46,6 +46,16 @@ pub struct StoppedGroup {
     pub snapshots: Vec<(Index, u64)>,
 }
 
+impl StoppedGroup {
+    /// Whether the state machine needs a snapshot to start, and the directory has none that the log
+    /// continues. The state is then lost, unless the program has a `snapshot_storage`.
+    pub fn lacks_snapshot(&self) -> bool {
+        let has_one_from =
+            |min| self.snapshots.iter().any(|(index, _)| (min..=self.last_index).contains(index));
+        self.held.snapshot_index_min.is_some_and(|min| !has_one_from(min))
+    }
+}
+
 impl StoppedNode {
     /// Opens the directory as the node itself would. That completes operations that a crash
     /// interrupted, and changes nothing else. [`Inspection`] changes nothing at all.
@@ -272,6 +282,14 @@ fn open_directory(
         Error::rejected(Code::NotFound, message)
     };
     let identity = Identity::find(&FileSystem::new(path.to_path_buf()))?.ok_or_else(missing)?;
+    // Opening would create a folder whose name is mistyped.
+    if let Some(folder) =
+        [log_directory, snapshot_directory].into_iter().flatten().find(|folder| !folder.exists())
+    {
+        let message =
+            format!("{} does not exist: check the path, and mount its volume", folder.display());
+        return Err(Error::rejected(Code::NotFound, message));
+    }
     let Identity { cluster, node_id, incarnation, .. } = identity;
     let claim = Claim { cluster: &cluster, node_id, new_incarnation: incarnation };
     Directory::open_for(access, path, log_directory, snapshot_directory, &claim)

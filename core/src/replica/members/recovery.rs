@@ -12,8 +12,9 @@ use crate::replica::consensus::SCAN_BYTES_MAX;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::replica::data::meta::{recovered_formation_id, Meta};
+use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{NodeId, RaftId, Term, Uuid};
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::status::{Member, MemberRole};
 
 /// A recovery raises the term by this much. An operator who compares logs for the next recovery
@@ -30,6 +31,9 @@ pub struct HeldGroup {
     /// The formations that the group had before it was recovered from the loss of its majority.
     pub former_formations: Vec<Uuid>,
     pub members: Vec<Member>,
+    /// The index up to which the state must come from a snapshot, because the log lacks those
+    /// entries. `None` if it lacks none, or the state machine keeps its own state.
+    pub snapshot_index_min: Option<Index>,
 }
 
 impl HeldGroup {
@@ -41,14 +45,18 @@ impl HeldGroup {
                 formation,
                 former_formations: Vec::new(),
                 members,
+                snapshot_index_min: None,
             });
         }
-        let Meta { raft_id, formation, former_formations, .. } = Meta::from_bytes(&group.meta)?;
+        let Meta { raft_id, formation, former_formations, last_user_index, .. } =
+            Meta::from_bytes(&group.meta)?;
+        let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
+        let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
         let members = match group.membership.is_empty() {
             true => Vec::new(),
             false => Membership::from_bytes(&group.membership)?.to_public(),
         };
-        Ok(HeldGroup { raft_id, formation, former_formations, members })
+        Ok(HeldGroup { raft_id, formation, former_formations, members, snapshot_index_min })
     }
 
     /// Whether this node is a voter, and not the only member.
