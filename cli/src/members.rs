@@ -81,7 +81,7 @@ pub fn print(group: &Value) {
         rows.push(row);
     }
     print_table(&rows);
-    held_back(group).iter().for_each(|line| println!("{line}"));
+    pending_upgrades(group).iter().for_each(|line| println!("{line}"));
     remarks(group).iter().for_each(|line| println!("* {line}"));
 }
 
@@ -92,16 +92,21 @@ pub fn failures_tolerated(status: &Value) -> String {
 }
 
 /// The problem of each unhealthy member.
-pub fn sick(group: &Value) -> Vec<String> {
+pub fn member_problems(group: &Value) -> Vec<String> {
     let members = group["members"].as_array().into_iter().flatten();
-    let sick = members.filter(|member| !text(&member["problem"]).is_empty());
-    sick.map(|member| format!("node {} {}", member["node_id"], text(&member["problem"]))).collect()
+    let member_problems = members.filter(|member| !text(&member["problem"]).is_empty());
+    member_problems
+        .map(|member| format!("node {} {}", member["node_id"], text(&member["problem"])))
+        .collect()
 }
 
 /// The unhealthy members and the pending changes.
 pub fn remarks(group: &Value) -> Vec<String> {
     let pending = Some(text(&group["status"]["pending_change"])).filter(|text| !text.is_empty());
-    sick(group).into_iter().chain(pending.map(|change| format!("pending: {change}"))).collect()
+    member_problems(group)
+        .into_iter()
+        .chain(pending.map(|change| format!("pending: {change}")))
+        .collect()
 }
 
 /// The feature level of the group, and that of each member. Only the leader knows them.
@@ -118,7 +123,7 @@ pub fn feature_levels(group: &Value) -> Option<String> {
 
 /// What the newest members support but the group does not use yet, and which members it is waiting
 /// for. Only the leader knows the feature levels.
-pub fn held_back(group: &Value) -> Vec<String> {
+pub fn pending_upgrades(group: &Value) -> Vec<String> {
     let (status, members) = (&group["status"], group["members"].as_array());
     let members = members.map_or(&[][..], |members| members);
     let mut lines = Vec::new();
@@ -265,14 +270,15 @@ mod tests {
         let group = |members: [Value; 3]| json!({ "status": { "machine_version": 2, "feature_level": 1 }, "members": members });
         let mixed = group([member(1, 3, 2), member(2, 2, 2), member(3, 3, 1)]);
         assert_eq!(
-            held_back(&mixed),
+            pending_upgrades(&mixed),
             [
                 "version 3 of the state machine waits for node 2 (has 2)",
                 "feature level 2 of libraft waits for node 3 (has 1)"
             ]
         );
         let with_dead_node = group([member(1, 2, 2), member(2, 2, 2), member(3, 2, 0)]);
-        assert!(held_back(&with_dead_node).is_empty());
-        assert!(held_back(&group([member(1, 2, 1), member(2, 2, 1), member(3, 2, 1)])).is_empty());
+        assert!(pending_upgrades(&with_dead_node).is_empty());
+        assert!(pending_upgrades(&group([member(1, 2, 1), member(2, 2, 1), member(3, 2, 1)]))
+            .is_empty());
     }
 }

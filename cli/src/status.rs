@@ -22,7 +22,7 @@ pub fn show(target: &Target) -> Outcome<()> {
         return Ok(());
     }
     print(&status);
-    for group in as_leaders_see(&target.directory, groups(&status)) {
+    for group in leader_views(&target.directory, groups(&status)) {
         for line in members::remarks(&group) {
             println!("* group {}: {line}", group["status"]["group_id"]);
         }
@@ -32,7 +32,7 @@ pub fn show(target: &Target) -> Outcome<()> {
 
 /// The groups as seen by their leaders, which alone know the state of the members. A group whose
 /// leader is unknown, or is not queried in time, is left unchanged.
-pub fn as_leaders_see<'a>(
+pub fn leader_views<'a>(
     directory: &'a Path,
     groups: impl IntoIterator<Item = &'a Value> + 'a,
 ) -> impl Iterator<Item = Value> + 'a {
@@ -93,7 +93,9 @@ pub fn print(status: &Value) {
         _ => print_table(&rows),
     }
     for group in groups(status) {
-        for line in members::feature_levels(group).into_iter().chain(members::held_back(group)) {
+        for line in
+            members::feature_levels(group).into_iter().chain(members::pending_upgrades(group))
+        {
             println!("group {}: {line}", group["status"]["group_id"]);
         }
     }
@@ -139,7 +141,7 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     let can_stop = status["health"]["can_stop"] == true;
     let needing = groups(&status).iter().filter(|group| group["status"]["can_stop"] == false);
     let mut reasons: Vec<String> =
-        as_leaders_see(&target.directory, needing).map(|group| why_needed(&group)).collect();
+        leader_views(&target.directory, needing).map(|group| cannot_stop_reason(&group)).collect();
     if !can_stop && reasons.is_empty() {
         reasons.extend(problems(&status).into_iter().map(str::to_string));
     }
@@ -153,18 +155,18 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     Ok(if can_stop { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn why_needed(group: &Value) -> String {
+fn cannot_stop_reason(group: &Value) -> String {
     let (status, members) = (&group["status"], group["members"].as_array());
     let voters = members.into_iter().flatten().filter(|member| member["role"] != "learner").count();
-    let mut sick = members::sick(group);
-    sick.dedup();
+    let mut member_problems = members::member_problems(group);
+    member_problems.dedup();
     let why = match () {
         () if status["leader"].is_null() => "it has no leader that this node knows".to_string(),
         () if !text(&status["pending_change"]).is_empty() => {
             format!("its members are changing: {}", text(&status["pending_change"]))
         }
         () if voters < 3 => format!("a group of {voters} needs all of its voters"),
-        () if !sick.is_empty() => sick.join("; "),
+        () if !member_problems.is_empty() => member_problems.join("; "),
         () => {
             "its leader has not confirmed that the other voters are a working majority".to_string()
         }
@@ -190,14 +192,14 @@ pub fn events(target: &Target, follow: bool) -> Outcome<()> {
             continue;
         }
         let (what, at) = (&event["what"], utc(number(&event["at_seconds"])));
-        println!("{at}  group {}: {}", event["group_id"], sentence(what));
+        println!("{at}  group {}: {}", event["group_id"], describe_event(what));
     }
     Ok(())
 }
 
 /// A human-readable description of an event. An event that this version does not know
 /// is shown verbatim.
-fn sentence(what: &Value) -> String {
+fn describe_event(what: &Value) -> String {
     let moved = || {
         let (bytes, total) = (number(&what["bytes"]), number(&what["total_bytes"]));
         let of = if total == 0 { String::new() } else { format!(" of {}", size(total)) };

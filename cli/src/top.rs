@@ -26,7 +26,7 @@ pub fn run(target: &Target, seconds: f64, times: u64, timeout: Option<Duration>)
                 print!("{CLEAR}");
             }
             status::print(&found);
-            for group in status::as_leaders_see(&target.directory, status::groups(&found)) {
+            for group in status::leader_views(&target.directory, status::groups(&found)) {
                 println!();
                 members::print(&group);
             }

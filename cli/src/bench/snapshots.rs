@@ -309,7 +309,7 @@ impl Member {
         let listen_address = address(node_id);
         let address = relay.map_or(&listen_address, |relay| &relay.address).clone();
         if let Some(relay) = relay {
-            relay.lead_to(&listen_address)?;
+            relay.set_target(&listen_address)?;
         }
         let node = Node::open(NodeOptions {
             cluster: "bench".to_string(),
@@ -469,7 +469,7 @@ impl Relay {
         Ok(relay)
     }
 
-    fn lead_to(&self, address: &str) -> Outcome<()> {
+    fn set_target(&self, address: &str) -> Outcome<()> {
         *self.target.lock().map_err(|_| "the relay panicked")? = Some(address.parse()?);
         Ok(())
     }

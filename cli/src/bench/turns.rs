@@ -24,10 +24,10 @@ pub fn measure(
             rows.push(cluster.measure(load)?);
         }
     }
-    Ok(slices.iter().map(|rows| middle(rows)).collect())
+    Ok(slices.iter().map(|rows| median_row(rows)).collect())
 }
 
-fn middle(rows: &[Row]) -> Row {
+fn median_row(rows: &[Row]) -> Row {
     let of = |field: fn(&Row) -> f64| median(rows.iter().map(field).collect());
     Row {
         per_second: of(|row| row.per_second),

@@ -23,7 +23,7 @@ mod writer;
 pub(crate) use archive::Archive;
 pub(crate) use manifest::{BackupManifest, Origin};
 pub use upkeep::{list, prune, verify, ArchivedBackup};
-pub(crate) use writer::{BackupWriter, Surroundings};
+pub(crate) use writer::{BackupContext, BackupWriter};
 
 /// A backup of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -20,8 +20,8 @@ const LATER_SECONDS: u64 = 10_000_000_000;
 
 struct At(u64);
 
-impl Surroundings for At {
-    fn check_wanted(&self) -> Result<()> {
+impl BackupContext for At {
+    fn check_not_cancelled(&self) -> Result<()> {
         Ok(())
     }
 
@@ -54,9 +54,9 @@ fn back_up_cluster(
         made_at_seconds: now,
     };
     let number = Archive::new(&**archive).places(GROUP)?.last().map_or(1, |place| place.number + 1);
-    let surroundings = Box::new(At(now));
+    let context = Box::new(At(now));
     let mut writer =
-        BackupWriter::begin(archive.clone(), snapshot, origin, point, number, surroundings)?;
+        BackupWriter::begin(archive.clone(), snapshot, origin, point, number, context)?;
     for part in [0, index / 10, index / 10 + 1] {
         let content = vec![part as u8; 1000];
         let block = Block::of(&content);

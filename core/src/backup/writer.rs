@@ -18,9 +18,9 @@ use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
 /// What a backup needs from the runtime.
-pub(crate) trait Surroundings: Send {
+pub(crate) trait BackupContext: Send {
     /// Fails if the backup has been cancelled. Called before each block.
-    fn check_wanted(&self) -> Result<()>;
+    fn check_not_cancelled(&self) -> Result<()>;
     /// Seconds since the Unix epoch; 0 if unknown.
     fn unix_seconds(&self) -> u64;
 }
@@ -33,7 +33,7 @@ pub(crate) struct BackupWriter {
     point: SnapshotPoint,
     /// The sequence number of this backup in the archive: see [`Place`].
     number: u64,
-    surroundings: Box<dyn Surroundings>,
+    context: Box<dyn BackupContext>,
     mark: Mark,
     /// The blocks that the archive has.
     present: BTreeSet<BlockHash>,
@@ -50,9 +50,9 @@ impl BackupWriter {
         origin: Origin,
         point: SnapshotPoint,
         number: u64,
-        surroundings: Box<dyn Surroundings>,
+        context: Box<dyn BackupContext>,
     ) -> Result<BackupWriter> {
-        let now = surroundings.unix_seconds();
+        let now = context.unix_seconds();
         let mark =
             Mark::put(&*archive, Work::Backup, id, now).map_err(|error| not_written("", error))?;
         let (present, blocks, stream_bytes, written_bytes) = Default::default();
@@ -61,7 +61,7 @@ impl BackupWriter {
             origin,
             point,
             number,
-            surroundings,
+            context,
             mark,
             present,
             blocks,
@@ -76,8 +76,8 @@ impl BackupWriter {
     /// Adds the next block of the state. Returns whether the archive has it. If not,
     /// `put` must follow.
     pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
-        self.surroundings.check_wanted()?;
-        self.mark.renew(&*self.archive, self.surroundings.unix_seconds())?;
+        self.context.check_not_cancelled()?;
+        self.mark.renew(&*self.archive, self.context.unix_seconds())?;
         if self.blocks.len() == BLOCKS_MAX {
             let message =
                 format!("a backup has at most {BLOCKS_MAX} blocks, and this one has more");

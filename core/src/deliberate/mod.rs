@@ -253,7 +253,7 @@ mod switch {
     /// Whether to break the rule now. Call this last in a condition, and only where the result
     /// changes behavior: every `true` is counted.
     pub(crate) fn is_on(bug: Bug) -> bool {
-        ENVIRONMENT.call_once(obey_environment);
+        ENVIRONMENT.call_once(switch_on_from_environment);
         if ON.load(Ordering::Relaxed) != bug as usize {
             return false;
         }
@@ -282,7 +282,7 @@ mod switch {
         REACHED.load(Ordering::Relaxed)
     }
 
-    fn obey_environment() {
+    fn switch_on_from_environment() {
         let Ok(name) = std::env::var(VARIABLE) else { return };
         let bug = Bug::ALL.iter().find(|bug| format!("{bug:?}") == name);
         // With a misspelled name no rule would be broken, and the tests would pass

@@ -106,7 +106,7 @@ impl Maintenance {
         self.starved_at.is_some()
     }
 
-    fn checkpoint_is(&mut self, checkpointed: Checkpointed) {
+    fn set_checkpoint(&mut self, checkpointed: Checkpointed) {
         self.state = checkpointed.state;
         self.disk_bytes = checkpointed.disk_bytes;
         let allowed = checkpointed.state.live_bytes * CHECKPOINT_FACTOR + self.disk_bytes_min;
@@ -180,7 +180,7 @@ impl Log {
         if ready < READY_SEGMENTS && self.growth_bytes() >= segment_bytes {
             return Some(Work::Prepare { bytes: segment_bytes });
         }
-        while self.ready.len() > READY_SEGMENTS_MAX && self.give_back_one() {}
+        while self.ready.len() > READY_SEGMENTS_MAX && self.release_one_segment() {}
         if let Some(surplus) = self.surplus() {
             return Some(surplus);
         }
@@ -198,7 +198,7 @@ impl Log {
     }
 
     /// Chooses the smallest prepared file for deletion. Returns `false` if there is none.
-    fn give_back_one(&mut self) -> bool {
+    fn release_one_segment(&mut self) -> bool {
         let smallest = (0..self.ready.len()).min_by_key(|at| self.ready[*at].bytes);
         let Some(file) = smallest.and_then(|at| self.ready.remove(at)) else { return false };
         self.ready_bytes -= file.bytes;
@@ -254,7 +254,7 @@ impl Log {
             }
             Done::Prepared(Err(error)) => return self.give_up(error),
             Done::Checkpointed(plan, Ok(checkpointed)) => {
-                self.maintenance.checkpoint_is(checkpointed);
+                self.maintenance.set_checkpoint(checkpointed);
                 // A successful renewal does not reset this: it does not repair a damaged segment.
                 self.maintenance.failures = 0;
                 self.maintenance.is_checkpoint_next = false;
@@ -263,13 +263,13 @@ impl Log {
             Done::Renewed(generation, Ok(checkpointed)) => {
                 self.maintenance.generation = generation;
                 self.maintenance.disk_bytes_max = 2 * checkpointed.disk_bytes;
-                self.maintenance.checkpoint_is(checkpointed);
+                self.maintenance.set_checkpoint(checkpointed);
             }
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
             Done::Renewed(_, Err(error)) => return self.retry_checkpoint(error),
             // Delete a prepared file to make room, then retry the checkpoint.
             Done::NoRoom => {
-                self.maintenance.is_checkpoint_next = self.give_back_one();
+                self.maintenance.is_checkpoint_next = self.release_one_segment();
                 if !self.maintenance.is_checkpoint_next {
                     self.maintenance.starve();
                 }

@@ -96,25 +96,25 @@ impl Condvar {
 /// A one-shot signal between threads. Once given, it stays set.
 #[derive(Debug, Default)]
 pub struct Signal {
-    is_given: Mutex<bool>,
+    is_set: Mutex<bool>,
     given: Condvar,
 }
 
 impl Signal {
     pub(crate) fn give(&self) {
-        *self.is_given.lock() = true;
+        *self.is_set.lock() = true;
         self.given.notify_all();
     }
 
-    pub fn is_given(&self) -> bool {
-        *self.is_given.lock()
+    pub fn is_set(&self) -> bool {
+        *self.is_set.lock()
     }
 
     /// Blocks until the signal is given, for at most `most`. It may wake spuriously.
     pub(crate) fn wait(&self, most: Duration) {
-        let is_given = self.is_given.lock();
-        if !*is_given {
-            drop(self.given.wait_timeout(is_given, most));
+        let is_set = self.is_set.lock();
+        if !*is_set {
+            drop(self.given.wait_timeout(is_set, most));
         }
     }
 }

@@ -36,7 +36,7 @@ pub fn examine<'a, C>(cx: &mut Context<C>, group: Option<&'a RecoveredGroup>) ->
         return Ok(Found::Unformed(formation::start(cx)));
     };
     cx.meta = Meta::from_bytes(&group.meta)?;
-    if formation::may_begin_anew(cx) {
+    if formation::may_restart_formation(cx) {
         return Ok(Found::Unformed(formation::start(cx)));
     }
     check_identity(cx)?;

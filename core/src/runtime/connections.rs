@@ -73,11 +73,11 @@ impl BlockingConnections {
     /// Shuts down every connection, and refuses new ones.
     pub(crate) fn cut(&self) {
         self.state.lock().cut = true;
-        self.cut_present();
+        self.shut_down_current();
     }
 
     /// Shuts down the current connections: reads and writes on them fail immediately.
-    pub(crate) fn cut_present(&self) {
+    pub(crate) fn shut_down_current(&self) {
         let streams = std::mem::take(&mut self.state.lock().streams);
         for stream in streams.into_values() {
             // The peer may have closed it already.

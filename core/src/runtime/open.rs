@@ -164,7 +164,7 @@ fn run_worker(
 ) {
     let standby_after = STANDBY_AFTER.min(Duration::from_millis(node.options.tick_ms));
     let loop_lock = Arc::new(LoopLock::new(event_loop, node.inbox.clone(), standby_after));
-    let Others { completion, standby } = match start_others(node, &loop_lock) {
+    let AuxiliaryThreads { completion, standby } = match start_auxiliary_threads(node, &loop_lock) {
         Ok(started) => started,
         Err(error) => {
             drop((loop_lock, directory));
@@ -188,16 +188,19 @@ fn run_worker(
 }
 
 /// The threads that the worker joins itself.
-struct Others {
+struct AuxiliaryThreads {
     completion: JoinHandle<()>,
     standby: JoinHandle<()>,
 }
 
-fn start_others(node: &Arc<NodeHandle>, loop_lock: &Arc<LoopLock>) -> Result<Others> {
+fn start_auxiliary_threads(
+    node: &Arc<NodeHandle>,
+    loop_lock: &Arc<LoopLock>,
+) -> Result<AuxiliaryThreads> {
     let for_thread = node.clone();
     let completion = spawn("libraft-notify", move || for_thread.completions.run())?;
     match start_machines_and_standby(node, loop_lock) {
-        Ok(standby) => Ok(Others { completion, standby }),
+        Ok(standby) => Ok(AuxiliaryThreads { completion, standby }),
         Err(error) => {
             node.machine_threads.stop();
             node.completions.stop();

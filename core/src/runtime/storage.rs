@@ -119,7 +119,7 @@ fn forget_former_peers(log: &mut Log, own: &mut RecoveredGroup, groups: &[Recove
     let Ok(held) = groups.iter().map(HeldGroup::of).collect::<Result<Vec<_>>>() else { return };
     let members = held.iter().flat_map(|group| &group.members);
     let members: BTreeSet<NodeId> = members.map(|member| member.node_id).collect();
-    let memory = RollbackDetector::only_of(&own.meta, |node_id| members.contains(&node_id));
+    let memory = RollbackDetector::filter_records(&own.meta, |node_id| members.contains(&node_id));
     if memory.len() < own.meta.len() {
         own.meta = memory.into();
         log.append(own.log_id, Record::Meta(own.meta.clone()), false);

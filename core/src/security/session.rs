@@ -398,14 +398,14 @@ impl From<TlsError> for SessionError {
             TlsError::InvalidMessage(_) => {
                 "it does not speak TLS, which this node requires".to_string()
             }
-            TlsError::AlertReceived(alert) => told(*alert),
+            TlsError::AlertReceived(alert) => describe_alert(*alert),
             // Some errors list what the peer offered.
             other => format!("TLS failed: {}", printable(&other.to_string(), ERROR_BYTES_MAX)),
         })
     }
 }
 
-fn told(alert: AlertDescription) -> String {
+fn describe_alert(alert: AlertDescription) -> String {
     let what = match alert {
         AlertDescription::ProtocolVersion => "the TLS version",
         AlertDescription::HandshakeFailure => "the TLS handshake",

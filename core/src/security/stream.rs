@@ -45,7 +45,7 @@ impl TlsStream {
     }
 
     /// Drives the handshake to completion.
-    pub fn shake_hands(&mut self, timeout: Duration) -> io::Result<()> {
+    pub fn handshake(&mut self, timeout: Duration) -> io::Result<()> {
         let deadline = Instant::now() + timeout;
         while !self.session.is_established() {
             let left = deadline.saturating_duration_since(Instant::now());

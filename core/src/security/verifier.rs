@@ -76,7 +76,7 @@ impl Verifier {
             return Err(Refusal(format!("its certificate has {count} URI names instead of one")));
         };
         self.names.node_id(name).ok_or_else(|| {
-            let (name, own) = (shown(name), self.names.name_of(1));
+            let (name, own) = (sanitized(name), self.names.name_of(1));
             Refusal(format!(
                 "its certificate names {name}, which is not a node of this cluster: here, node 1 \
                  is {own}"
@@ -86,7 +86,7 @@ impl Verifier {
 }
 
 /// Sanitizes a name from the network for logging.
-fn shown(name: &str) -> String {
+fn sanitized(name: &str) -> String {
     const SHOWN_BYTES_MAX: usize = 200;
     format!("\"{}\"", printable(name, SHOWN_BYTES_MAX))
 }

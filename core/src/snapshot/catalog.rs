@@ -469,7 +469,7 @@ impl Catalog {
 
     /// Schedules a retry for a mark that could not be removed, unless another snapshot is now
     /// being received.
-    pub(super) fn mark_is_left(&mut self, group_id: GroupId) {
+    pub(super) fn retry_mark_removal(&mut self, group_id: GroupId) {
         if !self.marks.contains(&group_id) {
             self.obsolete_marks.insert(group_id);
         }

@@ -38,7 +38,7 @@ impl SnapshotStore {
         let take = Catalog::take_obsolete_mark;
         let (left, result) = self.remove_all(take, |group_id| mark_name(*group_id));
         let mut catalog = self.catalog();
-        left.into_iter().for_each(|group_id| catalog.mark_is_left(group_id));
+        left.into_iter().for_each(|group_id| catalog.retry_mark_removal(group_id));
         result
     }
 

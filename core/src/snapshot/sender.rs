@@ -59,7 +59,7 @@ pub fn send_snapshot(
         stream_bytes: 0,
         digest: BlocksDigest::default(),
     };
-    sender.tell(&Message::Begin(begin.clone()))?;
+    sender.send_message(&Message::Begin(begin.clone()))?;
     let sent = match source {
         Source::Stored(reader) => sender.send_stored(reader),
         Source::Live(prepared, sizes) => {
@@ -145,7 +145,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
         }
         self.blocks += blocks.len();
         self.digest.add(blocks);
-        self.tell(&Message::Offer(blocks.to_vec()))?;
+        self.send_message(&Message::Offer(blocks.to_vec()))?;
         if self.wants_all {
             return Ok(Want::All);
         }
@@ -168,7 +168,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
         if hashes.is_empty() {
             return Ok(ChunkBits::default());
         }
-        self.tell(&Message::Chunks { chunk_bytes: self.chunk_bytes, hashes })?;
+        self.send_message(&Message::Chunks { chunk_bytes: self.chunk_bytes, hashes })?;
         match self.answer()? {
             Message::WantChunks(wanted) => Ok(wanted),
             _ => Err(broken("the peer did not say which chunks it wants")),
@@ -184,7 +184,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
         }
         let head = Message::Data { number, content }.encode();
         let sent = self.framed.send(&head, content);
-        sent.map_err(|error| self.refusal_behind(error))
+        sent.map_err(|error| self.underlying_refusal(error))
     }
 
     /// Counts a block as done: it was sent, or the peer did not want it.
@@ -198,16 +198,16 @@ impl<P: FnMut(u64) + Send> Sender<P> {
             return Ok(());
         }
         let digest = self.digest.finish();
-        self.tell(&Message::End { stream_bytes: self.stream_bytes, digest })?;
+        self.send_message(&Message::End { stream_bytes: self.stream_bytes, digest })?;
         match self.answer()? {
             Message::Done => Ok(()),
             _ => Err(broken("the peer did not acknowledge the snapshot")),
         }
     }
 
-    fn tell(&mut self, message: &Message<'_>) -> Result<()> {
+    fn send_message(&mut self, message: &Message<'_>) -> Result<()> {
         let sent = self.framed.send(&message.encode(), &[]);
-        sent.map_err(|error| self.refusal_behind(error))
+        sent.map_err(|error| self.underlying_refusal(error))
     }
 
     fn answer(&mut self) -> Result<Message<'_>> {
@@ -220,7 +220,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
     /// Replaces a connection error with the peer's reason, if there is one. A peer that refuses
     /// sends its reason before it closes the connection, so the reason may still be unread when
     /// our write fails.
-    fn refusal_behind(&mut self, error: Error) -> Error {
+    fn underlying_refusal(&mut self, error: Error) -> Error {
         if error.code != Code::Unreachable {
             return error;
         }

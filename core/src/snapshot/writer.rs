@@ -43,14 +43,14 @@ impl<S: BlockSink> BlockWriter<S> {
     pub(crate) fn end(&mut self, saved: Result<()>) -> Result<()> {
         self.failure.take().map_or(Ok(()), Err)?;
         saved?;
-        self.pass_on(true)
+        self.flush_blocks(true)
     }
 
     pub(crate) fn into_sink(self) -> S {
         self.sink
     }
 
-    fn pass_on(&mut self, is_end: bool) -> Result<()> {
+    fn flush_blocks(&mut self, is_end: bool) -> Result<()> {
         while let Some(content) = self.cutter.next(is_end) {
             self.sink.take(content)?;
         }
@@ -87,7 +87,7 @@ impl<S: BlockSink> Write for BlockWriter<S> {
         }
         let taken = self.cutter.push(bytes);
         if self.cutter.is_full() {
-            if let Err(error) = self.pass_on(false) {
+            if let Err(error) = self.flush_blocks(false) {
                 let reported = io_error(&error);
                 self.failure = Some(error);
                 return Err(reported);

@@ -12,7 +12,7 @@ use crate::types::error::{Code, Error, Result};
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
 /// Limit on accepted connections that await the peer's hello. Beyond it, one is evicted: see
-/// [`Transport::least_promising`].
+/// [`Transport::eviction_candidate`].
 pub const HANDSHAKES_MAX: usize = 128;
 /// This many of the newest silent connections are not preferred for eviction: a real peer's first
 /// bytes may still be in flight.
@@ -107,7 +107,7 @@ impl Transport {
             handshakes += usize::from(connection.phase == Phase::AwaitingHello);
         }
         if handshakes >= HANDSHAKES_MAX {
-            if let Some(dropped) = self.least_promising().and_then(|slot| self.remove(slot)) {
+            if let Some(dropped) = self.eviction_candidate().and_then(|slot| self.remove(slot)) {
                 let why = "too many connections that have not sent a handshake";
                 self.refused(dropped.remote, why);
             }
@@ -136,7 +136,7 @@ impl Transport {
     /// Picks the handshake to evict in a flood: the oldest silent one of the host with the most
     /// handshakes. A distant member needs a round trip to complete its handshake, but its first
     /// bytes arrive right after it connects.
-    fn least_promising(&self) -> Option<usize> {
+    fn eviction_candidate(&self) -> Option<usize> {
         let mut by_host: BTreeMap<IpAddr, Vec<(usize, &Connection)>> = BTreeMap::new();
         for (slot, connection) in self.slots.iter().enumerate() {
             if let Some(waiting) = connection.as_deref().filter(|c| c.phase == Phase::AwaitingHello)

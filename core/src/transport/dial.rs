@@ -79,7 +79,7 @@ fn secure(
     let session = security.dialed().map_err(|error| refused(&error))?;
     let mut stream = TlsStream::new(stream, session, security);
     let left = time_left(deadline).unwrap_or_default();
-    stream.shake_hands(left).map_err(|error| match error.kind() {
+    stream.handshake(left).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => refused(&error),
         // The listener closed the connection during the handshake.
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => refused(&ENDS_HANDSHAKE),

@@ -15,17 +15,17 @@ pub struct LogLimit {
     second: u64,
     lines: u32,
     /// Logged messages with their times, newest last.
-    said: VecDeque<(u64, String)>,
+    logged: VecDeque<(u64, String)>,
 }
 
 impl LogLimit {
     /// Whether to log a message now. `what` is the deduplication key, so leave out anything that
     /// changes with every connection, such as the remote port.
     pub fn allows(&mut self, now_ms: u64, what: &str) -> bool {
-        while self.said.front().is_some_and(|(at, _)| now_ms >= at + SAID_AGAIN_MS) {
-            self.said.pop_front();
+        while self.logged.front().is_some_and(|(at, _)| now_ms >= at + SAID_AGAIN_MS) {
+            self.logged.pop_front();
         }
-        if self.said.len() == LINES_MAX || self.said.iter().any(|(_, said)| said == what) {
+        if self.logged.len() == LINES_MAX || self.logged.iter().any(|(_, logged)| logged == what) {
             return false;
         }
         if self.second != now_ms / 1000 {
@@ -35,7 +35,7 @@ impl LogLimit {
         if self.lines > LINES_PER_SECOND {
             return false;
         }
-        self.said.push_back((now_ms, what.to_string()));
+        self.logged.push_back((now_ms, what.to_string()));
         true
     }
 }

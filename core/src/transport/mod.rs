@@ -143,7 +143,7 @@ pub struct TransportStatus {
     pub bytes_in: u64,
     pub bytes_out: u64,
     /// Unreachable listed peers, by id, with a human-readable reason for the last dial failure.
-    pub troubles: Vec<(NodeId, String)>,
+    pub dial_errors: Vec<(NodeId, String)>,
 }
 
 /// The connections of one event loop.
@@ -278,13 +278,13 @@ impl Transport {
     }
 
     /// Restores the persisted state of the [`RollbackDetector`] after a restart.
-    pub fn recall(&mut self, memory: &[u8]) {
-        self.rollback.recall(memory);
+    pub fn restore_peer_records(&mut self, memory: &[u8]) {
+        self.rollback.restore_peer_records(memory);
     }
 
     /// The [`RollbackDetector`] state to persist, if it has changed since the last call.
-    pub fn take_memory(&mut self) -> Option<Vec<u8>> {
-        self.rollback.take_memory()
+    pub fn take_peer_records(&mut self) -> Option<Vec<u8>> {
+        self.rollback.take_peer_records()
     }
 
     /// Queues an envelope; the next [`Transport::flush`] sends it. Returns `false` if the envelope
@@ -396,7 +396,7 @@ impl Transport {
             self.resolved(&address, result);
         }
         if self.now_ms >= self.next_timers_ms {
-            self.look_at_timers(inbound);
+            self.check_timers(inbound);
         }
     }
 
@@ -412,10 +412,10 @@ impl Transport {
 
     pub fn status(&self) -> TransportStatus {
         let listed = self.peers.iter().filter(|(_, peer)| peer.is_listed());
-        let mut troubles: Vec<(NodeId, String)> =
+        let mut dial_errors: Vec<(NodeId, String)> =
             listed.filter_map(|(id, peer)| Some((*id, peer.why_unreachable(*id)?))).collect();
-        troubles.sort();
-        TransportStatus { troubles, ..self.status.clone() }
+        dial_errors.sort();
+        TransportStatus { dial_errors, ..self.status.clone() }
     }
 
     fn dead_after(&self) -> Duration {
@@ -474,7 +474,7 @@ impl Transport {
             }
         }
         if let Phase::Receiving { peer } = connection.phase {
-            self.no_longer_receiving(peer.node_id, slot);
+            self.unregister_inbound(peer.node_id, slot);
         }
         let Some(node_id) = connection.phase.dialed() else { return };
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
@@ -488,7 +488,7 @@ impl Transport {
         }
     }
 
-    fn no_longer_receiving(&mut self, node_id: NodeId, slot: usize) {
+    fn unregister_inbound(&mut self, node_id: NodeId, slot: usize) {
         if self.receiving.get(&node_id) == Some(&slot) {
             self.receiving.remove(&node_id);
             self.change_peer(node_id, |peer| peer.advertised = None);

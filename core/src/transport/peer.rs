@@ -36,7 +36,7 @@ pub struct Peer {
     /// How many dials failed since the last successful one.
     pub failures: u32,
     /// Why the last dial failed; `None` after a successful one.
-    pub trouble: Option<String>,
+    pub dial_error: Option<String>,
     /// How long to wait before the next dial, counted from the next check of the timers.
     pub wait_ms: u64,
     /// When to dial next; `None` until the timers are checked.
@@ -64,7 +64,7 @@ impl Peer {
             resolving: false,
             connection: None,
             failures: 0,
-            trouble: None,
+            dial_error: None,
             wait_ms: 0,
             dial_ms: None,
         }
@@ -91,7 +91,7 @@ impl Peer {
             let actual = PeerIdentity { node_id, incarnation: unlisted.incarnation };
             wrong_incarnation(actual, *listed).sentence
         });
-        self.trouble.clone().or(emptied)
+        self.dial_error.clone().or(emptied)
     }
 
     /// The listed incarnation that is connected to us, if `newcomer` must not displace it because
@@ -144,7 +144,7 @@ impl Peer {
     /// Records a failed dial. The next dial uses another socket address of the same host name, or
     /// the next address if none is left.
     pub fn dial_failed(&mut self, why: &str) {
-        self.trouble = Some(why.to_string());
+        self.dial_error = Some(why.to_string());
         self.failures = self.failures.saturating_add(1);
         if self.resolved.is_empty() {
             self.candidate = self.candidate.wrapping_add(1);
@@ -235,14 +235,14 @@ impl Transport {
     }
 
     /// A node's last seen incarnation and address.
-    pub fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
+    pub fn last_seen(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         let met = self.peers.get(&node_id)?.met.as_ref()?;
         Some((met.incarnation, &met.address))
     }
 
-    /// Like `last_met`, but only for an authenticated node. Always `None` without TLS.
+    /// Like `last_seen`, but only for an authenticated node. Always `None` without TLS.
     pub fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
-        self.last_met(node_id).filter(|_| self.options.security.is_some())
+        self.last_seen(node_id).filter(|_| self.options.security.is_some())
     }
 
     /// Updates a peer, and closes the connection to it if its address or incarnation no longer

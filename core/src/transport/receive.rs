@@ -64,7 +64,7 @@ impl Transport {
             Next::GoOn => {}
             Next::Close(why) => self.close(slot, &why, inbound),
             Next::HandOver(peer, intent) => self.hand_over(slot, peer, intent, inbound),
-            Next::DialAgain if self.dial_again(slot) => {}
+            Next::DialAgain if self.redial(slot) => {}
             Next::DialAgain => self.close(slot, "the peer cannot be dialed again", inbound),
         }
     }
@@ -306,7 +306,7 @@ impl Transport {
                 connection.phase = Phase::Receiving { peer: identity };
                 connection.opening = ConnectedOpening::of(&hello.peer_info);
                 connection.reader.set_body_bytes_max(self.options.frame_bytes_max);
-                self.now_receiving(slot, identity.node_id, hello);
+                self.register_inbound(slot, identity.node_id, hello);
                 Next::GoOn
             }
         }
@@ -348,14 +348,14 @@ impl Transport {
         let is_same = |other: &&mut Connection| matches!(other.phase, Phase::Receiving { peer } if peer == identity);
         let Some(connected) = connected.filter(is_same) else { return Ok(()) };
         let Connection { opening, remote, outgoing, .. } = connected;
-        let admitted =
-            opening.give_way(&hello.peer_info, remote, |question| outgoing.push_frame(question));
+        let admitted = opening
+            .check_displacement(&hello.peer_info, remote, |question| outgoing.push_frame(question));
         // If writing fails, the next read notices that the connection is lost.
         self.status.bytes_out += connected.write().unwrap_or(0) as u64;
         admitted
     }
 
-    fn now_receiving(&mut self, slot: usize, node_id: NodeId, hello: &Hello) {
+    fn register_inbound(&mut self, slot: usize, node_id: NodeId, hello: &Hello) {
         if let Some(older) = self.receiving.insert(node_id, slot) {
             self.mark_broken(older);
         }
@@ -400,7 +400,7 @@ impl Transport {
                 let mark = refuser.verdict(&refuse).or(self.mark_by_receipt(node_id, &refuse));
                 inbound.extend(mark.map(|mark| Inbound::Marked { mark }));
                 let is_news = refuse.code != Code::Busy;
-                self.remember_met(connection, node_id, refuse.incarnation);
+                self.record_last_seen(connection, node_id, refuse.incarnation);
                 let why = refuse.sentence;
                 if is_news && self.log_limit.allows(self.now_ms, &why) {
                     tracing::warn!(node_id, %remote, why, "a peer refused the connection");
@@ -428,7 +428,7 @@ impl Transport {
                 self.status.bytes_out += connection.write().unwrap_or(0) as u64;
             })
         });
-        self.remember_met(connection, node_id, actual.incarnation);
+        self.record_last_seen(connection, node_id, actual.incarnation);
         if let Err(refuse) = checked {
             self.refused(remote, &refuse.sentence);
             return Ok(Next::Close(format!("it was refused: {}", refuse.sentence).into()));
@@ -448,7 +448,7 @@ impl Transport {
         }
         if let Some(peer) = self.peers.get_mut(&node_id) {
             peer.failures = 0;
-            peer.trouble = None;
+            peer.dial_error = None;
             peer.welcome = Some(welcome.peer_info);
         }
         self.track_opening(node_id);
@@ -495,7 +495,7 @@ impl Transport {
 
     /// Records the incarnation of a dialed node, unless it is nil or the certificate names another
     /// node.
-    fn remember_met(&mut self, connection: &Connection, node_id: NodeId, incarnation: Uuid) {
+    fn record_last_seen(&mut self, connection: &Connection, node_id: NodeId, incarnation: Uuid) {
         let is_that_node = self.check_proof(connection, node_id).is_ok();
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
         if is_that_node && !incarnation.is_nil() {

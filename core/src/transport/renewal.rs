@@ -106,7 +106,7 @@ impl Transport {
 
     /// Redials after the peer has read everything and closed the connection, keeping the held
     /// messages. Returns whether the dial was started.
-    pub(super) fn dial_again(&mut self, slot: usize) -> bool {
+    pub(super) fn redial(&mut self, slot: usize) -> bool {
         let Some(old) = self.slots[slot].as_mut() else { return false };
         let Phase::Ending { peer } = old.phase else { return false };
         let (remote, held) = (old.remote, old.held.take().unwrap_or_default());

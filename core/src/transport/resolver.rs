@@ -48,7 +48,7 @@ pub fn resolve_within(address: &str, timeout: Duration) -> Result<Vec<SocketAddr
         return Ok(vec![number]);
     }
     let name = address.to_string();
-    let resolved = on_a_thread(timeout, move || resolve(&name));
+    let resolved = run_with_timeout(timeout, move || resolve(&name));
     resolved.unwrap_or_else(|| {
         let message = format!("the name in {address} was not resolved within {timeout:?}");
         Err(Error::rejected(Code::Unreachable, message))
@@ -57,7 +57,7 @@ pub fn resolve_within(address: &str, timeout: Duration) -> Result<Vec<SocketAddr
 
 /// Runs `work` on a thread of its own. Returns `None` if it takes longer than `timeout`, or no
 /// thread could be started.
-fn on_a_thread<T: Send + 'static>(
+fn run_with_timeout<T: Send + 'static>(
     timeout: Duration,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Option<T> {
@@ -150,10 +150,10 @@ mod tests {
     #[test]
     fn name_resolution_keeps_to_the_callers_timeout() {
         let (release, released) = channel::<()>();
-        let silent = on_a_thread(Duration::from_millis(20), move || released.recv().is_ok());
+        let silent = run_with_timeout(Duration::from_millis(20), move || released.recv().is_ok());
         assert_eq!(silent, None);
         drop(release);
-        assert_eq!(on_a_thread(Duration::from_secs(60), || 7), Some(7));
+        assert_eq!(run_with_timeout(Duration::from_secs(60), || 7), Some(7));
         let found = resolve_within("localhost:4242", Duration::from_secs(60)).unwrap();
         assert!(found.iter().all(|a| a.ip().is_loopback() && a.port() == 4242));
     }

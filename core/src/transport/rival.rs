@@ -45,7 +45,7 @@ impl ConnectedOpening {
     ///
     /// **Errors**: `Busy` if the connected peer has not answered yet: the newcomer should try
     /// again; `DirectoryInUse` if both are running.
-    pub fn give_way(
+    pub fn check_displacement(
         &self,
         newcomer: &PeerInfo,
         address: &dyn Display,
@@ -100,7 +100,7 @@ mod tests {
     }
 
     fn refusal(connected: &ConnectedOpening, newcomer: u64) -> Option<Code> {
-        let answer = connected.give_way(&opening(newcomer), &"old:1", |_| {});
+        let answer = connected.check_displacement(&opening(newcomer), &"old:1", |_| {});
         answer.err().map(|refuse| refuse.code)
     }
 

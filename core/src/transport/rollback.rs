@@ -61,7 +61,7 @@ fn continues(openings: &[Opening], reached: Opening) -> bool {
 
 impl RollbackDetector {
     /// Restores the persisted state after a restart. An incomplete row is ignored.
-    pub fn recall(&mut self, memory: &[u8]) {
+    pub fn restore_peer_records(&mut self, memory: &[u8]) {
         let mut rows = memory.chunks_exact(ROW_BYTES).peekable();
         while let Some(row) = rows.next() {
             let number = |at: usize| {
@@ -78,15 +78,15 @@ impl RollbackDetector {
     }
 
     /// Filters `memory` to the nodes for which `is_member` is true.
-    pub fn only_of(memory: &[u8], is_member: impl Fn(NodeId) -> bool) -> Vec<u8> {
+    pub fn filter_records(memory: &[u8], is_member: impl Fn(NodeId) -> bool) -> Vec<u8> {
         let mut kept = RollbackDetector { changed: true, ..RollbackDetector::default() };
-        kept.recall(memory);
+        kept.restore_peer_records(memory);
         kept.known.retain(|(node_id, _), _| is_member(*node_id));
-        kept.take_memory().unwrap_or_default()
+        kept.take_peer_records().unwrap_or_default()
     }
 
     /// The state to persist, if it has changed since the last call.
-    pub fn take_memory(&mut self) -> Option<Vec<u8>> {
+    pub fn take_peer_records(&mut self) -> Option<Vec<u8>> {
         if !std::mem::take(&mut self.changed) {
             return None;
         }
@@ -109,7 +109,7 @@ impl RollbackDetector {
         let PeerIdentity { node_id, incarnation } = peer.identity;
         match self.known.get(&(node_id, incarnation)) {
             Some(seen) if !continues(&peer.openings, seen.reached) => {
-                Err(Refuse { receipt: seen.receipt, ..set_back(node_id) })
+                Err(Refuse { receipt: seen.receipt, ..rollback_refusal(node_id) })
             }
             _ => Ok(()),
         }
@@ -144,7 +144,7 @@ impl RollbackDetector {
     }
 }
 
-fn set_back(node_id: NodeId) -> Refuse {
+fn rollback_refusal(node_id: NodeId) -> Refuse {
     let sentence = format!(
         "the data directory of node {node_id} lacks what it had: it was replaced by an older copy, or its disk lost what \
          was written. {}",
@@ -180,8 +180,9 @@ mod tests {
         detector.heard(met.identity, 20, 500);
         detector.heard(met.identity, 10, 900);
         let mut restarted = RollbackDetector::default();
-        restarted.recall(&detector.take_memory().expect("there is something new"));
-        assert!(detector.take_memory().is_none());
+        restarted
+            .restore_peer_records(&detector.take_peer_records().expect("there is something new"));
+        assert!(detector.take_peer_records().is_none());
         restarted
     }
 
@@ -223,8 +224,10 @@ mod tests {
         // A run that ends before its groups have started, so it sends no receipt.
         detector.met(&peer_info(&[(10, 0), (20, 100), (30, 300)]));
         let mut restarted = RollbackDetector::default();
-        restarted
-            .recall(&RollbackDetector::only_of(&detector.take_memory().unwrap(), |id| id == 1));
+        restarted.restore_peer_records(&RollbackDetector::filter_records(
+            &detector.take_peer_records().unwrap(),
+            |id| id == 1,
+        ));
         let presented = restarted.check(&peer_info(&[])).unwrap_err().receipt.unwrap();
         let proves = |secret: &Secret, openings: &[(u64, Lsn)]| {
             proves_rollback(&presented, secret, &peer_info(openings).openings)

@@ -19,7 +19,7 @@ const RESOLVED_POLL_MS: u64 = 10;
 
 impl Transport {
     /// Checks every deadline, and determines when to check next.
-    pub(super) fn look_at_timers(&mut self, inbound: &mut Vec<Inbound>) {
+    pub(super) fn check_timers(&mut self, inbound: &mut Vec<Inbound>) {
         let idle_ms = self.options.idle_timeout_ms;
         // If the event loop itself was paused, it could not receive anything: do not blame the
         // peers for the silence.

@@ -443,7 +443,7 @@ mod tests {
     use crate::types::ids::FEATURE_LEVEL;
     use crate::wire::FrameReader;
 
-    pub fn somebody(node_id: NodeId) -> PeerInfo {
+    pub fn peer_info(node_id: NodeId) -> PeerInfo {
         PeerInfo {
             cluster: "orchard".to_string(),
             identity: PeerIdentity { node_id, incarnation: Uuid([node_id as u8; 16]) },
@@ -467,25 +467,25 @@ mod tests {
 
     #[test]
     fn two_nodes_of_a_cluster_get_to_know_each_other() {
-        let hello = Hello::new(somebody(1), Intent::Messages, somebody(2).identity);
+        let hello = Hello::new(peer_info(1), Intent::Messages, peer_info(2).identity);
         let hello = Hello::decode(&arrived(&hello.encode())).unwrap();
-        assert_eq!(hello.peer_info.identity, somebody(1).identity);
+        assert_eq!(hello.peer_info.identity, peer_info(1).identity);
         assert_eq!(hello.peer_info.openings, [Opening { number: 7, position: 1000 }]);
         assert_eq!(hello.peer_info.advertised_address, "127.0.0.1:7001");
-        let welcome = hello.answer(&somebody(2)).unwrap();
+        let welcome = hello.answer(&peer_info(2)).unwrap();
         let welcome = decode_answer(&arrived(&welcome.encode())).unwrap().unwrap();
         assert_eq!(welcome.protocol, PROTOCOL_MAX);
-        assert_eq!(welcome.peer_info.identity, somebody(2).identity);
-        welcome.check(&somebody(1), somebody(2).identity).unwrap();
+        assert_eq!(welcome.peer_info.identity, peer_info(2).identity);
+        welcome.check(&peer_info(1), peer_info(2).identity).unwrap();
     }
 
     #[test]
     fn the_acceptor_says_why_it_refuses() {
         let refusal = |change: fn(&mut Hello)| {
-            let mut hello = Hello::new(somebody(1), Intent::Messages, somebody(2).identity);
+            let mut hello = Hello::new(peer_info(1), Intent::Messages, peer_info(2).identity);
             change(&mut hello);
             let hello = Hello::decode(&arrived(&hello.encode())).unwrap();
-            let refuse = hello.answer(&somebody(2)).unwrap_err();
+            let refuse = hello.answer(&peer_info(2)).unwrap_err();
             let told = decode_answer(&arrived(&refuse.encode())).unwrap().unwrap_err();
             assert_eq!(told, refuse);
             told.sentence
@@ -500,22 +500,22 @@ mod tests {
 
     #[test]
     fn the_dialing_end_checks_who_answers() {
-        let mut welcome = Welcome { protocol: 1, peer_info: somebody(2) };
-        assert!(welcome.check(&somebody(1), any(0)).is_ok());
-        assert!(welcome.check(&somebody(1), any(2)).is_ok());
-        assert!(welcome.check(&somebody(1), any(3)).is_err());
+        let mut welcome = Welcome { protocol: 1, peer_info: peer_info(2) };
+        assert!(welcome.check(&peer_info(1), any(0)).is_ok());
+        assert!(welcome.check(&peer_info(1), any(2)).is_ok());
+        assert!(welcome.check(&peer_info(1), any(3)).is_err());
         let other = PeerIdentity { node_id: 2, incarnation: Uuid([5; 16]) };
-        assert!(welcome.check(&somebody(1), other).unwrap_err().sentence.contains("0505"));
+        assert!(welcome.check(&peer_info(1), other).unwrap_err().sentence.contains("0505"));
         welcome.protocol = 2;
-        assert!(welcome.check(&somebody(1), any(2)).is_err());
+        assert!(welcome.check(&peer_info(1), any(2)).is_err());
         welcome.protocol = 1;
         welcome.peer_info.cluster = "other".to_string();
-        assert!(welcome.check(&somebody(1), any(2)).is_err());
+        assert!(welcome.check(&peer_info(1), any(2)).is_err());
     }
 
     #[test]
     fn a_handshake_cut_anywhere_or_without_an_identity_is_an_error() {
-        let hello = Hello::new(somebody(1), Intent::Snapshot, any(2)).encode();
+        let hello = Hello::new(peer_info(1), Intent::Snapshot, any(2)).encode();
         let body = Bytes::copy_from_slice(&hello[frame::HEADER_BYTES..]);
         let decode = |body: Bytes| {
             Hello::decode(&Frame { kind: FrameKind::Hello, position: 0, body, held_bytes: 0 })
@@ -536,7 +536,7 @@ mod tests {
             |i| i.advertised_address = "x".repeat(ADDRESS_BYTES_MAX + 1),
             |i| i.advertised_address = "\u{1b}[2J\nERROR forged:1".to_string(),
         ] {
-            let mut bad = somebody(1);
+            let mut bad = peer_info(1);
             change(&mut bad);
             let bytes = Hello::new(bad, Intent::Messages, any(2)).encode();
             assert!(Hello::decode(&arrived(&bytes)).is_err());

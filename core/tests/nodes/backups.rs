@@ -297,10 +297,10 @@ fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {
         let node = Node::open(node_options(&folder, 1)).unwrap();
         let own = || members_of(std::slice::from_ref(&node));
         // While this state machine applies, the event loop takes no commands.
-        let ((applying, is_applying), (go_on, may_go_on)) = (mpsc::channel(), mpsc::channel());
+        let ((applying, is_applying), (resume, resumed)) = (mpsc::channel(), mpsc::channel());
         let before_apply: Hook = Box::new(move || {
             let _ = applying.send(());
-            let _: Result<(), _> = may_go_on.recv();
+            let _: Result<(), _> = resumed.recv();
             Ok(())
         });
         let behaviour =
@@ -328,7 +328,7 @@ fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {
         drop(end);
         let has_failed = || (Arc::strong_count(&archive) + 2 <= users).then_some(());
         eventually("the archive has failed", has_failed);
-        drop(go_on);
+        drop(resume);
         let error = ready.recv().unwrap().unwrap_err();
         assert_eq!(error.code, if closes { Code::Closed } else { Code::Stopped }, "{error}");
     }

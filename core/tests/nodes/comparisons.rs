@@ -62,14 +62,14 @@ fn a_member_that_lagged_when_the_states_were_compared_is_compared_later_even_wit
     let folder = Folder::new();
     let options = |options| GroupOptions { state_comparison_interval_ms: 100, ..options };
     let (entered, is_saving) = mpsc::channel();
-    let (go_on, may_go_on) = mpsc::channel::<()>();
-    let may_go_on = Arc::new(Mutex::new(may_go_on));
+    let (resume, resumed) = mpsc::channel::<()>();
+    let resumed = Arc::new(Mutex::new(resumed));
     // Node 3's first comparison blocks until the others have advanced.
     let behaviour = |node_id| {
-        let (entered, may_go_on) = (entered.clone(), may_go_on.clone());
+        let (entered, resumed) = (entered.clone(), resumed.clone());
         let before_save: Hook = Box::new(move || {
             let _ = entered.send(());
-            let _: Result<(), _> = may_go_on.lock().unwrap().recv();
+            let _: Result<(), _> = resumed.lock().unwrap().recv();
             Ok(())
         });
         let before_save = (node_id == 3).then(|| Arc::new(Mutex::new(before_save)));
@@ -82,7 +82,7 @@ fn a_member_that_lagged_when_the_states_were_compared_is_compared_later_even_wit
     eventually("another comparison, for which node 3 has no time", || {
         (status(&members[2].group).applied_index > index).then_some(())
     });
-    drop(go_on);
+    drop(resume);
     for member in &members {
         eventually("the comparison with the member that lagged", || {
             (status(&member.group).compared_index > index).then_some(())

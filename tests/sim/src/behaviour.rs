@@ -6,7 +6,7 @@ use std::time::Duration;
 use libraft::machine::MachineKind;
 
 use crate::event::{Time, MS};
-use crate::hub::Life;
+use crate::hub::NodeRun;
 use crate::random::Random;
 use crate::settings::Fault;
 use crate::system::sleep;
@@ -41,8 +41,8 @@ impl Behaviour {
         }
     }
 
-    fn draw(life: &Life, once_in: u64, what: &'static str) -> bool {
-        let mut core = life.hub.core();
+    fn draw(run: &NodeRun, once_in: u64, what: &'static str) -> bool {
+        let mut core = run.hub.core();
         let drawn = core.random.once_in(once_in);
         if drawn {
             core.counters.count(what);
@@ -51,25 +51,25 @@ impl Behaviour {
     }
 
     /// Sometimes blocks the thread for a while.
-    pub fn dawdle(&self, life: &Life) {
-        if !life.is_over() && Behaviour::draw(life, self.slow_once_in, "slow callbacks") {
-            let length = life.hub.core().random.skewed(1, 2_000);
-            sleep(life, Duration::from_millis(length));
+    pub fn maybe_block(&self, run: &NodeRun) {
+        if !run.is_over() && Behaviour::draw(run, self.slow_once_in, "slow callbacks") {
+            let length = run.hub.core().random.skewed(1, 2_000);
+            sleep(run, Duration::from_millis(length));
         }
     }
 
-    pub fn fails(&self, life: &Life) -> bool {
-        life.is_over() || Behaviour::draw(life, self.failing_once_in, "failing callbacks")
+    pub fn fails(&self, run: &NodeRun) -> bool {
+        run.is_over() || Behaviour::draw(run, self.failing_once_in, "failing callbacks")
     }
 
-    pub fn calls_back(&self, life: &Life) -> bool {
-        !life.is_over() && Behaviour::draw(life, self.reentrant_once_in, "re-entrant calls")
+    pub fn calls_back(&self, run: &NodeRun) -> bool {
+        !run.is_over() && Behaviour::draw(run, self.reentrant_once_in, "re-entrant calls")
     }
 
     /// The delay until a request is answered; `None` if it is answered immediately.
-    pub fn answers_after(&self, life: &Life) -> Option<Time> {
-        let pending = Behaviour::draw(life, self.pending_once_in, "pending callbacks");
-        pending.then(|| life.hub.core().random.skewed(1, 1_000) * MS / 2)
+    pub fn answers_after(&self, run: &NodeRun) -> Option<Time> {
+        let pending = Behaviour::draw(run, self.pending_once_in, "pending callbacks");
+        pending.then(|| run.hub.core().random.skewed(1, 1_000) * MS / 2)
     }
 }
 

@@ -9,8 +9,8 @@ use libraft::error::{Code, Result};
 use libraft::ids::GroupId;
 use libraft::{Completion, Error, Group, Pending};
 
-use crate::event::{Event, LifeId, Time, MS, SECOND};
-use crate::hub::{Hub, Life};
+use crate::event::{Event, RunId, Time, MS, SECOND};
+use crate::hub::{Hub, NodeRun};
 use crate::machine::{lock, Shared};
 use crate::observation::{Answer, CallId, Observation, Operation};
 use crate::random::Random;
@@ -62,18 +62,18 @@ pub struct Call {
 
 /// The deadline of a call, in the running time of its node.
 struct Deadline {
-    life: Life,
+    run: NodeRun,
     group_id: GroupId,
     at: Time,
 }
 
 #[derive(Default)]
 struct Table {
-    running: BTreeMap<(LifeId, GroupId), Running>,
+    running: BTreeMap<(RunId, GroupId), Running>,
     next_call: CallId,
     next_value: u64,
     /// Pending calls, each with the run of the node in which it was made and the waiting client.
-    pending: BTreeMap<CallId, (LifeId, Option<usize>)>,
+    pending: BTreeMap<CallId, (RunId, Option<usize>)>,
     deadlines: BTreeMap<CallId, Deadline>,
     /// When a swap of a group was last acknowledged.
     written_at: BTreeMap<GroupId, Time>,
@@ -98,23 +98,23 @@ impl Caller {
         Caller { hub: hub.clone(), load, table: Arc::new(Mutex::new(table)) }
     }
 
-    pub fn runs(&self, life: LifeId, group_id: GroupId, running: Running) {
-        lock(&self.table).running.insert((life, group_id), running);
+    pub fn runs(&self, run: RunId, group_id: GroupId, running: Running) {
+        lock(&self.table).running.insert((run, group_id), running);
     }
 
-    pub fn running(&self, life: LifeId, group_id: GroupId) -> Option<Running> {
-        lock(&self.table).running.get(&(life, group_id)).cloned()
+    pub fn running(&self, run: RunId, group_id: GroupId) -> Option<Running> {
+        lock(&self.table).running.get(&(run, group_id)).cloned()
     }
 
-    pub fn stopped(&self, life: LifeId, group_id: GroupId) -> Option<Running> {
-        lock(&self.table).running.remove(&(life, group_id))
+    pub fn stopped(&self, run: RunId, group_id: GroupId) -> Option<Running> {
+        lock(&self.table).running.remove(&(run, group_id))
     }
 
     /// Drops the group handles of a run that is about to end.
-    pub fn forget_groups(&self, life: LifeId) {
+    pub fn forget_groups(&self, run: RunId) {
         let mut table = lock(&self.table);
         let groups = std::mem::take(&mut table.running).into_iter();
-        let (gone, kept): (Vec<_>, Vec<_>) = groups.partition(|((of, _), _)| *of == life);
+        let (gone, kept): (Vec<_>, Vec<_>) = groups.partition(|((of, _), _)| *of == run);
         table.running.extend(kept);
         drop(table);
         // Dropping a handle is a call into the core.
@@ -122,11 +122,11 @@ impl Caller {
     }
 
     /// Called when a run of a node has ended. Its clients stop waiting.
-    pub fn life_over(&self, life: LifeId) {
-        self.forget_groups(life);
+    pub fn on_run_ended(&self, run: RunId) {
+        self.forget_groups(run);
         let mut table = lock(&self.table);
         let calls = std::mem::take(&mut table.pending).into_iter();
-        let (lost, kept): (Vec<_>, Vec<_>) = calls.partition(|(_, (of, _))| *of == life);
+        let (lost, kept): (Vec<_>, Vec<_>) = calls.partition(|(_, (of, _))| *of == run);
         table.pending.extend(kept);
         drop(table);
         let mut clients: Vec<usize> =
@@ -148,21 +148,21 @@ impl Caller {
         let Table { deadlines, pending, running, .. } = &mut *lock(&self.table);
         deadlines.retain(|call, _| pending.contains_key(call));
         let core = self.hub.core();
-        let (call, Deadline { life, .. }) = deadlines.iter().find(|(_, deadline)| {
-            let Deadline { life, group_id, at } = deadline;
-            core.nodes[life.node].running_time(core.now) > *at
-                && running.contains_key(&(life.id, *group_id))
-                && serves(life.node)
+        let (call, Deadline { run, .. }) = deadlines.iter().find(|(_, deadline)| {
+            let Deadline { run, group_id, at } = deadline;
+            core.nodes[run.node].running_time(core.now) > *at
+                && running.contains_key(&(run.id, *group_id))
+                && serves(run.node)
         })?;
-        Some(format!("call {call} at {} has not ended, long after its timeout", life.place))
+        Some(format!("call {call} at {} has not ended, long after its timeout", run.place))
     }
 
-    fn set_timeout(&self, call: CallId, life: &Life, group_id: GroupId, timeout: Time) {
+    fn set_timeout(&self, call: CallId, run: &NodeRun, group_id: GroupId, timeout: Time) {
         let core = self.hub.core();
         // A skewed clock runs at 70% of the speed, and the library counts in ticks.
-        let at = core.nodes[life.node].running_time(core.now) + timeout * 3 / 2 + SECOND;
+        let at = core.nodes[run.node].running_time(core.now) + timeout * 3 / 2 + SECOND;
         drop(core);
-        lock(&self.table).deadlines.insert(call, Deadline { life: life.clone(), group_id, at });
+        lock(&self.table).deadlines.insert(call, Deadline { run: run.clone(), group_id, at });
     }
 
     /// Schedules a client's next call.
@@ -178,7 +178,7 @@ impl Caller {
 
     fn begin(
         &self,
-        life: &Life,
+        run: &NodeRun,
         group_id: GroupId,
         client: Option<usize>,
         operation: Operation,
@@ -186,28 +186,28 @@ impl Caller {
         let mut table = lock(&self.table);
         let call = table.next_call;
         table.next_call += 1;
-        table.pending.insert(call, (life.id, client));
-        let timeout = table.running.get(&(life.id, group_id)).map(|running| running.timeout);
+        table.pending.insert(call, (run.id, client));
+        let timeout = table.running.get(&(run.id, group_id)).map(|running| running.timeout);
         drop(table);
         if let Some(timeout) = timeout.filter(|_| !matches!(operation, Operation::Other(_))) {
-            self.set_timeout(call, life, group_id, timeout);
+            self.set_timeout(call, run, group_id, timeout);
         }
-        let place = life.place;
+        let place = run.place;
         // The calls of a batch overlap, but a client makes only one call at a time. So each call
         // counts as another client's.
         let client = client.map_or(CALLBACK_CLIENTS + call, |client| client as u64);
         self.hub.count("calls");
-        life.tell(move |see| {
+        run.observe(move |see| {
             see(&Observation::Called { call, client, place, group_id, operation });
         });
         call
     }
 
-    fn refused(&self, life: &Life, call: CallId, error: &Error, client: Option<usize>) {
+    fn refused(&self, run: &NodeRun, call: CallId, error: &Error, client: Option<usize>) {
         lock(&self.table).pending.remove(&call);
         self.count_error(error);
         let error = error.clone();
-        life.tell(move |see| see(&Observation::Refused { call, error: &error }));
+        run.observe(move |see| see(&Observation::Refused { call, error: &error }));
         self.next_turn_of(client);
     }
 
@@ -232,15 +232,15 @@ impl Caller {
     }
 
     /// Handles a completed call. If the node's run has ended, no client gets the result.
-    fn completed(&self, life: &Life, call: CallId, answer: Answer) -> bool {
-        if life.is_over() {
+    fn completed(&self, run: &NodeRun, call: CallId, answer: Answer) -> bool {
+        if run.is_over() {
             return false;
         }
         let known = lock(&self.table).pending.remove(&call);
         if let Answer::Failed(error) = &answer {
             self.count_error(error);
         }
-        life.tell(move |see| see(&Observation::Completed { call, answer }));
+        run.observe(move |see| see(&Observation::Completed { call, answer }));
         self.next_turn_of(known.and_then(|(_, client)| client));
         true
     }
@@ -276,26 +276,26 @@ impl Caller {
 
     fn begin_swap(
         &self,
-        life: &Life,
+        run: &NodeRun,
         group_id: GroupId,
         client: Option<usize>,
         padding: usize,
     ) -> (CallId, Bytes) {
         let (key, value) = (self.draw(KEYS) as u8, self.fresh_value());
-        let call = self.begin(life, group_id, client, Operation::Swap { key, value });
+        let call = self.begin(run, group_id, client, Operation::Swap { key, value });
         (call, Payload { call, key, value }.encode(padding))
     }
 
     /// Returns whether the call was accepted.
     fn accepted(
         &self,
-        life: &Life,
+        run: &NodeRun,
         call: CallId,
         client: Option<usize>,
         result: Result<()>,
     ) -> bool {
         if let Err(error) = &result {
-            self.refused(life, call, error, client);
+            self.refused(run, call, error, client);
         }
         result.is_ok()
     }
@@ -303,38 +303,38 @@ impl Caller {
     /// Swaps a value into a random register. Returns `false` if no completion will follow.
     pub fn swap(
         &self,
-        life: &Life,
+        run: &NodeRun,
         group_id: GroupId,
         client: Option<usize>,
         done: Option<Done>,
     ) -> bool {
-        self.swap_padded(life, group_id, client, done, self.drawn_padding())
+        self.swap_padded(run, group_id, client, done, self.drawn_padding())
     }
 
     /// Like `swap`, with additional padding in the proposal.
     pub fn swap_padded(
         &self,
-        life: &Life,
+        run: &NodeRun,
         group_id: GroupId,
         client: Option<usize>,
         done: Option<Done>,
         padding: usize,
     ) -> bool {
-        let Some(running) = self.running(life.id, group_id) else { return false };
-        let (call, data) = self.begin_swap(life, group_id, client, padding);
-        let (caller, life_then) = (self.clone(), life.clone());
+        let Some(running) = self.running(run.id, group_id) else { return false };
+        let (call, data) = self.begin_swap(run, group_id, client, padding);
+        let (caller, run_then) = (self.clone(), run.clone());
         let callback = self.draw(20) == 0;
         let deliver = move |result: Result<Completion>| {
             if let Some(done) = done {
                 done(&result);
             }
             let answer = caller.swap_answer(group_id, result);
-            if caller.completed(&life_then, call, answer) && callback {
-                caller.call_back(&life_then, group_id);
+            if caller.completed(&run_then, call, answer) && callback {
+                caller.call_back(&run_then, group_id);
             }
         };
         let proposed = self.submit(running.group.propose(&data), deliver);
-        self.accepted(life, call, client, proposed)
+        self.accepted(run, call, client, proposed)
     }
 
     /// Submits a call whose callback runs on the completion thread or the event loop, at random.
@@ -350,8 +350,8 @@ impl Caller {
     }
 
     /// Swaps values into several registers at once.
-    fn batch(&self, life: &Life, group_id: GroupId, client: Option<usize>) {
-        let Some(running) = self.running(life.id, group_id) else {
+    fn batch(&self, run: &NodeRun, group_id: GroupId, client: Option<usize>) {
+        let Some(running) = self.running(run.id, group_id) else {
             return self.next_turn_of(client);
         };
         let count = 2 + self.draw(8) as usize;
@@ -359,23 +359,23 @@ impl Caller {
         for position in 0..count {
             // The client continues when the last swap has completed.
             let waits = client.filter(|_| position + 1 == count);
-            let (call, payload) = self.begin_swap(life, group_id, None, self.drawn_padding());
-            lock(&self.table).pending.insert(call, (life.id, waits));
+            let (call, payload) = self.begin_swap(run, group_id, None, self.drawn_padding());
+            lock(&self.table).pending.insert(call, (run.id, waits));
             calls.push(call);
             payloads.push(payload);
         }
-        let (caller, life_then, batch) = (self.clone(), life.clone(), calls.clone());
+        let (caller, run_then, batch) = (self.clone(), run.clone(), calls.clone());
         let deliver = move |results: Result<Vec<_>>| {
             let results = results.expect("an accepted batch has a result for each entry");
             for (call, result) in batch.into_iter().zip(results) {
                 let answer = caller.swap_answer(group_id, result);
-                caller.completed(&life_then, call, answer);
+                caller.completed(&run_then, call, answer);
             }
         };
         self.hub.count("batches");
         if let Err(error) = running.group.propose_batch(payloads).on_complete(deliver) {
             for call in calls {
-                self.refused(life, call, &error, None);
+                self.refused(run, call, &error, None);
             }
             self.next_turn_of(client);
         }
@@ -384,15 +384,15 @@ impl Caller {
     /// Reads a register, linearizably.
     pub fn read(
         &self,
-        life: &Life,
+        run: &NodeRun,
         group_id: GroupId,
         client: Option<usize>,
         done: Option<Done>,
     ) -> bool {
-        let Some(running) = self.running(life.id, group_id) else { return false };
+        let Some(running) = self.running(run.id, group_id) else { return false };
         let key = self.draw(KEYS) as u8;
-        let call = self.begin(life, group_id, client, Operation::Read { key });
-        let (caller, life_then, shared) = (self.clone(), life.clone(), running.shared);
+        let call = self.begin(run, group_id, client, Operation::Read { key });
+        let (caller, run_then, shared) = (self.clone(), run.clone(), running.shared);
         let asked = self.submit(running.group.read_index(), move |result| {
             if let Some(done) = done {
                 done(&result);
@@ -404,35 +404,35 @@ impl Caller {
                 }
                 Err(error) => Answer::Failed(error),
             };
-            caller.completed(&life_then, call, answer);
+            caller.completed(&run_then, call, answer);
         });
-        self.accepted(life, call, client, asked)
+        self.accepted(run, call, client, asked)
     }
 
     /// Makes any other call.
     pub fn other(
         &self,
-        life: &Life,
+        run: &NodeRun,
         group_id: GroupId,
         Call { what, timeout, done }: Call,
         make: impl FnOnce(&Group, Finish) -> Result<()>,
     ) {
-        let Some(running) = self.running(life.id, group_id) else { return };
-        let call = self.begin(life, group_id, None, Operation::Other(what));
-        timeout.inspect(|timeout| self.set_timeout(call, life, group_id, *timeout));
-        let (caller, life_then) = (self.clone(), life.clone());
+        let Some(running) = self.running(run.id, group_id) else { return };
+        let call = self.begin(run, group_id, None, Operation::Other(what));
+        timeout.inspect(|timeout| self.set_timeout(call, run, group_id, *timeout));
+        let (caller, run_then) = (self.clone(), run.clone());
         let done = Arc::new(Mutex::new(Some(done)));
         let done_then = done.clone();
         let finish = Box::new(move |result: Result<Completion>| {
             let done = lock(&done_then).take();
-            if let Some(done) = done.filter(|_| !life_then.is_over()) {
+            if let Some(done) = done.filter(|_| !run_then.is_over()) {
                 done(&result);
             }
             let answer = result.map_or_else(Answer::Failed, Answer::Done);
-            caller.completed(&life_then, call, answer);
+            caller.completed(&run_then, call, answer);
         });
         if let Err(error) = make(&running.group, finish) {
-            self.refused(life, call, &error, None);
+            self.refused(run, call, &error, None);
             let done = lock(&done).take();
             if let Some(done) = done {
                 done(&Err(error));
@@ -441,12 +441,12 @@ impl Caller {
     }
 
     /// Makes a call from inside an application callback.
-    pub fn call_back(&self, life: &Life, group_id: GroupId) {
+    pub fn call_back(&self, run: &NodeRun, group_id: GroupId) {
         match self.draw(3) {
-            0 => drop(self.swap(life, group_id, None, None)),
-            1 => drop(self.read(life, group_id, None, None)),
+            0 => drop(self.swap(run, group_id, None, None)),
+            1 => drop(self.read(run, group_id, None, None)),
             _ => {
-                let Some(running) = self.running(life.id, group_id) else { return };
+                let Some(running) = self.running(run.id, group_id) else { return };
                 // The results do not matter here; the calls just must not block.
                 drop((running.group.status(), running.group.members()));
             }
@@ -454,12 +454,12 @@ impl Caller {
     }
 
     /// Makes a client's next call, to a group in this run of the node.
-    pub fn next_call(&self, life: &Life, group_id: GroupId, client: usize) {
+    pub fn next_call(&self, run: &NodeRun, group_id: GroupId, client: usize) {
         let waiting = self.load.waits.then_some(client);
         match self.draw(10) {
-            0 => self.batch(life, group_id, waiting),
-            drawn if drawn <= self.load.reads => drop(self.read(life, group_id, waiting, None)),
-            _ => drop(self.swap(life, group_id, waiting, None)),
+            0 => self.batch(run, group_id, waiting),
+            drawn if drawn <= self.load.reads => drop(self.read(run, group_id, waiting, None)),
+            _ => drop(self.swap(run, group_id, waiting, None)),
         }
         if waiting.is_none() {
             self.next_turn_of(Some(client));

@@ -11,15 +11,15 @@ use libraft::runtime::{Environment, Network, SteppedNode, Turn};
 use libraft::snapshot::BlockSizes;
 
 use crate::disk::Folder;
-use crate::event::{Event, LifeId, Time, MS, SECOND};
-use crate::hub::Life;
+use crate::event::{Event, RunId, Time, MS, SECOND};
+use crate::hub::NodeRun;
 use crate::large_state::SparseStore;
 use crate::machine::lock;
 use crate::network::{address, Endpoint};
 use crate::node::{Running, RunningBarrier, Spawned, Stage, Work};
 use crate::object_store::CalledStore;
 use crate::observation::{Held, Observation, Violation};
-use crate::system::{Alarm, Machinery};
+use crate::system::{Alarm, SimulatedSystem};
 use crate::tasks::{Pause, Purpose};
 use crate::world::World;
 
@@ -39,11 +39,11 @@ impl World {
         if self.nodes[node].running.is_some() {
             return;
         }
-        self.last_life += 1;
+        self.last_run += 1;
         let place = self.nodes[node].place();
-        let life = Life { hub: self.hub.clone(), node, id: self.last_life, place };
-        self.hub.core().set_life(node, life.id);
-        match self.try_open(&life) {
+        let run = NodeRun { hub: self.hub.clone(), node, id: self.last_run, place };
+        self.hub.core().set_run(node, run.id);
+        match self.try_open(&run) {
             Ok(running) => {
                 self.hub.count("opened");
                 self.nodes[node].damaged = false;
@@ -54,15 +54,15 @@ impl World {
                 core.turn_at(node, now);
             }
             Err(error) => {
-                self.hub.core().set_life(node, 0);
-                self.forget_tasks(life.id);
+                self.hub.core().set_run(node, 0);
+                self.forget_tasks(run.id);
                 self.not_opened(node, &error);
             }
         }
     }
 
-    fn try_open(&mut self, life: &Life) -> Result<Running> {
-        let node = &self.nodes[life.node];
+    fn try_open(&mut self, run: &NodeRun) -> Result<Running> {
+        let node = &self.nodes[run.node];
         let folder = |root| {
             Folder::new(&self.hub, &node.disk, root)
                 .map_err(|error| Error::from_io("create", root, &error))
@@ -71,11 +71,11 @@ impl World {
         let claimed = Claim {
             cluster: CLUSTER,
             node_id: node.options.node_id,
-            new_incarnation: life.place.incarnation,
+            new_incarnation: run.place.incarnation,
         };
         let identity: Identity = claim(&data, None, &snapshots, &claimed)?;
         let spawned = Spawned::default();
-        let lives = life.clone();
+        let lives = run.clone();
         let network = move |identity: &Identity| -> Box<dyn Network> {
             Box::new(Endpoint::new(lives, identity, FRAME_BYTES_MAX))
         };
@@ -86,14 +86,14 @@ impl World {
             block_sizes: if self.has_large_state() { BlockSizes::default() } else { BLOCK_SIZES },
             data_disk: Arc::new(data),
             network: Box::new(network),
-            address: address(life.node),
-            waker: Box::new(Alarm(life.clone())),
-            system: Arc::new(Machinery::new(life, &spawned)),
+            address: address(run.node),
+            waker: Box::new(Alarm(run.clone())),
+            system: Arc::new(SimulatedSystem::new(run, &spawned)),
             seed: self.hub.core().random.next(),
         };
         let mut options = node.options.clone();
         if let Some(store) = node.storage.clone() {
-            let store = CalledStore { store, life: life.clone() };
+            let store = CalledStore { store, run: run.clone() };
             options.snapshot_storage = match self.has_large_state() {
                 true => Some(Arc::new(SparseStore(store))),
                 false => Some(Arc::new(store)),
@@ -104,22 +104,22 @@ impl World {
         let held = recovered
             .map(|group| Held::read(group, |low, high| stepped.read_log(group, low, high)))
             .collect::<Result<Vec<Held>>>()?;
-        let place = life.place;
-        life.tell(move |see| see(&Observation::Opened { place, held: held.clone() }));
-        let observed = life.clone();
+        let place = run.place;
+        run.observe(move |see| see(&Observation::Opened { place, held: held.clone() }));
+        let observed = run.clone();
         let mut ends = LogEnds::of(&stepped);
         stepped.set_observer(Box::new(move |group_id, lsn, record| {
-            if let Some(what) = ends.take_in(group_id, record) {
+            if let Some(what) = ends.counter_of(group_id, record) {
                 observed.hub.count(what);
             }
             observed.hub.core().watch_record(observed.node, record);
             let record = record.clone();
-            observed.tell(move |see| {
+            observed.observe(move |see| {
                 see(&Observation::Appended { place, group_id, lsn, record: &record });
             });
         }));
         Ok(Running {
-            life: life.clone(),
+            run: run.clone(),
             node: libraft::Node::of_stepped(&stepped),
             stepped,
             spawned,
@@ -173,8 +173,8 @@ impl World {
     }
 
     /// Runs one turn of a node's event loop.
-    pub fn turn(&mut self, node: usize, life: LifeId) {
-        let Some(running) = self.nodes[node].in_life(life) else { return };
+    pub fn turn(&mut self, node: usize, run: RunId) {
+        let Some(running) = self.nodes[node].in_run(run) else { return };
         if running.stage != Stage::Turning {
             return;
         }
@@ -194,7 +194,7 @@ impl World {
                 let waits = running.barrier.is_some();
                 running.stage = if waits { Stage::Closing } else { Stage::Ending };
                 if !waits {
-                    self.begin_end(node);
+                    self.begin_shutdown(node);
                 }
             }
         }
@@ -202,7 +202,7 @@ impl World {
     }
 
     fn after_turn(&mut self, node: usize) {
-        self.see_groups(node);
+        self.observe_groups(node);
         self.pump(node);
         let Some(running) = &mut self.nodes[node].running else { return };
         if running.stage == Stage::Turning {
@@ -216,7 +216,7 @@ impl World {
 
     fn begin_barrier(&mut self, node: usize, barrier: libraft::log::Barrier) {
         let (longest, hangs) = (self.nodes[node].barrier_max, self.nodes[node].disk_hangs);
-        let Some(life) = self.nodes[node].life().map(|life| life.id) else { return };
+        let Some(run) = self.nodes[node].run().map(|run| run.id) else { return };
         let mut core = self.hub.core();
         let drawn = core.random.skewed(20, longest);
         let length = if hangs { 3600 * SECOND } else { drawn };
@@ -224,7 +224,7 @@ impl World {
         // between leaves all of it or none.
         let at_once = core.random.once_in(2);
         let standby_from = core.now + STANDBY_AFTER;
-        core.after(length, Event::BarrierEnd { node, life });
+        core.after(length, Event::BarrierEnd { node, run });
         drop(core);
         let (barrier, finished) = match at_once {
             true => (None, self.run_barrier(node, barrier)),
@@ -235,22 +235,22 @@ impl World {
         }
     }
 
-    pub fn barrier_end(&mut self, node: usize, life: LifeId) {
-        let Some(running) = self.nodes[node].in_life(life) else { return };
+    pub fn barrier_end(&mut self, node: usize, run: RunId) {
+        let Some(running) = self.nodes[node].in_run(run) else { return };
         let Some(RunningBarrier { barrier, finished, .. }) = running.barrier.take() else { return };
         let finished = finished.or_else(|| self.run_barrier(node, barrier?));
         let (Some(finished), Some(running)) = (finished, &mut self.nodes[node].running) else {
             return;
         };
         self.hub.count("barriers");
-        let place = running.life.place;
+        let place = running.run.place;
         if let Some(lsn) = finished.durable_lsn() {
-            running.life.tell(move |see| see(&Observation::Durable { place, lsn }));
+            running.run.observe(move |see| see(&Observation::Durable { place, lsn }));
         }
         running.stepped.barrier_done(finished);
         if running.stage == Stage::Closing {
             running.stage = Stage::Ending;
-            self.begin_end(node);
+            self.begin_shutdown(node);
         }
         self.after_turn(node);
     }
@@ -279,9 +279,9 @@ impl World {
                 begun.push((Purpose::Delivery, work));
             }
         }
-        let life = running.life.id;
+        let run = running.run.id;
         for (purpose, body) in begun {
-            let pause = self.tasks.add(node, life, purpose, body);
+            let pause = self.tasks.add(node, run, purpose, body);
             let mut core = self.hub.core();
             let delay = core.random.skewed(1, 300);
             core.after(delay, pause.event());
@@ -289,10 +289,10 @@ impl World {
     }
 
     /// Resumes a task of a node.
-    pub fn go_on(&mut self, pause: Pause) {
-        let Some((node, life)) = self.tasks.owner(pause.task) else { return };
+    pub fn resume_task(&mut self, pause: Pause) {
+        let Some((node, run)) = self.tasks.owner(pause.task) else { return };
         let ended = self.tasks.resume(pause);
-        let Some(running) = self.nodes[node].in_life(life) else { return };
+        let Some(running) = self.nodes[node].in_run(run) else { return };
         match ended {
             Some(Purpose::Visit) => running.visiting -= 1,
             Some(Purpose::Delivery) => running.delivering = false,
@@ -301,47 +301,47 @@ impl World {
         self.pump(node);
     }
 
-    fn begin_end(&mut self, node: usize) {
+    fn begin_shutdown(&mut self, node: usize) {
         let Some(running) = &mut self.nodes[node].running else { return };
-        running.stepped.begin_end();
-        let life = running.life.id;
-        self.hub.core().after(MS, Event::MayEnd { node, life });
+        running.stepped.begin_shutdown();
+        let run = running.run.id;
+        self.hub.core().after(MS, Event::MayEnd { node, run });
     }
 
     /// Closes the log of a node once all its threads have ended.
-    pub fn may_end(&mut self, node: usize, life: LifeId) {
+    pub fn may_finish_shutdown(&mut self, node: usize, run: RunId) {
         self.pump(node);
-        let (has_tasks, storage) = (self.tasks.has_any(life), self.nodes[node].storage.clone());
-        let Some(running) = self.nodes[node].in_life(life) else { return };
-        if !running.stepped.may_end() || !running.is_idle() || has_tasks {
-            self.hub.core().after(MS, Event::MayEnd { node, life });
+        let (has_tasks, storage) = (self.tasks.has_any(run), self.nodes[node].storage.clone());
+        let Some(running) = self.nodes[node].in_run(run) else { return };
+        if !running.stepped.may_finish_shutdown() || !running.is_idle() || has_tasks {
+            self.hub.core().after(MS, Event::MayEnd { node, run });
             return;
         }
         if !std::mem::replace(&mut running.has_finished, true) {
-            let last_work = running.stepped.last_work();
+            let final_work = running.stepped.final_work();
             if storage.is_some() {
                 // It may have to wait for the storage.
-                lock(&running.spawned).push((Purpose::Job, last_work));
-                return self.may_end(node, life);
+                lock(&running.spawned).push((Purpose::Job, final_work));
+                return self.may_finish_shutdown(node, run);
             }
-            last_work();
+            final_work();
         }
         let Some(running) = self.nodes[node].running.take() else { return };
-        let (place, reopen_after) = (running.life.place, running.reopen_after);
+        let (place, reopen_after) = (running.run.place, running.reopen_after);
         let failed = running.node.status().is_ok_and(|status| status.failure.is_some());
         let lsn = running.stepped.log_status().appended_lsn;
-        self.caller.forget_groups(life);
+        self.caller.forget_groups(run);
         match running.stepped.end() {
-            Ok(()) => running.life.tell(move |see| see(&Observation::Durable { place, lsn })),
+            Ok(()) => running.run.observe(move |see| see(&Observation::Durable { place, lsn })),
             Err(error) => self.end_failed(node, failed, &error),
         }
-        running.life.tell(move |see| see(&Observation::Closed { place }));
+        running.run.observe(move |see| see(&Observation::Closed { place }));
         self.hub.count("closed in peace");
-        self.over(node, life);
+        self.over(node, run);
         let disk = self.nodes[node].disk.image();
         self.nodes[node].disk = disk;
         self.flip_bit(node);
-        self.between_lives(node);
+        self.between_runs(node);
         self.hub.core().after(reopen_after, Event::Open { node });
     }
 
@@ -358,7 +358,7 @@ impl World {
     /// Kills the process of a node, or cuts its host's power.
     pub fn crash(&mut self, node: usize, power: bool, reopen_after: Time) {
         let Some(running) = self.nodes[node].running.take() else { return };
-        let Running { life, stepped, barrier, .. } = running;
+        let Running { run, stepped, barrier, .. } = running;
         let mut random = self.hub.core().random.clone();
         self.hub.core().random.next();
         let known = &mut self.nodes[node];
@@ -380,28 +380,28 @@ impl World {
             let lasts = self.hub.core().nodes[node].may_lose_blocks;
             self.may_lose_blocks(node, lasts);
         }
-        let place = life.place;
-        self.hub.tell(move |see| see(&Observation::Crashed { place }));
+        let place = run.place;
+        self.hub.observe(move |see| see(&Observation::Crashed { place }));
         self.hub.note(|| format!("node {} crashes (power: {power})", node + 1));
-        self.over(node, life.id);
+        self.over(node, run.id);
         drop(stepped);
-        self.between_lives(node);
+        self.between_runs(node);
         self.hub.core().after(reopen_after, Event::Open { node });
     }
 
     /// Ends a run of a node. Its remaining tasks run to completion, but no longer affect the world.
-    fn over(&mut self, node: usize, life: LifeId) {
-        self.hub.core().set_life(node, 0);
-        self.forget_tasks(life);
-        self.caller.life_over(life);
-        self.hub.core().close_all_of(node, life);
+    fn over(&mut self, node: usize, run: RunId) {
+        self.hub.core().set_run(node, 0);
+        self.forget_tasks(run);
+        self.caller.on_run_ended(run);
+        self.hub.core().close_all_of(node, run);
         self.hub.core().nodes[node].paused_until = 0;
         self.nodes[node].down_since = self.now();
     }
 
-    fn forget_tasks(&mut self, life: LifeId) {
+    fn forget_tasks(&mut self, run: RunId) {
         loop {
-            let left = self.tasks.of_life(life);
+            let left = self.tasks.of_run(run);
             if left.is_empty() {
                 return;
             }
@@ -416,14 +416,14 @@ impl World {
     pub fn may_lose_blocks(&mut self, node: usize, lasts: bool) {
         self.hub.core().nodes[node].may_lose_blocks = lasts;
         let place = self.nodes[node].place();
-        self.hub.tell(move |see| see(&Observation::BlocksMayBeLost { place }));
+        self.hub.observe(move |see| see(&Observation::BlocksMayBeLost { place }));
     }
 
     /// Marks a node's directory as lost: its durable data no longer has to survive.
     pub fn lose(&mut self, node: usize) {
         let place = self.nodes[node].place();
         if self.lost.insert(place) {
-            self.hub.tell(move |see| see(&Observation::Lost { place }));
+            self.hub.observe(move |see| see(&Observation::Lost { place }));
         }
     }
 }
@@ -437,7 +437,7 @@ impl LogEnds {
     }
 
     /// The name under which a record is counted, if it is worth counting.
-    fn take_in(&mut self, group_id: GroupId, record: &Record) -> Option<&'static str> {
+    fn counter_of(&mut self, group_id: GroupId, record: &Record) -> Option<&'static str> {
         let end = self.0.entry(group_id).or_default();
         match record {
             Record::Entries(entries) => {

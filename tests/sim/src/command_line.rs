@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::moments::Reached;
 use crate::observation::Violation;
 use crate::report::Report;
-use crate::runner::{minimise, once_failed, run_many, run_one, Sum};
+use crate::runner::{minimise, once_failed, run_many, run_one, Summary};
 use crate::settings::{Fault, Settings};
 
 const USAGE: &str = "\
@@ -21,7 +21,7 @@ sim --long [--minutes M] [--steps K]                                worlds until
 const MINIMISED: usize = 3;
 
 /// The command-line arguments.
-struct Order {
+struct Arguments {
     seeds: Range<u64>,
     steps: u64,
     state_mib: u64,
@@ -46,12 +46,12 @@ pub fn main(arguments: &[String]) -> ExitCode {
     }
 }
 
-fn parse(arguments: &[String]) -> Option<Order> {
+fn parse(arguments: &[String]) -> Option<Arguments> {
     let (seeds, without) = (0..0, BTreeSet::new());
     let (one, long, quiet) = (false, false, false);
     let (steps, time_max, failures_max) = (10_000, Duration::MAX, 20);
     let mut order =
-        Order { seeds, steps, state_mib: 0, without, one, long, quiet, time_max, failures_max };
+        Arguments { seeds, steps, state_mib: 0, without, one, long, quiet, time_max, failures_max };
     let mut arguments = arguments.iter();
     while let Some(argument) = arguments.next() {
         match argument.as_str() {
@@ -81,7 +81,7 @@ fn parse(arguments: &[String]) -> Option<Order> {
     (!order.seeds.is_empty()).then_some(order)
 }
 
-impl Order {
+impl Arguments {
     fn settings(&self, seed: u64) -> Settings {
         let (steps, without) = (self.steps, self.without.clone());
         Settings { steps, without, state_mib: self.state_mib, ..Settings::new(seed) }
@@ -96,7 +96,7 @@ fn exit_code(good: bool) -> ExitCode {
     }
 }
 
-fn show_one(order: &Order) -> ExitCode {
+fn show_one(order: &Arguments) -> ExitCode {
     let mut settings = order.settings(order.seeds.start);
     (settings.transcript, settings.trace) = (!order.quiet, true);
     let report = run_one(&settings);
@@ -115,13 +115,13 @@ fn show_one(order: &Order) -> ExitCode {
     exit_code(report.violation.is_none())
 }
 
-fn show_many(order: &Order) -> ExitCode {
+fn show_many(order: &Arguments) -> ExitCode {
     let begun = Instant::now();
     let known = once_failed().map(|(settings, _)| settings).filter(|_| order.long);
     let worlds = known.chain(order.seeds.clone().map(|seed| order.settings(seed)));
     let worlds = worlds.take_while(|_| begun.elapsed() < order.time_max);
     let sum = run_many(worlds, order.failures_max, |sum, report| {
-        tell(report);
+        print_report(report);
         progress(sum, begun);
     });
     print!("{}", sum.counters);
@@ -141,14 +141,14 @@ fn show_smaller(report: &Report) {
     println!("smaller, for the rule {rule}: {}", smaller.command());
 }
 
-fn tell(report: &Report) {
+fn print_report(report: &Report) {
     if let Some(Violation { rule, what }) = &report.violation {
         eprintln!("seed {} step {}: {rule}: {what}", report.settings.seed, report.steps);
     }
 }
 
 /// Shows progress: frequently and in place on a terminal, as occasional lines in a file.
-fn progress(sum: &Sum, begun: Instant) {
+fn progress(sum: &Summary, begun: Instant) {
     let mut errors = std::io::stderr().lock();
     let (every, end) = if errors.is_terminal() { (20, '\r') } else { (1_000, '\n') };
     if sum.worlds % every != 0 {

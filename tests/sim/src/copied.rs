@@ -8,7 +8,7 @@ use libraft::error::Code;
 use libraft::NodeStatus;
 
 use crate::event::{Event, SECOND};
-use crate::heal::{Demand, SETTLED_AFTER};
+use crate::heal::{Condition, SETTLED_AFTER};
 use crate::node::Node;
 use crate::object_store::ObjectStore;
 use crate::observation::{Judge, Observation};
@@ -23,9 +23,9 @@ impl World {
     pub fn run_beside(&mut self, original: usize, judge: &mut dyn Judge) {
         // By then all nodes have connected, and their records of each other are durable.
         let settled_at = self.now() + SETTLED_AFTER;
-        let demands: [&Demand<'_>; 2] =
-            [&|world| world.not_yet(settled_at), &|world| world.not_at_rest()];
-        self.demand(&demands, settled_at + 10 * SECOND, judge);
+        let conditions: [&Condition<'_>; 2] =
+            [&|world| world.not_yet(settled_at), &|world| world.recently_down()];
+        self.run_until_met(&conditions, settled_at + 10 * SECOND, judge);
         let place = self.nodes[original].place();
         let is_member = self.members(1).is_some_and(|members| members.contains(&place));
         if self.is_broken() || !is_member || self.votes_alone(original) {
@@ -34,13 +34,13 @@ impl World {
         let (copy, is_old) = self.copy(original);
         let until = self.now() + TRIES_FOR;
         let probes = self.probes();
-        let demands: [&Demand<'_>; 4] = [
+        let conditions: [&Condition<'_>; 4] = [
             &|world| world.not_yet(until),
             &|world| world.not_told(copy, original).filter(|_| !is_old),
             &|world| world.not_probed(&probes, None),
             &|world| world.not_equal(),
         ];
-        self.demand(&demands, until + 60 * SECOND, judge);
+        self.run_until_met(&conditions, until + 60 * SECOND, judge);
     }
 
     /// Whether a node is the only voter of a group. Its copy elects itself, which is undetectable
@@ -80,7 +80,7 @@ impl World {
         self.hub.count("copies run beside their original");
         self.hub.note(|| format!("node {} is a copy of node {}", index + 1, original + 1));
         // The checks have never seen this directory, and expect nothing of it.
-        self.hub.tell(move |see| see(&Observation::Lost { place }));
+        self.hub.observe(move |see| see(&Observation::Lost { place }));
         self.hub.core().after(0, Event::Open { node: index });
         (index, is_old)
     }
@@ -108,7 +108,7 @@ impl World {
     }
 
     /// Reports a node that was down recently. It could connect to the copy before the original.
-    fn not_at_rest(&mut self) -> Option<String> {
+    fn recently_down(&mut self) -> Option<String> {
         let now = self.now();
         let restless =
             self.nodes.iter().find(|node| !node.serves() || now < node.down_since + SETTLED_AFTER);

@@ -4,8 +4,8 @@ use libraft::ids::GroupId;
 use libraft::{Code, GroupStatus, MemberRole, Role};
 
 use crate::event::{Time, SECOND};
-use crate::illness::{Illness, Ward};
 use crate::observation::{Judge, Violation};
+use crate::persistent_faults::{FaultSet, PersistentFault};
 use crate::truth::place_of;
 use crate::world::World;
 
@@ -21,7 +21,7 @@ impl World {
             return;
         }
         self.hub.count("healthy nodes examined");
-        let place = running.life.place;
+        let place = running.run.place;
         for group_id in running.groups.keys() {
             let Some(group) = self.group_on(node, *group_id) else { continue };
             let (Ok(status), Ok(members)) = (group.status(), group.members()) else { continue };
@@ -42,15 +42,19 @@ impl World {
     pub fn let_formations_meet(&mut self, judge: &mut dyn Judge) {
         if (0..self.groups.len()).any(|group| self.in_other_formation(group).is_some()) {
             self.hub.count("formations that meet");
-            self.is_left_alone = true;
+            self.are_repairs_paused = true;
             self.run_for(4 * self.election_timeout(), judge);
-            self.demand(&[&|world| world.not_told_of_rival()], self.now() + 60 * SECOND, judge);
-            self.is_left_alone = false;
+            self.run_until_met(
+                &[&|world| world.wrong_view_of_rival()],
+                self.now() + 60 * SECOND,
+                judge,
+            );
+            self.are_repairs_paused = false;
         }
     }
 
     /// Reports a replica that draws the wrong conclusion from another formation of its group.
-    fn not_told_of_rival(&self) -> Option<String> {
+    fn wrong_view_of_rival(&self) -> Option<String> {
         self.groups.iter().find_map(|plan| {
             let group_id = plan.options.group_id;
             self.holders(group_id).find_map(|(node, _)| {
@@ -114,46 +118,48 @@ impl World {
 
     /// Reports members that misjudge or mishandle faulty members, which they have known
     /// about since `known`.
-    pub fn not_diagnosed(&self, ward: &Ward, known: Time) -> Option<String> {
-        ward.serving().find_map(|(group_id, _)| {
+    pub fn not_diagnosed(&self, faults: &FaultSet, known: Time) -> Option<String> {
+        faults.serving().find_map(|(group_id, _)| {
             self.member_nodes(group_id).ok()?.into_iter().find_map(|node| {
                 let status = self.status_on(node.index, group_id)?;
-                let what = match ward.illness(node.index) {
-                    Some(illness) => {
-                        self.mistake_of_patient(node.index, &status, illness, (ward, known))
+                let what = match faults.fault(node.index) {
+                    Some(fault) => {
+                        self.misreport_of_faulty_node(node.index, &status, fault, (faults, known))
                     }
-                    None => self.mistake_of_other(node.index, &status, ward),
+                    None => self.misreport_of_healthy_node(node.index, &status, faults),
                 }?;
-                Some(format!("node {} of group {group_id} {what}: {ward:?}", node.index + 1))
+                Some(format!("node {} of group {group_id} {what}: {faults:?}", node.index + 1))
             })
         })
     }
 
-    fn mistake_of_patient(
+    fn misreport_of_faulty_node(
         &self,
         node: usize,
         status: &GroupStatus,
-        illness: Illness,
-        (ward, known): (&Ward, Time),
+        fault: PersistentFault,
+        (faults, known): (&FaultSet, Time),
     ) -> Option<&'static str> {
         let group = status.group_id as usize - 1;
-        let has_no_machine = match illness {
+        let has_no_machine = match fault {
             // A quick state machine applies on the event loop, which is not stuck.
-            Illness::StuckMachines => !self.groups[group].shape.quick,
-            _ => matches!(illness, Illness::FailedMachines | Illness::Opening),
+            PersistentFault::StuckMachines => !self.groups[group].shape.quick,
+            _ => matches!(fault, PersistentFault::FailedMachines | PersistentFault::Opening),
         };
-        let cannot_serve = has_no_machine || matches!(illness, Illness::CutOff | Illness::HungDisk);
+        let cannot_serve =
+            has_no_machine || matches!(fault, PersistentFault::CutOff | PersistentFault::HungDisk);
         let health = self.nodes[node].running.as_ref()?.node.health().ok()?;
         let offered_at = self.hub.core().offered_leadership.get(&(node, status.group_id)).copied();
         let says =
             |text| status.warning.as_ref().is_some_and(|warning| warning.message.contains(text));
-        if has_no_machine && offered_at.is_some_and(|at| at > known) && !ward.kills_others {
+        if has_no_machine && offered_at.is_some_and(|at| at > known) && !faults.kills_others {
             Some("is offered the leadership")
         } else if cannot_serve && (status.healthy || health.healthy || health.problems.is_empty()) {
             Some("says that it is healthy")
-        } else if illness == Illness::FailedMachines && says("opening") {
+        } else if fault == PersistentFault::FailedMachines && says("opening") {
             Some("says that its failed state machine is opening")
-        } else if illness == Illness::FailedMachines && self.keeps_useless_log(status, ward) {
+        } else if fault == PersistentFault::FailedMachines && self.keeps_useless_log(status, faults)
+        {
             Some("does not compact the log of its failed state machine")
         } else {
             None
@@ -162,28 +168,28 @@ impl World {
 
     /// Whether a log is more than twice as long as the options allow, although a healthy majority
     /// has advanced past its start.
-    fn keeps_useless_log(&self, status: &GroupStatus, ward: &Ward) -> bool {
+    fn keeps_useless_log(&self, status: &GroupStatus, faults: &FaultSet) -> bool {
         let (group, failed_at) =
             (status.group_id as usize - 1, status.applied_index + BATCH_ENTRIES);
-        ward.serving().any(|serving| serving == (status.group_id, true))
+        faults.serving().any(|serving| serving == (status.group_id, true))
             && self.led(group).is_some_and(|led| led.status.first_index > failed_at)
             && status.commit_index > failed_at + 2 * self.groups[group].options.snapshot_entries
             && status.first_index <= status.applied_index + 1
     }
 
-    fn mistake_of_other(
+    fn misreport_of_healthy_node(
         &self,
         node: usize,
         status: &GroupStatus,
-        ward: &Ward,
+        faults: &FaultSet,
     ) -> Option<&'static str> {
-        let spare = self.spare_voters(status.group_id, ward);
+        let spare = self.spare_voters(status.group_id, faults);
         let votes = self.voters(status.group_id as usize - 1).contains(&node);
         if status.failures_tolerated > spare {
             Some("counts on a voter that stores nothing")
         } else if status.can_stop && votes && spare == 0 {
             Some("says that the group goes on without it")
-        } else if !status.healthy && !ward.has_silent_storages {
+        } else if !status.healthy && !faults.has_silent_storages {
             Some("says that it is not healthy")
         } else {
             None
@@ -191,12 +197,12 @@ impl World {
     }
 
     /// How many voters beyond a majority can still store entries.
-    fn spare_voters(&self, group_id: GroupId, ward: &Ward) -> u64 {
+    fn spare_voters(&self, group_id: GroupId, faults: &FaultSet) -> u64 {
         let voters = self.voters(group_id as usize - 1);
         let stores_nothing = |voter: &&usize| {
             matches!(
-                ward.illness(**voter),
-                Some(Illness::Dead | Illness::CutOff | Illness::HungDisk)
+                faults.fault(**voter),
+                Some(PersistentFault::Dead | PersistentFault::CutOff | PersistentFault::HungDisk)
             )
         };
         let storing = voters.len() - voters.iter().filter(stores_nothing).count();

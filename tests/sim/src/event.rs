@@ -11,49 +11,49 @@ pub type Time = u64;
 pub const MS: Time = 1_000;
 pub const SECOND: Time = 1_000_000;
 
-/// Identifies a *life*: one run of a node, from open to close or crash. Ids are never reused in a
-/// world, and 0 means none.
-pub type LifeId = u64;
+/// Identifies one run of a node, from open to close or crash. Ids are never reused in a world, and
+/// 0 means none.
+pub type RunId = u64;
 
 /// An event for one run of a node, or for the world.
 pub enum Event {
     /// The event loop of a node runs one turn. Only the newest number counts.
-    Turn { node: usize, life: LifeId, number: u64 },
+    Turn { node: usize, run: RunId, number: u64 },
     /// The barrier that runs on a node has ended.
-    BarrierEnd { node: usize, life: LifeId },
+    BarrierEnd { node: usize, run: RunId },
     /// A task of a node resumes: see [`crate::tasks`].
     Task { task: u64, wait: u64 },
     /// Something arrives at a node.
-    Arrival { node: usize, life: LifeId, arrival: Arrival },
+    Arrival { node: usize, run: RunId, arrival: Arrival },
     /// Bytes arrive at the end of a pipe.
     Chunk { pipe: u64, side: usize, bytes: Vec<u8> },
     /// A pipe breaks, at both ends.
     CutPipe { pipe: u64 },
     /// A state machine or a completion runs deferred work.
-    Later { node: usize, life: LifeId, body: Box<dyn FnOnce() + Send> },
+    Later { node: usize, run: RunId, body: Box<dyn FnOnce() + Send> },
     /// A client makes its next call.
     Client { client: usize },
     /// The operator of a group takes the next action.
     Operator { group: usize },
     /// The next fault begins.
-    Trouble,
+    NextFault,
     /// A fault hits a node that has reached a short-lived state.
     Strike { moment: Moment, node: usize },
     /// The next fault of an application storage begins.
-    StorageTrouble,
+    NextStorageFault,
     /// A temporary fault ends.
-    Relief(Relief),
+    FaultEnd(FaultEnd),
     /// A node that was down restarts.
     Open { node: usize },
     /// A group starts on a node, for the first time or again.
-    StartGroup { node: usize, life: LifeId, group: usize },
+    StartGroup { node: usize, run: RunId, group: usize },
     /// A node that is closing may have ended.
-    MayEnd { node: usize, life: LifeId },
+    MayEnd { node: usize, run: RunId },
 }
 
 /// Which fault ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Relief {
+pub enum FaultEnd {
     Links,
     Disk {
         node: usize,
@@ -76,7 +76,7 @@ pub enum Relief {
     /// The process of a node that is out of service is killed.
     Kill {
         node: usize,
-        life: LifeId,
+        run: RunId,
     },
 }
 

@@ -1,13 +1,13 @@
 //! Starts and ends faults of nodes, links, disks and clocks.
 
-use crate::event::{Event, Relief, Time, MS, SECOND};
-use crate::network::{Link, Weather};
+use crate::event::{Event, FaultEnd, Time, MS, SECOND};
+use crate::network::{FaultRates, Link};
 use crate::settings::{Family, Fault};
 use crate::world::{World, BARRIER_MAX};
 
 impl World {
     /// Chooses the network's permanent message faults.
-    pub fn set_weather(&mut self) {
+    pub fn set_fault_rates(&mut self) {
         let often = [10, 30, 100, 300];
         let mut drawn = || self.random.pick(&often).copied().unwrap_or(100);
         let (lost, doubled, reordered) = (drawn(), drawn(), drawn());
@@ -16,30 +16,30 @@ impl World {
         let links = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
         let delays = links.map(|link| (link, self.random.skewed(0, usual_max))).collect();
         let when = |fault, once_in| if self.has(fault) { once_in } else { 0 };
-        let weather = Weather {
+        let fault_rates = FaultRates {
             lost_once_in: when(Fault::Loss, lost),
             doubled_once_in: when(Fault::Duplication, doubled),
             reordered_once_in: when(Fault::Reordering, reordered),
             delay_max,
             delays,
         };
-        self.hub.core().net.weather = weather;
+        self.hub.core().net.fault_rates = fault_rates;
     }
 
     /// Begins the next fault.
-    pub fn trouble(&mut self) {
+    pub fn next_fault(&mut self) {
         if self.healing {
             return;
         }
         let calm = self.random.between(10 * MS, self.swarm.calm_max);
-        self.hub.core().after(calm, Event::Trouble);
+        self.hub.core().after(calm, Event::NextFault);
         let node = self.any_node();
-        if let Some(fault) = self.swarm.pick(Family::Trouble, &mut self.random) {
-            self.begin_trouble(fault, node);
+        if let Some(fault) = self.swarm.pick(Family::Temporary, &mut self.random) {
+            self.begin_fault(fault, node);
         }
     }
 
-    pub fn begin_trouble(&mut self, fault: Fault, node: usize) {
+    pub fn begin_fault(&mut self, fault: Fault, node: usize) {
         let lasts = self.swarm.lasts(&mut self.random);
         self.hub.note(|| format!("trouble: {fault} at node {} for {} ms", node + 1, lasts / 1000));
         match fault {
@@ -62,7 +62,7 @@ impl World {
             Fault::SlowDisk => {
                 self.hub.count("slow disks");
                 self.nodes[node].barrier_max = self.random.between(30, 4_000) * MS;
-                self.relief(lasts, Relief::Disk { node });
+                self.schedule_fault_end(lasts, FaultEnd::Disk { node });
             }
             Fault::FullDisk => self.fill_disk(node, lasts),
             Fault::WriteError => {
@@ -70,14 +70,14 @@ impl World {
                 self.nodes[node].disk.fail_writes(true);
                 self.nodes[node].disk_fails = true;
                 self.may_lose_blocks(node, true);
-                self.relief(lasts, Relief::Disk { node });
+                self.schedule_fault_end(lasts, FaultEnd::Disk { node });
             }
             Fault::SyncError => {
                 self.hub.count("sync errors ordered");
                 self.nodes[node].disk.fail_syncs(true);
                 self.nodes[node].disk_fails = true;
                 self.may_lose_blocks(node, true);
-                self.relief(lasts, Relief::Disk { node });
+                self.schedule_fault_end(lasts, FaultEnd::Disk { node });
             }
             Fault::BitFlip => self.nodes[node].flip |= self.close(node, SECOND),
             Fault::ClockSkew => self.skew(node, lasts),
@@ -107,30 +107,30 @@ impl World {
         }
     }
 
-    fn relief(&self, after: Time, relief: Relief) {
-        self.hub.core().after(after, Event::Relief(relief));
+    fn schedule_fault_end(&self, after: Time, end: FaultEnd) {
+        self.hub.core().after(after, Event::FaultEnd(end));
     }
 
     /// Ends a fault.
-    pub fn relieve(&mut self, relief: Relief) {
-        match relief {
-            Relief::Links => {
+    pub fn end_fault(&mut self, end: FaultEnd) {
+        match end {
+            FaultEnd::Links => {
                 let now = self.now();
                 self.hub.core().net.heal(now);
             }
-            Relief::Disk { node } => self.heal_disk(node),
-            Relief::Clock { node } => {
+            FaultEnd::Disk { node } => self.heal_disk(node),
+            FaultEnd::Clock { node } => {
                 let mut core = self.hub.core();
                 let now = core.now;
                 core.nodes[node].set_rate(now, 1_000_000);
             }
-            Relief::Backup { node } if !self.healing => self.set_back(node),
-            Relief::Backup { .. } => {}
-            Relief::Volume { node } => self.mount_volume(node),
-            Relief::OldImage { node } if self.nodes[node].set_back => self.empty(node),
-            Relief::OldImage { .. } => {}
-            Relief::Kill { node, life } => {
-                if self.nodes[node].in_life(life).is_some() {
+            FaultEnd::Backup { node } if !self.healing => self.set_back(node),
+            FaultEnd::Backup { .. } => {}
+            FaultEnd::Volume { node } => self.mount_volume(node),
+            FaultEnd::OldImage { node } if self.nodes[node].set_back => self.empty(node),
+            FaultEnd::OldImage { .. } => {}
+            FaultEnd::Kill { node, run } => {
+                if self.nodes[node].in_run(run).is_some() {
                     self.down(node, false, SECOND);
                 }
             }
@@ -154,8 +154,8 @@ impl World {
     pub fn schedule_kill(&mut self, node: usize, after: Time) {
         let Some(running) = &mut self.nodes[node].running else { return };
         if !std::mem::replace(&mut running.killed, true) {
-            let life = running.life.id;
-            self.relief(after, Relief::Kill { node, life });
+            let run = running.run.id;
+            self.schedule_fault_end(after, FaultEnd::Kill { node, run });
         }
     }
 
@@ -202,7 +202,7 @@ impl World {
             }
         }
         drop(core);
-        self.relief(lasts, Relief::Links);
+        self.schedule_fault_end(lasts, FaultEnd::Links);
     }
 
     fn slow_link(&mut self, node: usize, lasts: Time) {
@@ -215,7 +215,7 @@ impl World {
             until: self.now() + lasts,
         };
         *self.hub.core().net.link(node, other) = link;
-        self.relief(lasts, Relief::Links);
+        self.schedule_fault_end(lasts, FaultEnd::Links);
     }
 
     fn disconnect(&mut self, node: usize) {
@@ -233,7 +233,7 @@ impl World {
         let room = self.random.skewed(1, 200_000);
         disk.set_capacity(Some(disk.used_bytes() + room));
         self.may_lose_blocks(node, true);
-        self.relief(lasts, Relief::Disk { node });
+        self.schedule_fault_end(lasts, FaultEnd::Disk { node });
     }
 
     fn skew(&mut self, node: usize, lasts: Time) {
@@ -243,7 +243,7 @@ impl World {
         let now = core.now;
         core.nodes[node].set_rate(now, rate);
         drop(core);
-        self.relief(lasts, Relief::Clock { node });
+        self.schedule_fault_end(lasts, FaultEnd::Clock { node });
     }
 
     fn jump(&mut self, node: usize) {

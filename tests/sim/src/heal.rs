@@ -7,13 +7,13 @@ use libraft::snapshot::Manifest;
 use libraft::{Completion, Role};
 
 use crate::behaviour::Behaviour;
-use crate::event::{LifeId, Time, SECOND};
-use crate::illness::Ward;
+use crate::event::{RunId, Time, SECOND};
 use crate::machine::lock;
 use crate::moments::Aim;
-use crate::network::Weather;
+use crate::network::FaultRates;
 use crate::node::Node;
 use crate::observation::{Judge, Place, Violation};
+use crate::persistent_faults::FaultSet;
 use crate::truth::place_of;
 use crate::world::World;
 
@@ -37,12 +37,12 @@ struct Probed {
     reads: u64,
     underway: u64,
     /// The run of the node in which these calls were made. Calls from an earlier run ended with it.
-    life: Option<LifeId>,
+    run: Option<RunId>,
 }
 
 impl Probe {
     pub fn new(swaps: u64) -> Probe {
-        Probe(Arc::new(Mutex::new(Probed { swaps, reads: 1, underway: 0, life: None })))
+        Probe(Arc::new(Mutex::new(Probed { swaps, reads: 1, underway: 0, run: None })))
     }
 
     pub fn awaits_swap(&self) -> bool {
@@ -52,7 +52,7 @@ impl Probe {
 }
 
 /// A condition that a healed world must reach. Returns what is still unmet, if anything.
-pub type Demand<'a> = dyn Fn(&mut World) -> Option<String> + 'a;
+pub type Condition<'a> = dyn Fn(&mut World) -> Option<String> + 'a;
 
 impl World {
     /// Ends all faults, and then requires progress.
@@ -60,12 +60,12 @@ impl World {
         self.hub.note(|| "the world is healed".to_string());
         self.end_faults();
         self.let_formations_meet(judge);
-        let last_life = self.last_life;
+        let last_run = self.last_run;
         self.restart_all();
-        self.wait_for(&|world| world.not_restarted(last_life), judge);
+        self.wait_for(&|world| world.not_restarted(last_run), judge);
         self.wait_until_all_serve(judge);
         if self.random.once_in(2) && !self.is_broken() {
-            self.serve_beside_ill_nodes(judge);
+            self.serve_with_faulty_nodes(judge);
             self.wait_until_all_serve(judge);
         }
         self.wait_for(&|world| world.not_compared(), judge);
@@ -111,13 +111,18 @@ impl World {
         self.wait_for(&|world| world.not_repaired().or_else(|| world.not_equal()), judge);
     }
 
-    pub fn wait_for(&mut self, demand: &Demand<'_>, judge: &mut dyn Judge) {
-        self.demand(&[demand], self.now() + PROGRESS_WITHIN, judge);
+    pub fn wait_for(&mut self, run_until_met: &Condition<'_>, judge: &mut dyn Judge) {
+        self.run_until_met(&[run_until_met], self.now() + PROGRESS_WITHIN, judge);
     }
 
     /// Runs the world until all demands are met.
-    pub fn demand(&mut self, demands: &[&Demand<'_>], until: Time, judge: &mut dyn Judge) {
-        for missing in demands {
+    pub fn run_until_met(
+        &mut self,
+        conditions: &[&Condition<'_>],
+        until: Time,
+        judge: &mut dyn Judge,
+    ) {
+        for missing in conditions {
             let mut last = None;
             while let Some(what) = missing(self) {
                 if self.is_broken() {
@@ -138,7 +143,7 @@ impl World {
             let mut core = self.hub.core();
             core.net.heal(Time::MAX);
             core.aim = Aim::default();
-            core.net.weather = Weather { delay_max: 1_000, ..Weather::default() };
+            core.net.fault_rates = FaultRates { delay_max: 1_000, ..FaultRates::default() };
             let now = core.now;
             core.nodes.iter_mut().for_each(|clock| clock.set_rate(now, 1_000_000));
         }
@@ -168,9 +173,9 @@ impl World {
     }
 
     /// Reports a node that has not restarted.
-    fn not_restarted(&mut self, last_life: LifeId) -> Option<String> {
-        let lives_on = |node: &&Node| node.life().is_none_or(|life| life.id <= last_life);
-        let node = self.nodes.iter().find(lives_on)?;
+    fn not_restarted(&mut self, last_run: RunId) -> Option<String> {
+        let survives = |node: &&Node| node.run().is_none_or(|run| run.id <= last_run);
+        let node = self.nodes.iter().find(survives)?;
         Some(format!("node {} does not restart", node.index + 1))
     }
 
@@ -188,11 +193,17 @@ impl World {
     }
 
     /// Reports a member on which a group has not completed its swaps and its read.
-    pub fn not_probed(&mut self, probes: &[Vec<Probe>], ward: Option<&Ward>) -> Option<String> {
+    pub fn not_probed(
+        &mut self,
+        probes: &[Vec<Probe>],
+        faults: Option<&FaultSet>,
+    ) -> Option<String> {
         let mut missing = None;
         for (at, plan) in self.groups.iter().enumerate() {
             let group_id = plan.options.group_id;
-            if ward.is_some_and(|ward| (0..self.nodes.len()).all(|n| !ward.expects(n, group_id))) {
+            if faults
+                .is_some_and(|faults| (0..self.nodes.len()).all(|n| !faults.expects(n, group_id)))
+            {
                 continue;
             }
             let members = match self.member_nodes(group_id) {
@@ -200,19 +211,19 @@ impl World {
                 Err(what) => return Some(what),
             };
             for node in members {
-                if ward.is_some_and(|ward| !ward.expects(node.index, group_id)) {
+                if faults.is_some_and(|faults| !faults.expects(node.index, group_id)) {
                     continue;
                 }
                 // Without its storage, such a member cannot receive the snapshot that it needs.
-                let lacks_storage =
-                    ward.is_some_and(|ward| ward.has_silent_storages) && node.storage.is_some();
+                let lacks_storage = faults.is_some_and(|faults| faults.has_silent_storages)
+                    && node.storage.is_some();
                 if lacks_storage && self.needs_snapshot(node, group_id) {
                     continue;
                 }
                 let probe = &probes[node.index][at];
                 let mut probed = lock(&probe.0);
-                let life = node.life().map(|life| life.id);
-                if std::mem::replace(&mut probed.life, life) != life {
+                let run = node.run().map(|run| run.id);
+                if std::mem::replace(&mut probed.run, run) != run {
                     probed.underway = 0;
                 }
                 let (left, underway) = (probed.swaps + probed.reads, probed.underway);
@@ -223,7 +234,7 @@ impl World {
                 missing.get_or_insert_with(|| {
                     format!("group {group_id} does not serve at node {}", node.index + 1)
                 });
-                let padding = ward.map(|_| PADDING_BESIDE);
+                let padding = faults.map(|_| PADDING_BESIDE);
                 for _ in underway..UNDERWAY_MAX.min(left) {
                     self.probe(node, group_id, probe, padding);
                 }
@@ -235,7 +246,7 @@ impl World {
     /// Whether the leader's log begins after the end of a member's log.
     fn needs_snapshot(&self, node: &Node, group_id: u64) -> bool {
         let status =
-            |node: &Node| self.caller.running(node.life()?.id, group_id)?.group.status().ok();
+            |node: &Node| self.caller.running(node.run()?.id, group_id)?.group.status().ok();
         let leaders = self.nodes.iter().filter_map(status);
         let leader = leaders.filter(|status| status.role == Role::Leader);
         let begins = leader.max_by_key(|status| status.term).map_or(0, |status| status.first_index);
@@ -243,26 +254,26 @@ impl World {
     }
 
     fn probe(&self, node: &Node, group_id: u64, probe: &Probe, padding: Option<usize>) {
-        let Some(life) = node.life() else { return };
-        if self.caller.running(life.id, group_id).is_none() {
+        let Some(run) = node.run() else { return };
+        if self.caller.running(run.id, group_id).is_none() {
             return;
         }
-        let (swaps, asked_in) = (lock(&probe.0).swaps > 0, life.id);
+        let (swaps, asked_in) = (lock(&probe.0).swaps > 0, run.id);
         let (probe, refused) = (probe.clone(), probe.clone());
         lock(&probe.0).underway += 1;
         let done = Box::new(move |result: &libraft::Result<Completion>| {
             let mut probed = lock(&probe.0);
-            if probed.life == Some(asked_in) {
+            if probed.run == Some(asked_in) {
                 probed.underway -= 1;
             }
             let left = if swaps { &mut probed.swaps } else { &mut probed.reads };
             *left = left.saturating_sub(u64::from(result.is_ok()));
         });
         let taken = match (swaps, padding) {
-            (false, _) => self.caller.read(life, group_id, None, Some(done)),
-            (true, None) => self.caller.swap(life, group_id, None, Some(done)),
+            (false, _) => self.caller.read(run, group_id, None, Some(done)),
+            (true, None) => self.caller.swap(run, group_id, None, Some(done)),
             (true, Some(padding)) => {
-                self.caller.swap_padded(life, group_id, None, Some(done), padding)
+                self.caller.swap_padded(run, group_id, None, Some(done), padding)
             }
         };
         if !taken {
@@ -285,10 +296,10 @@ impl World {
             };
             let mut first = None;
             for node in members {
-                let running = node.life().and_then(|life| self.caller.running(life.id, group_id));
+                let running = node.run().and_then(|run| self.caller.running(run.id, group_id));
                 let Some(running) = running else { continue };
                 let registers = lock(&running.shared).clone();
-                let skips = running.group.status().is_ok_and(|s| plan.notebook.skips(s.formation));
+                let skips = running.group.status().is_ok_and(|s| plan.notes.skips(s.formation));
                 if skips && registers.is_poisoned() {
                     let node = node.index + 1;
                     return Some(format!("group {group_id}: node {node} keeps a skipped entry"));
@@ -320,7 +331,7 @@ impl World {
                 Err(what) => return Some(what),
             };
             for node in members {
-                let running = node.life().and_then(|life| self.caller.running(life.id, group_id));
+                let running = node.run().and_then(|run| self.caller.running(run.id, group_id));
                 let Some(running) = running else { continue };
                 let applied = lock(&running.shared).applied;
                 let Ok(status) = running.group.status() else { continue };

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use libraft::ids::{GroupId, Index};
 
 use crate::counters::Counters;
-use crate::event::{Event, LifeId, Queue, Time};
+use crate::event::{Event, Queue, RunId, Time};
 use crate::moments::Aim;
 use crate::network::Net;
 use crate::observation::{Judge, Observation, Place, Violation};
@@ -20,7 +20,7 @@ use crate::trace::Trace;
 
 /// An observation not yet delivered to the judge. It is called with a function that receives
 /// the observation.
-pub type Told = Box<dyn FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send>;
+pub type PendingObservation = Box<dyn FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send>;
 
 #[derive(Clone)]
 pub struct Hub {
@@ -40,7 +40,7 @@ pub struct Core {
     pub offered_leadership: BTreeMap<(usize, GroupId), Time>,
     /// The poisoned entries at which a state machine has failed.
     pub poisoned: BTreeSet<(GroupId, Index)>,
-    told: Vec<(Time, Told)>,
+    told: Vec<(Time, PendingObservation)>,
     /// The lines of the transcript, if enabled.
     lines: Option<Vec<String>>,
     pub violation: Option<Violation>,
@@ -49,7 +49,7 @@ pub struct Core {
 /// A node as the rest of the world knows it.
 pub struct NodeClock {
     /// The current run, or 0.
-    pub life: LifeId,
+    pub run: RunId,
     /// When the next turn of its loop is due, and its number.
     turn_at: Time,
     turn_number: u64,
@@ -101,7 +101,7 @@ impl Hub {
     }
 
     /// Queues an observation, which the judge receives before the next event.
-    pub fn tell(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
+    pub fn observe(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
         let mut core = self.core();
         let now = core.now;
         core.told.push((now, Box::new(told)));
@@ -174,19 +174,19 @@ impl Core {
     pub fn turn_at(&mut self, node: usize, at: Time) {
         let at = at.max(self.now);
         let clock = &mut self.nodes[node];
-        if clock.life == 0 || clock.turn_at <= at {
+        if clock.run == 0 || clock.turn_at <= at {
             return;
         }
         clock.turn_at = at;
         clock.turn_number += 1;
-        let (life, number) = (clock.life, clock.turn_number);
-        self.queue.push(at, Event::Turn { node, life, number });
+        let (run, number) = (clock.run, clock.turn_number);
+        self.queue.push(at, Event::Turn { node, run, number });
     }
 
     /// Whether this is the turn that is due. If so, no turn is due afterwards.
-    pub fn take_turn(&mut self, node: usize, life: LifeId, number: u64) -> bool {
+    pub fn take_turn(&mut self, node: usize, run: RunId, number: u64) -> bool {
         let clock = &mut self.nodes[node];
-        let due = clock.life == life && clock.turn_number == number;
+        let due = clock.run == run && clock.turn_number == number;
         if due {
             clock.turn_at = Time::MAX;
         }
@@ -194,9 +194,9 @@ impl Core {
     }
 
     /// Begins a run of a node, with no turn due. 0 ends the run.
-    pub fn set_life(&mut self, node: usize, life: LifeId) {
+    pub fn set_run(&mut self, node: usize, run: RunId) {
         let clock = &mut self.nodes[node];
-        (clock.life, clock.is_closing) = (life, false);
+        (clock.run, clock.is_closing) = (run, false);
         clock.turn_at = Time::MAX;
         clock.turn_number += 1;
     }
@@ -206,7 +206,7 @@ impl NodeClock {
     /// The clock of a stopped node. It reads 0.
     pub fn new(now: Time) -> NodeClock {
         NodeClock {
-            life: 0,
+            run: 0,
             turn_at: Time::MAX,
             turn_number: 0,
             shown: 0,
@@ -263,28 +263,28 @@ pub fn instant(shown: Time) -> Instant {
 
 /// A handle to one run of a node. After the run ends, its observations no longer reach the judge.
 #[derive(Clone)]
-pub struct Life {
+pub struct NodeRun {
     pub hub: Hub,
     pub node: usize,
-    pub id: LifeId,
+    pub id: RunId,
     pub place: Place,
 }
 
-impl Life {
+impl NodeRun {
     pub fn is_over(&self) -> bool {
-        self.hub.core().nodes[self.node].life != self.id
+        self.hub.core().nodes[self.node].run != self.id
     }
 
     /// Reports an observation from this run to the judge.
-    pub fn tell(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
+    pub fn observe(&self, told: impl FnOnce(&mut dyn FnMut(&Observation<'_>)) + Send + 'static) {
         if !self.is_over() {
-            self.hub.tell(told);
+            self.hub.observe(told);
         }
     }
 
     /// Runs `body` after a delay, unless this run of the node has ended by then.
     pub fn later(&self, delay: Time, body: impl FnOnce() + Send + 'static) {
-        let (node, life) = (self.node, self.id);
-        self.hub.core().after(delay, Event::Later { node, life, body: Box::new(body) });
+        let (node, run) = (self.node, self.id);
+        self.hub.core().after(delay, Event::Later { node, run, body: Box::new(body) });
     }
 }

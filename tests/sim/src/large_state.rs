@@ -66,8 +66,8 @@ impl World {
         self.hub.core().net.pipe_breaks = vec![state_bytes / 4];
         let until = self.now() + 4 * state_bytes * byte_ns / 1000;
         while !self.has_received() && self.now() < until && !self.is_broken() {
-            if let Some(life) = self.nodes[0].life() {
-                self.caller.swap_padded(life, 1, None, None, 1_000);
+            if let Some(run) = self.nodes[0].run() {
+                self.caller.swap_padded(run, 1, None, None, 1_000);
             }
             self.run_for(SECOND, judge);
         }
@@ -85,7 +85,7 @@ impl World {
     }
 
     fn has_received(&self) -> bool {
-        let running = self.nodes[RECEIVER].life().and_then(|life| self.caller.running(life.id, 1));
+        let running = self.nodes[RECEIVER].run().and_then(|run| self.caller.running(run.id, 1));
         running.is_some_and(|running| lock(&running.shared).applied > 0)
     }
 }

@@ -13,7 +13,7 @@ use libraft::machine::{
 
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::Caller;
-use crate::hub::Life;
+use crate::hub::NodeRun;
 use crate::large_state::{check_filler, write_filler};
 use crate::observation::{Observation, Violation};
 use crate::random::Random;
@@ -70,7 +70,7 @@ impl Store {
 
 /// See the module.
 pub struct RegisterMachine {
-    pub life: Life,
+    pub run: NodeRun,
     pub group_id: GroupId,
     /// From the version that every program of the world has, to the newest that it understands.
     pub versions: RangeInclusive<u64>,
@@ -91,18 +91,18 @@ impl RegisterMachine {
     }
 
     /// Sometimes blocks for a while, but never on the event loop.
-    fn dawdle(&self) {
-        self.behaviour.dawdle(&self.life);
+    fn maybe_block(&self) {
+        self.behaviour.maybe_block(&self.run);
     }
 
     fn failure(&self) -> Option<MachineError> {
-        self.behaviour.fails(&self.life).then(|| MachineError::new("the callback fails on purpose"))
+        self.behaviour.fails(&self.run).then(|| MachineError::new("the callback fails on purpose"))
     }
 
     /// Answers a request, now or later.
     fn answer<T: Send + 'static>(&self, reply: Reply<T>, result: MachineResult<T>) {
-        match self.behaviour.answers_after(&self.life) {
-            Some(delay) => self.life.later(delay, move || reply.send(result)),
+        match self.behaviour.answers_after(&self.run) {
+            Some(delay) => self.run.later(delay, move || reply.send(result)),
             None => reply.send(result),
         }
     }
@@ -110,19 +110,19 @@ impl RegisterMachine {
     fn apply_one(&self, entry: AppliedEntry) -> Bytes {
         if !self.versions.contains(&entry.machine_version) {
             let AppliedEntry { index, machine_version, .. } = entry;
-            let (place, versions) = (self.life.place, &self.versions);
+            let (place, versions) = (self.run.place, &self.versions);
             let what = format!(
                 "{place} expects {versions:?}, and entry {index} has version {machine_version}"
             );
-            self.life.hub.break_rule(Violation { rule: "version", what });
+            self.run.hub.break_rule(Violation { rule: "version", what });
         }
         let mut registers = lock(&self.shared);
         let result = registers.apply(entry.index, entry.term, &entry.data);
         let hash = registers.hash;
         drop(registers);
-        let (place, group_id) = (self.life.place, self.group_id);
+        let (place, group_id) = (self.run.place, self.group_id);
         if !Payload::is_poison(&entry.data) {
-            self.life.tell(move |see| {
+            self.run.observe(move |see| {
                 see(&Observation::Applied { place, group_id, entry: &entry, result, hash });
             });
         }
@@ -133,9 +133,9 @@ impl RegisterMachine {
     fn save(&self) -> Vec<u8> {
         let registers = self.registers();
         let bytes = self.saved_bytes(&registers);
-        let (place, group_id, content) = (self.life.place, self.group_id, hash_of(&bytes));
+        let (place, group_id, content) = (self.run.place, self.group_id, hash_of(&bytes));
         let (applied, hash) = (registers.swapped, registers.hash);
-        self.life.tell(move |see| {
+        self.run.observe(move |see| {
             see(&Observation::Saved { place, group_id, applied, hash, content });
         });
         bytes
@@ -148,7 +148,7 @@ impl RegisterMachine {
         let mut bytes = (state.len() as u32).to_le_bytes().to_vec();
         bytes.extend_from_slice(&state);
         // Written at both ends, so that a mixture of two saves matches neither.
-        let of_this_save = (self.life.id << 40 ^ self.life.hub.core().now).to_le_bytes();
+        let of_this_save = (self.run.id << 40 ^ self.run.hub.core().now).to_le_bytes();
         let of_this_save = if self.shape.varies { &of_this_save[..] } else { &[] };
         bytes.extend(of_this_save);
         for section in 0..(self.shape.padding / SECTION_BYTES) as u64 {
@@ -185,7 +185,7 @@ impl RequestHandler for RegisterMachine {
 
 impl RegisterMachine {
     fn open(&mut self, reply: Reply<Opened>) {
-        self.dawdle();
+        self.maybe_block();
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
@@ -193,17 +193,18 @@ impl RegisterMachine {
             true => self.store.newest(),
             false => Default::default(),
         };
-        let (place, group_id, kind) = (self.life.place, self.group_id, self.shape.kind);
+        let (place, group_id, kind) = (self.run.place, self.group_id, self.shape.kind);
         let (applied_index, applied) = (registers.applied, registers.swapped);
         *lock(&self.shared) = registers;
-        self.life
-            .tell(move |see| see(&Observation::MachineOpened { place, group_id, kind, applied }));
+        self.run.observe(move |see| {
+            see(&Observation::MachineOpened { place, group_id, kind, applied })
+        });
         self.answer(reply, Ok(Opened { applied_index }));
     }
 
     fn apply(&mut self, request: Apply) {
         if !self.shape.quick {
-            self.dawdle();
+            self.maybe_block();
         }
         if let Some(failure) = self.failure() {
             return self.answer(request.reply, Err(failure));
@@ -211,24 +212,24 @@ impl RegisterMachine {
         let Apply { entries, reply } = request;
         let poison = entries.iter().find(|entry| Payload::is_poison(&entry.data));
         if let Some(poison) = poison.filter(|_| !self.behaviour.applies_poison) {
-            self.life.hub.core().poisoned.insert((self.group_id, poison.index));
+            self.run.hub.core().poisoned.insert((self.group_id, poison.index));
             return self.answer(reply, Err(MachineError::new(POISONED)));
         }
-        if self.life.hub.core().nodes[self.life.node].apply_fails {
+        if self.run.hub.core().nodes[self.run.node].apply_fails {
             return self.answer(reply, Err(MachineError::new("the node is out of memory")));
         }
         let results = entries.into_iter().map(|entry| self.apply_one(entry)).collect();
         if self.is_on_disk() {
             self.store.put(self.registers());
         }
-        if self.behaviour.calls_back(&self.life) {
-            self.caller.call_back(&self.life, self.group_id);
+        if self.behaviour.calls_back(&self.run) {
+            self.caller.call_back(&self.run, self.group_id);
         }
         self.answer(reply, Ok(results));
     }
 
     fn sync(&mut self, reply: Reply<()>) {
-        self.dawdle();
+        self.maybe_block();
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
@@ -241,13 +242,13 @@ impl RegisterMachine {
             return self.answer(reply, Err(failure));
         }
         let bytes = self.save();
-        let (life, behaviour) = (self.life.clone(), self.behaviour.clone());
+        let (run, behaviour) = (self.run.clone(), self.behaviour.clone());
         let filler_mib = self.shape.filler_mib;
-        self.answer(reply, Ok(Prepared { filler_mib, bytes, life, behaviour }.into_saver()));
+        self.answer(reply, Ok(Prepared { filler_mib, bytes, run, behaviour }.into_saver()));
     }
 
     fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        self.dawdle();
+        self.maybe_block();
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
@@ -257,7 +258,7 @@ impl RegisterMachine {
     }
 
     fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {
-        self.dawdle();
+        self.maybe_block();
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
@@ -269,14 +270,14 @@ impl RegisterMachine {
         let Some(registers) = decode_saved(&bytes) else {
             return self.answer(reply, Err(MachineError::new("this is no saved state")));
         };
-        let (place, group_id, content) = (self.life.place, self.group_id, hash_of(&bytes));
+        let (place, group_id, content) = (self.run.place, self.group_id, hash_of(&bytes));
         let (applied, hash): (Index, u64) = (registers.swapped, registers.hash);
         if self.is_on_disk() {
             self.store.put(registers.clone());
             self.store.sync();
         }
         *lock(&self.shared) = registers;
-        self.life.tell(move |see| {
+        self.run.observe(move |see| {
             see(&Observation::Restored { place, group_id, applied, hash, content });
         });
         self.answer(reply, Ok(()));
@@ -308,7 +309,7 @@ fn decode_saved(bytes: &[u8]) -> Option<Registers> {
 struct Prepared {
     filler_mib: u64,
     bytes: Vec<u8>,
-    life: Life,
+    run: NodeRun,
     behaviour: Behaviour,
 }
 
@@ -316,8 +317,8 @@ impl PreparedSnapshot for Prepared {
     fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         write_filler(writer, self.filler_mib)?;
         for piece in wanted(&self.bytes, writer).chunks(10_000) {
-            self.behaviour.dawdle(&self.life);
-            if self.behaviour.fails(&self.life) {
+            self.behaviour.maybe_block(&self.run);
+            if self.behaviour.fails(&self.run) {
                 return Err(MachineError::new("the callback fails on purpose"));
             }
             writer.write_all(piece)?;

@@ -157,7 +157,7 @@ impl World {
         }
         let fault = match self.random.below(if moment == Moment::Offer { 4 } else { 10 }) {
             0..=3 => self.random.pick(&HOLDS).copied().filter(|fault| self.swarm.allows(*fault)),
-            4..=7 => self.swarm.pick(Family::Trouble, &mut self.random),
+            4..=7 => self.swarm.pick(Family::Temporary, &mut self.random),
             _ => self.swarm.pick(Family::Action, &mut self.random),
         };
         let Some(fault) = fault else { return };
@@ -167,7 +167,7 @@ impl World {
         let group = self.random.below(self.groups.len() as u64) as usize;
         match fault.family() {
             Family::Action => self.act(fault, group, node),
-            _ => self.begin_trouble(fault, node),
+            _ => self.begin_fault(fault, node),
         }
     }
 

@@ -13,12 +13,12 @@ use libraft::GroupStatus;
 use libraft::NodeOptions;
 
 use crate::behaviour::Behaviour;
-use crate::event::{LifeId, Time};
-use crate::hub::Life;
+use crate::event::{RunId, Time};
+use crate::hub::NodeRun;
 use crate::machine::Store;
 use crate::object_store::ObjectStore;
 use crate::observation::Place;
-use crate::operator::Shelved;
+use crate::operator::DetachedVolume;
 use crate::storages::LostState;
 use crate::tasks::Purpose;
 use crate::truth::View;
@@ -37,7 +37,7 @@ pub struct Node {
     pub storage: Option<ObjectStore>,
     pub lost_state: Option<LostState>,
     /// Its real volume, while it runs without it.
-    pub shelved: Option<Shelved>,
+    pub detached_volume: Option<DetachedVolume>,
     pub options: NodeOptions,
     pub running: Option<Running>,
     /// How long a barrier may take at most.
@@ -64,7 +64,7 @@ pub struct Node {
     pub image: Option<(MemoryDisk, BTreeMap<GroupId, Store>)>,
     /// Set if the image was taken while the node ran: in which run, and the
     /// position of the journal.
-    pub image_of: Option<(LifeId, Lsn)>,
+    pub image_of: Option<(RunId, Lsn)>,
     /// Its directory is a copy of the directory of a running node, so its peers must refuse it.
     pub is_copy: bool,
     /// It was the only voter of a group at some time.
@@ -74,7 +74,7 @@ pub struct Node {
 
 /// One run of a node.
 pub struct Running {
-    pub life: Life,
+    pub run: NodeRun,
     /// The application's handle. Dropping the last clone closes the node.
     pub node: libraft::Node,
     pub stepped: SteppedNode,
@@ -166,8 +166,8 @@ impl Node {
         Place { node_id: self.index as u64 + 1, incarnation: self.incarnation }
     }
 
-    pub fn life(&self) -> Option<&Life> {
-        self.running.as_ref().map(|running| &running.life)
+    pub fn run(&self) -> Option<&NodeRun> {
+        self.running.as_ref().map(|running| &running.run)
     }
 
     /// The names and lengths of the objects of its snapshots, such as `blocks/0f..`.
@@ -196,8 +196,8 @@ impl Node {
     }
 
     /// The current run, if it has this id.
-    pub fn in_life(&mut self, life: LifeId) -> Option<&mut Running> {
-        self.running.as_mut().filter(|running| running.life.id == life)
+    pub fn in_run(&mut self, run: RunId) -> Option<&mut Running> {
+        self.running.as_mut().filter(|running| running.run.id == run)
     }
 
     /// Whether clients can call it.

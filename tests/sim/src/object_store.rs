@@ -11,7 +11,7 @@ use libraft::Storage;
 
 use crate::cluster::CLUSTER;
 use crate::event::{Time, MS, SECOND};
-use crate::hub::Life;
+use crate::hub::NodeRun;
 use crate::machine::lock;
 use crate::observation::Place;
 use crate::random::Random;
@@ -131,7 +131,7 @@ fn prefix_of(Place { node_id, incarnation }: Place) -> String {
 /// An object store as seen by one run of a node.
 pub struct CalledStore {
     pub store: ObjectStore,
-    pub life: Life,
+    pub run: NodeRun,
 }
 
 impl CalledStore {
@@ -140,19 +140,19 @@ impl CalledStore {
         name: &str,
         act: impl FnOnce(&mut BTreeMap<String, Vec<u8>>) -> T,
     ) -> Result<T> {
-        let mut core = self.life.hub.core();
+        let mut core = self.run.hub.core();
         core.counters.count("calls of object stores");
         core.trace.bytes(name.as_bytes());
         let now = core.now;
         drop(core);
         let (delay, fails) = self.store.begin(now);
         if delay > 0 {
-            sleep(&self.life, Duration::from_micros(delay));
+            sleep(&self.run, Duration::from_micros(delay));
         }
-        while self.store.lock().is_silent && !self.life.is_over() {
-            sleep(&self.life, Duration::from_secs(1));
+        while self.store.lock().is_silent && !self.run.is_over() {
+            sleep(&self.run, Duration::from_secs(1));
         }
-        let fails = fails || self.life.is_over();
+        let fails = fails || self.run.is_over();
         let mut state = self.store.lock();
         // A failed call may still have taken effect.
         let acts = !fails || state.random.once_in(2);
@@ -162,7 +162,7 @@ impl CalledStore {
         match result.filter(|_| !fails) {
             Some(result) => Ok(result),
             None => {
-                self.life.hub.count("failed calls of object stores");
+                self.run.hub.count("failed calls of object stores");
                 Err(Error::rejected(Code::Io, "the object store is out of order"))
             }
         }
@@ -183,7 +183,7 @@ impl Storage for CalledStore {
 
     fn remove(&self, name: &str) -> Result<()> {
         if self.store.lock().keeps_blocks && name.contains("/blocks/") {
-            self.life.hub.count("blocks that a storage did not delete");
+            self.run.hub.count("blocks that a storage did not delete");
             return Err(Error::rejected(Code::PermissionDenied, "nobody may delete this"));
         }
         self.call(name, |objects| drop(objects.remove(name)))

@@ -15,23 +15,23 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use libraft::ids::{GroupId, Index, Term, Uuid};
 use libraft::{Group, GroupStatus, Member, Role};
 
-pub use directories::Shelved;
+pub use directories::DetachedVolume;
 pub use programs::is_poison;
 
 use crate::event::{Event, MS};
-use crate::hub::Life;
+use crate::hub::NodeRun;
 use crate::machine::lock;
 use crate::settings::{Family, Fault};
 use crate::world::World;
 
 /// What the operator has learned from the completions of calls to a group. Clones share it.
 #[derive(Clone, Default)]
-pub struct Notebook(Arc<Mutex<Notes>>);
+pub struct SharedNotes(Arc<Mutex<Notes>>);
 
 #[derive(Default)]
 pub struct Notes {
     /// The node runs with pending change requests.
-    changing: Vec<Life>,
+    changing: Vec<NodeRun>,
     /// A change was refused because the founder runs with a list of only itself.
     founder_refuses: bool,
     backups: Vec<(Uuid, Index)>,
@@ -40,7 +40,7 @@ pub struct Notes {
     skipping: Vec<Uuid>,
 }
 
-impl Notebook {
+impl SharedNotes {
     fn open(&self) -> MutexGuard<'_, Notes> {
         lock(&self.0)
     }
@@ -51,8 +51,8 @@ impl Notebook {
 }
 
 /// A replica and its reported status.
-pub struct Asked {
-    life: Life,
+pub struct ReplicaStatus {
+    run: NodeRun,
     pub status: GroupStatus,
     pub members: Vec<Member>,
 }
@@ -66,7 +66,7 @@ impl World {
         self.require_timeouts();
         // Once a node has recovered its state, another one may lose its own.
         self.not_recovered();
-        if self.now() < self.groups[group].created_at || self.is_left_alone {
+        if self.now() < self.groups[group].created_at || self.are_repairs_paused {
             return;
         }
         self.give_up_list(group);
@@ -118,22 +118,22 @@ impl World {
     }
 
     pub fn group_on(&self, node: usize, group_id: GroupId) -> Option<Group> {
-        Some(self.caller.running(self.nodes[node].life()?.id, group_id)?.group)
+        Some(self.caller.running(self.nodes[node].run()?.id, group_id)?.group)
     }
 
     pub fn status_on(&self, node: usize, group_id: GroupId) -> Option<GroupStatus> {
         self.group_on(node, group_id)?.status().ok()
     }
 
-    fn ask(&self, node: usize, group_id: GroupId) -> Option<Asked> {
-        let life = self.nodes[node].life().filter(|_| self.nodes[node].serves())?.clone();
+    fn ask(&self, node: usize, group_id: GroupId) -> Option<ReplicaStatus> {
+        let run = self.nodes[node].run().filter(|_| self.nodes[node].serves())?.clone();
         let group = self.group_on(node, group_id)?;
-        Some(Asked { life, status: group.status().ok()?, members: group.members().ok()? })
+        Some(ReplicaStatus { run, status: group.status().ok()?, members: group.members().ok()? })
     }
 
     /// The leader of the formation that the operator keeps. If several nodes claim leadership, the
     /// one with the highest term counts.
-    pub fn led(&self, group: usize) -> Option<Asked> {
+    pub fn led(&self, group: usize) -> Option<ReplicaStatus> {
         let (group_id, kept) = (self.groups[group].options.group_id, self.kept_formation(group));
         let term = |node: usize| -> Option<Term> {
             let status = self.status_on(node, group_id).filter(|_| self.nodes[node].serves())?;

@@ -1,8 +1,8 @@
 //! Requirements for idle groups, where no new snapshot can hide a defect.
 
 use crate::event::SECOND;
-use crate::illness::Damage;
 use crate::observation::Judge;
+use crate::persistent_faults::Damage;
 use crate::world::{Plan, World};
 
 impl World {
@@ -36,8 +36,8 @@ impl World {
             return;
         }
         for (group, node) in self.replicas() {
-            if let Some(life) = self.nodes[node].life() {
-                self.caller.swap(life, self.groups[group].options.group_id, None, None);
+            if let Some(run) = self.nodes[node].run() {
+                self.caller.swap(run, self.groups[group].options.group_id, None, None);
             }
         }
         self.wait_until_equal(judge);

@@ -13,7 +13,7 @@ use crate::settings::{Fault, Settings};
 
 /// The results of many worlds.
 #[derive(Default)]
-pub struct Sum {
+pub struct Summary {
     pub worlds: u64,
     pub counters: Counters,
     /// In how many worlds each counter was not 0.
@@ -38,11 +38,11 @@ pub fn run_one(settings: &Settings) -> Report {
 pub fn run_many(
     worlds: impl Iterator<Item = Settings> + Send,
     failures_max: usize,
-    seen: impl Fn(&Sum, &Report) + Sync,
-) -> Sum {
+    seen: impl Fn(&Summary, &Report) + Sync,
+) -> Summary {
     let worlds = Mutex::new(worlds);
     let stop = AtomicBool::new(false);
-    let sum = Mutex::new(Sum::default());
+    let sum = Mutex::new(Summary::default());
     std::thread::scope(|scope| {
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {

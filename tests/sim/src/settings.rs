@@ -9,7 +9,7 @@ pub enum Family {
     /// All the time.
     Constant,
     /// Begins at some point in time: see `faults.rs`.
-    Trouble,
+    Temporary,
     /// An operator action: see `operator.rs`.
     Action,
     /// Faults are aimed at short-lived states: see `moments.rs`.
@@ -41,7 +41,7 @@ macro_rules! faults {
 
 faults! {
     Constant: Loss Duplication Reordering SlowCallback FailingCallback PendingCallback Reentrant;
-    Trouble: Partition SlowLink Stall LateCommit Disconnect PowerCut Kill Restart SlowDisk FullDisk WriteError
+    Temporary: Partition SlowLink Stall LateCommit Disconnect PowerCut Kill Restart SlowDisk FullDisk WriteError
         SyncError BitFlip ClockSkew ClockJump Pause;
     Action: Membership ForcedChange Transfer Snapshot Query StopGroup Wipe LostMajority MissingVolume
         OldImage OldList LostState Forget Recover Backup Restore Upgrade Skip;
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_of_trouble_is_found_by_its_name() {
+    fn every_kind_of_fault_is_found_by_its_name() {
         for fault in Fault::ALL.iter().copied() {
             assert_eq!(Fault::from_name(&fault.name()), Some(fault));
         }

@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 
 use libraft::ids::{GroupId, Index};
 
-use crate::event::{Event, LifeId, MS, SECOND};
-use crate::illness::Damage;
+use crate::event::{Event, RunId, MS, SECOND};
 use crate::machine::lock;
 use crate::node::Node;
 use crate::object_store::ObjectStore;
 use crate::observation::Place;
+use crate::persistent_faults::Damage;
 use crate::random::Random;
 use crate::settings::{Family, Fault};
 use crate::world::World;
@@ -21,7 +21,7 @@ use crate::world::World;
 /// A node whose snapshots or on-disk states are lost or damaged. It detects this when it restarts.
 pub struct LostState {
     /// The run in which they were lost.
-    life: LifeId,
+    run: RunId,
     /// Its commit indexes at that time.
     committed: BTreeMap<GroupId, Index>,
 }
@@ -42,14 +42,14 @@ pub fn give_storages(nodes: &mut [Node], random: &mut Random) -> bool {
 
 impl World {
     /// Begins the next fault of a storage.
-    pub fn storage_trouble(&mut self) {
+    pub fn next_storage_fault(&mut self) {
         if self.healing {
             return;
         }
         let now = self.now();
         let random = &mut self.random;
         let calm = random.between(500, 8_000) * MS;
-        self.hub.core().after(calm, Event::StorageTrouble);
+        self.hub.core().after(calm, Event::NextStorageFault);
         let fault = self.swarm.pick(Family::Storage, random);
         let node = random.below(self.nodes.len() as u64) as usize;
         let until = now + random.skewed(100, 60_000) * MS;
@@ -97,11 +97,11 @@ impl World {
     /// Returns whether a node may lose its state now, and records the loss if so.
     fn begin_loss(&mut self, node: usize) -> bool {
         let known = &self.nodes[node];
-        let Some(life) = known.life().map(|life| life.id) else { return false };
+        let Some(run) = known.run().map(|run| run.id) else { return false };
         let may = known.lost_state.is_none() && self.can_lose(node);
         if may {
             let committed = known.views.iter().map(|(id, view)| (*id, view.commit)).collect();
-            self.nodes[node].lost_state = Some(LostState { life, committed });
+            self.nodes[node].lost_state = Some(LostState { run, committed });
             self.destroys_states = true;
         }
         may
@@ -109,12 +109,12 @@ impl World {
 
     /// The applied indexes of a node's state machines.
     fn applied_by(&self, node: usize) -> BTreeMap<GroupId, Index> {
-        let Some(life) = self.nodes[node].life().map(|life| life.id) else {
+        let Some(run) = self.nodes[node].run().map(|run| run.id) else {
             return BTreeMap::new();
         };
         let groups = self.groups.iter().map(|plan| plan.options.group_id);
         let applied = groups.filter_map(|group_id| {
-            let running = self.caller.running(life, group_id)?;
+            let running = self.caller.running(run, group_id)?;
             let applied = lock(&running.shared).applied;
             Some((group_id, applied))
         });
@@ -125,7 +125,7 @@ impl World {
     pub fn not_recovered(&mut self) -> Option<String> {
         for node in 0..self.nodes.len() {
             let Some(lost) = &self.nodes[node].lost_state else { continue };
-            let (life, applied) = (self.nodes[node].life(), self.applied_by(node));
+            let (run, applied) = (self.nodes[node].run(), self.applied_by(node));
             let place = self.nodes[node].place();
             let has_state = |(group_id, before): (&GroupId, &Index)| {
                 // A member that was removed earlier receives no state.
@@ -133,8 +133,7 @@ impl World {
                 self.members(*group_id).is_some_and(is_removed)
                     || applied.get(group_id).is_some_and(|applied| applied >= before)
             };
-            if life.is_none_or(|life| life.id == lost.life) || !lost.committed.iter().all(has_state)
-            {
+            if run.is_none_or(|run| run.id == lost.run) || !lost.committed.iter().all(has_state) {
                 return Some(format!("node {} has not got its state again", node + 1));
             }
             self.hub.count("lost states got back");

@@ -31,7 +31,7 @@ impl Swarm {
         let mut drawn = Vec::new();
         for (family, few) in [
             (Family::Constant, 0..=2),
-            (Family::Trouble, 1..=3),
+            (Family::Temporary, 1..=3),
             (Family::Action, 1..=4),
             (Family::Storage, 0..=3),
         ] {

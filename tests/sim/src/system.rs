@@ -10,7 +10,7 @@ use libraft::stream::Stream;
 use libraft::wire::{handshake, Hello, PeerInfo};
 
 use crate::event::Time;
-use crate::hub::{instant, Life};
+use crate::hub::{instant, NodeRun};
 use crate::machine::lock;
 use crate::network::{node_at, parse, PipeEnd};
 use crate::node::Spawned;
@@ -23,8 +23,8 @@ type Body = Box<dyn FnOnce() + Send>;
 const FIRST_LOOK: Duration = Duration::from_micros(400);
 
 /// See the module.
-pub struct Machinery {
-    life: Life,
+pub struct SimulatedSystem {
+    run: NodeRun,
     process: u64,
     /// Functions that are waiting to be started as tasks.
     spawned: Spawned,
@@ -33,28 +33,28 @@ pub struct Machinery {
     slept_after_end: AtomicU64,
 }
 
-impl Machinery {
-    pub fn new(life: &Life, spawned: &Spawned) -> Machinery {
-        let (life, spawned) = (life.clone(), spawned.clone());
+impl SimulatedSystem {
+    pub fn new(run: &NodeRun, spawned: &Spawned) -> SimulatedSystem {
+        let (run, spawned) = (run.clone(), spawned.clone());
         static PROCESSES: AtomicU64 = AtomicU64::new(1);
         let process = PROCESSES.fetch_add(1, Ordering::Relaxed);
-        Machinery { life, process, spawned, slept_after_end: AtomicU64::new(0) }
+        SimulatedSystem { run, process, spawned, slept_after_end: AtomicU64::new(0) }
     }
 }
 
-impl System for Machinery {
+impl System for SimulatedSystem {
     fn process(&self) -> u64 {
         self.process
     }
 
     fn now(&self) -> Instant {
-        let core = self.life.hub.core();
-        let shown = core.nodes[self.life.node].shows(core.now);
+        let core = self.run.hub.core();
+        let shown = core.nodes[self.run.node].shows(core.now);
         instant(shown + self.slept_after_end.load(Ordering::Relaxed))
     }
 
     fn spawn(&self, name: &'static str, body: Body) -> Result<()> {
-        if self.life.is_over() {
+        if self.run.is_over() {
             return Err(Error::rejected(Code::Io, "the process has ended"));
         }
         let purpose = if name == "libraft-storage" { Purpose::Storage } else { Purpose::Job };
@@ -63,22 +63,22 @@ impl System for Machinery {
     }
 
     fn sleep(&self, length: Duration) {
-        if self.life.is_over() {
+        if self.run.is_over() {
             self.slept_after_end.fetch_add(length.as_micros() as u64, Ordering::Relaxed);
         }
-        sleep(&self.life, length);
+        sleep(&self.run, length);
     }
 
     /// A signal cannot resume a task, so the task polls, with increasing intervals.
     fn wait(&self, signal: &Signal, most: Duration) {
         assert!(tasks::next_pause().is_some(), "only a task can wait");
         let (mut waited, mut pause) = (Duration::ZERO, FIRST_LOOK);
-        while !signal.is_given() && waited < most {
+        while !signal.is_set() && waited < most {
             self.sleep(pause.min(most - waited));
             waited += pause;
             pause *= 2;
         }
-        if self.life.is_over() {
+        if self.run.is_over() {
             // Its sleeps do not yield to other tasks, and one of those may have to give the signal.
             tasks::pause();
         }
@@ -97,15 +97,15 @@ impl System for Machinery {
     ) -> Result<(Box<dyn Stream>, PeerIdentity)> {
         let expected = PeerIdentity { node_id: dial.node_id, incarnation: Default::default() };
         let hello = Hello::new(own.clone(), dial.intent, expected).encode();
-        let (life, hub) = (&self.life, &self.life.hub);
+        let (run, hub) = (&self.run, &self.run.hub);
         let mut core = hub.core();
         let nodes = core.nodes.len();
         let to = node_at(dial.address, nodes).ok_or_else(|| unreachable(dial, "no such node"))?;
-        let pipe = core.add_pipe(life.node, to);
-        let connection = core.dial(own, life, to, &hello, pipe);
-        let deadline = core.now + core.nodes[life.node].in_world_time(dial.timeout);
+        let pipe = core.add_pipe(run.node, to);
+        let connection = core.dial(own, run, to, &hello, pipe);
+        let deadline = core.now + core.nodes[run.node].in_world_time(dial.timeout);
         drop(core);
-        let stream = PipeEnd::new(life.clone(), pipe, 0);
+        let stream = PipeEnd::new(run.clone(), pipe, 0);
         connected(&stream)?;
         let answer = self.wait_for_answer(connection, &stream, deadline, dial)?;
         let refused = |error| Error::rejected(Code::HandshakeRefused, format!("{error}"));
@@ -116,7 +116,7 @@ impl System for Machinery {
     }
 }
 
-impl Machinery {
+impl SimulatedSystem {
     fn wait_for_answer(
         &self,
         connection: u64,
@@ -125,7 +125,7 @@ impl Machinery {
         dial: &Dial<'_>,
     ) -> Result<Vec<u8>> {
         loop {
-            let mut core = self.life.hub.core();
+            let mut core = self.run.hub.core();
             let now = core.now;
             let known = core.net.connections.get_mut(&connection);
             let known = known.ok_or_else(|| unreachable(dial, "the connection was lost"))?;
@@ -139,7 +139,7 @@ impl Machinery {
             else {
                 return Err(unreachable(dial, "nobody answered"));
             };
-            self.life.hub.core().queue.push(deadline, next.event());
+            self.run.hub.core().queue.push(deadline, next.event());
             tasks::pause();
         }
     }
@@ -153,12 +153,12 @@ fn unreachable(dial: &Dial<'_>, why: &str) -> Error {
 }
 
 /// Wakes a node's event loop.
-pub struct Alarm(pub Life);
+pub struct Alarm(pub NodeRun);
 
 impl Wake for Alarm {
     fn wake(&self) {
         let mut core = self.0.hub.core();
-        if core.nodes[self.0.node].life == self.0.id {
+        if core.nodes[self.0.node].run == self.0.id {
             let delay = core.random.skewed(1, 128);
             let at = core.now + delay;
             core.turn_at(self.0.node, at);
@@ -167,8 +167,8 @@ impl Wake for Alarm {
 }
 
 /// Puts the current task to sleep, unless its node's run has ended.
-pub fn sleep(life: &Life, length: Duration) {
-    if !life.is_over() {
-        tasks::sleep(&life.hub, length.as_micros() as Time);
+pub fn sleep(run: &NodeRun, length: Duration) {
+    if !run.is_over() {
+        tasks::sleep(&run.hub, length.as_micros() as Time);
     }
 }

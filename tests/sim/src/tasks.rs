@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult, Yielder};
 
-use crate::event::{Event, LifeId, Time};
+use crate::event::{Event, RunId, Time};
 use crate::hub::Hub;
 
 /// Enough for the deepest call of the core in an unoptimised build. Pages that are never
@@ -34,7 +34,7 @@ pub enum Purpose {
 
 pub struct Task {
     pub node: usize,
-    pub life: LifeId,
+    pub run: RunId,
     pub purpose: Purpose,
     thread: Thread,
     /// Lets the task suspend itself. Set once the task runs.
@@ -98,7 +98,7 @@ pub fn sleep(hub: &Hub, length: Time) {
 
 impl Tasks {
     /// Creates a task, which starts with its first event.
-    pub fn add(&mut self, node: usize, life: LifeId, purpose: Purpose, body: Body) -> Pause {
+    pub fn add(&mut self, node: usize, run: RunId, purpose: Purpose, body: Body) -> Pause {
         let stack = STACKS.with_borrow_mut(Vec::pop);
         let stack = stack.unwrap_or_else(|| {
             DefaultStack::new(STACK_BYTES).expect("the process has memory for a stack")
@@ -110,13 +110,13 @@ impl Tasks {
             CURRENT.set(Some(Current { yielder, task: number, wait: 1 }));
             body();
         });
-        self.tasks.insert(number, Task { node, life, purpose, thread, yielder: None, wait: 0 });
+        self.tasks.insert(number, Task { node, run, purpose, thread, yielder: None, wait: 0 });
         Pause { task: number, wait: 0 }
     }
 
     /// The node that owns a task, and that node's run.
-    pub fn owner(&self, task: u64) -> Option<(usize, LifeId)> {
-        self.tasks.get(&task).map(|task| (task.node, task.life))
+    pub fn owner(&self, task: u64) -> Option<(usize, RunId)> {
+        self.tasks.get(&task).map(|task| (task.node, task.run))
     }
 
     /// Resumes a task, if it is still in this pause. If the task ends, returns its purpose.
@@ -127,7 +127,7 @@ impl Tasks {
             return None;
         }
         task.wait += 1;
-        let ended = task.go_on(pause.task);
+        let ended = task.run_until_pause(pause.task);
         if !ended {
             self.tasks.insert(pause.task, task);
             return None;
@@ -137,21 +137,21 @@ impl Tasks {
     }
 
     /// Whether a run of a node has a task that its close must wait for.
-    pub fn has_any(&self, life: LifeId) -> bool {
-        self.tasks.values().any(|task| task.life == life && task.purpose != Purpose::Storage)
+    pub fn has_any(&self, run: RunId) -> bool {
+        self.tasks.values().any(|task| task.run == run && task.purpose != Purpose::Storage)
     }
 
     /// The current pauses of the tasks of a run that has ended. The tasks must be resumed
     /// until they finish.
-    pub fn of_life(&self, life: LifeId) -> Vec<Pause> {
-        let of_life = self.tasks.iter().filter(|(_, task)| task.life == life);
-        of_life.map(|(number, task)| Pause { task: *number, wait: task.wait }).collect()
+    pub fn of_run(&self, run: RunId) -> Vec<Pause> {
+        let of_run = self.tasks.iter().filter(|(_, task)| task.run == run);
+        of_run.map(|(number, task)| Pause { task: *number, wait: task.wait }).collect()
     }
 }
 
 impl Task {
     /// Runs the task until its next pause or its end. Returns whether it has ended.
-    fn go_on(&mut self, number: u64) -> bool {
+    fn run_until_pause(&mut self, number: u64) -> bool {
         // A task that has begun gets its own yielder back.
         let (task, wait) = (number, self.wait);
         CURRENT.set(self.yielder.map(|yielder| Current { yielder, task, wait }));

@@ -10,7 +10,7 @@ use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::{Caller, Load, Running as RunningGroup};
-use crate::event::{Event, LifeId, Time, MS, SECOND};
+use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::Hub;
 use crate::machine::RegisterMachine;
 use crate::moments::{Aim, Moment};
@@ -18,7 +18,7 @@ use crate::network::address;
 use crate::node::{HostedGroup, Node, Seen};
 use crate::object_store::{CalledStore, ObjectStore};
 use crate::observation::{Judge, Observation, Place, Violation};
-use crate::operator::{is_poison, Notebook};
+use crate::operator::{is_poison, SharedNotes};
 use crate::random::Random;
 use crate::report::Report;
 use crate::settings::{Fault, Settings};
@@ -51,10 +51,10 @@ pub struct World {
     pub directories: u32,
     /// The highest `machine_version` that was installed.
     pub newest_program: u64,
-    pub last_life: LifeId,
+    pub last_run: RunId,
     pub healing: bool,
     /// The operator repairs nothing for now.
-    pub is_left_alone: bool,
+    pub are_repairs_paused: bool,
     /// Clients make no more calls.
     pub quiet: bool,
 }
@@ -75,7 +75,7 @@ pub struct Plan {
     pub priorities: Vec<i64>,
     /// The operator keeps at least this many voters.
     pub voters_min: usize,
-    pub notebook: Notebook,
+    pub notes: SharedNotes,
     /// All formations that the group has had. The operator keeps the last remaining one.
     pub formations: Vec<Uuid>,
     /// The formations created by `recover`.
@@ -155,9 +155,9 @@ impl World {
             destroys_states: false,
             directories: 0,
             newest_program: 0,
-            last_life: 0,
+            last_run: 0,
             healing: false,
-            is_left_alone: false,
+            are_repairs_paused: false,
             quiet: false,
             hub,
         };
@@ -169,7 +169,7 @@ impl World {
     }
 
     fn begin(&mut self, clients: usize) {
-        self.set_weather();
+        self.set_fault_rates();
         let mut core = self.hub.core();
         for node in 0..self.nodes.len() {
             let delay = core.random.below(500) * MS;
@@ -182,9 +182,9 @@ impl World {
             let delay = core.random.below(3 * SECOND);
             core.after(delay, Event::Operator { group });
         }
-        core.after(2 * SECOND, Event::Trouble);
+        core.after(2 * SECOND, Event::NextFault);
         if self.nodes.iter().any(|node| node.storage.is_some()) {
-            core.after(2 * SECOND, Event::StorageTrouble);
+            core.after(2 * SECOND, Event::NextStorageFault);
         }
         let faults = self.swarm.names();
         let (nodes, groups) = (self.nodes.len(), self.groups.len());
@@ -219,7 +219,7 @@ impl World {
             let Some((at, event)) = core.queue.pop() else { return step };
             core.now = at;
             drop(core);
-            self.happen(event);
+            self.handle_event(event);
             self.hub.show(judge);
             if self.is_broken() {
                 return step + 1;
@@ -235,39 +235,39 @@ impl World {
         }
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         let event = match self.paused(&event) {
             Some(until) => return self.hub.core().queue.push(until + 1, event),
             None => event,
         };
         match event {
-            Event::Turn { node, life, number } => {
-                let due = self.hub.core().take_turn(node, life, number);
+            Event::Turn { node, run, number } => {
+                let due = self.hub.core().take_turn(node, run, number);
                 if due {
-                    self.turn(node, life);
+                    self.turn(node, run);
                 }
             }
-            Event::BarrierEnd { node, life } => self.barrier_end(node, life),
-            Event::Task { task, wait } => self.go_on(Pause { task, wait }),
-            Event::Arrival { node, life, arrival } => self.hub.core().arrived(node, life, arrival),
+            Event::BarrierEnd { node, run } => self.barrier_end(node, run),
+            Event::Task { task, wait } => self.resume_task(Pause { task, wait }),
+            Event::Arrival { node, run, arrival } => self.hub.core().arrived(node, run, arrival),
             Event::Chunk { pipe, side, bytes } => self.hub.core().chunk_arrived(pipe, side, &bytes),
             Event::CutPipe { pipe } => self.hub.core().cut_pipe(pipe),
-            Event::Later { node, life, body } => {
-                if self.nodes[node].in_life(life).is_some() {
+            Event::Later { node, run, body } => {
+                if self.nodes[node].in_run(run).is_some() {
                     body();
                     self.pump(node);
                 }
             }
             Event::Client { client } => self.client(client),
             Event::Operator { group } => self.operate(group),
-            Event::Trouble => self.trouble(),
+            Event::NextFault => self.next_fault(),
             Event::Strike { .. } if self.healing => {}
             Event::Strike { moment, node } => self.strike(moment, node),
-            Event::StorageTrouble => self.storage_trouble(),
-            Event::Relief(relief) => self.relieve(relief),
+            Event::NextStorageFault => self.next_storage_fault(),
+            Event::FaultEnd(end) => self.end_fault(end),
             Event::Open { node } => self.open(node),
-            Event::StartGroup { node, life, group } => self.start_group(node, life, group),
-            Event::MayEnd { node, life } => self.may_end(node, life),
+            Event::StartGroup { node, run, group } => self.start_group(node, run, group),
+            Event::MayEnd { node, run } => self.may_finish_shutdown(node, run),
         }
     }
 
@@ -293,10 +293,10 @@ impl World {
         let group = self.random.below(self.groups.len() as u64) as usize;
         let group_id = self.groups[group].options.group_id;
         let node = &self.nodes[node];
-        match node.life().filter(|_| node.serves()) {
-            Some(life) if self.caller.running(life.id, group_id).is_some() => {
-                let life = life.clone();
-                self.caller.next_call(&life, group_id, client);
+        match node.run().filter(|_| node.serves()) {
+            Some(run) if self.caller.running(run.id, group_id).is_some() => {
+                let run = run.clone();
+                self.caller.next_call(&run, group_id, client);
             }
             _ => self.hub.core().after(20 * MS, Event::Client { client }),
         }
@@ -304,17 +304,17 @@ impl World {
 
     /// Starts every group on a node that has just been opened.
     pub fn start_groups(&mut self, node: usize) {
-        let Some(life) = self.nodes[node].life().map(|life| life.id) else { return };
+        let Some(run) = self.nodes[node].run().map(|run| run.id) else { return };
         for group in 0..self.groups.len() {
             let mut core = self.hub.core();
             let now = core.now;
             let until_created = self.groups[group].created_at.saturating_sub(now);
             let delay = until_created + core.random.skewed(1, 100_000);
-            core.after(delay, Event::StartGroup { node, life, group });
+            core.after(delay, Event::StartGroup { node, run, group });
         }
     }
 
-    fn start_group(&mut self, node: usize, life: LifeId, group: usize) {
+    fn start_group(&mut self, node: usize, run: RunId, group: usize) {
         let (plan, known) = (&self.groups[group], &mut self.nodes[node]);
         let mut options = plan.options_on(node);
         options.machine_version = options.machine_version.max(known.machine_version);
@@ -322,18 +322,18 @@ impl World {
         let (timeout, is_set_back) = (options.proposal_timeout_ms * MS, known.set_back);
         let (behaviour, place) = (known.behaviour.clone(), known.place());
         let store = known.stores.entry(group_id).or_default().clone();
-        let Some(running) = known.in_life(life) else { return };
+        let Some(running) = known.in_run(run) else { return };
         if running.groups.get(&group_id).is_some_and(|hosted| !hosted.stopping) {
             return;
         }
         if let Some(index) = plan.restore_index {
-            let archive = CalledStore { store: self.archive.clone(), life: running.life.clone() };
+            let archive = CalledStore { store: self.archive.clone(), run: running.run.clone() };
             options.restore_from = Some(Arc::new(archive));
             options.restore_index = index;
         }
         let shared = crate::machine::Shared::default();
         let machine = RegisterMachine {
-            life: running.life.clone(),
+            run: running.run.clone(),
             group_id,
             versions: plan.options.machine_version..=options.machine_version,
             shape: plan.shape.clone(),
@@ -346,7 +346,7 @@ impl World {
             Ok(group) => {
                 let hosted = HostedGroup { seen: None, stopping: false };
                 running.groups.insert(group_id, hosted);
-                self.caller.runs(life, group_id, RunningGroup { group, shared, timeout });
+                self.caller.runs(run, group_id, RunningGroup { group, shared, timeout });
                 self.hub.count("groups started");
             }
             Err(error) if error.code == Code::Closed || is_set_back => {}
@@ -358,19 +358,19 @@ impl World {
     }
 
     /// Reports the status of those of a node's groups that have changed.
-    pub fn see_groups(&mut self, node: usize) {
+    pub fn observe_groups(&mut self, node: usize) {
         let Some(running) = &mut self.nodes[node].running else { return };
-        let (life, place, turns) = (running.life.clone(), running.life.place, running.turns);
+        let (run, place, turns) = (running.run.clone(), running.run.place, running.turns);
         let (mut failures, mut reports) = (Vec::new(), Vec::new());
         for (group_id, hosted) in running.groups.iter_mut().filter(|(_, hosted)| !hosted.stopping) {
             let group_id = *group_id;
-            let Some(group) = self.caller.running(life.id, group_id).map(|running| running.group)
+            let Some(group) = self.caller.running(run.id, group_id).map(|running| running.group)
             else {
                 continue;
             };
             let Ok(status) = group.status() else { continue };
             if turns % 32 == 0 {
-                tell_bounds(&life, group_id, &status, &self.groups);
+                observe_bounds(&run, group_id, &status, &self.groups);
             }
             if let Some(failure) = &status.failure {
                 failures.push((group_id, failure.clone()));
@@ -397,7 +397,7 @@ impl World {
                 self.update_view(node, &status, voters);
             }
             let (group_id, voters) = (status.group_id, voters.unwrap_or_default());
-            life.tell(move |see| {
+            run.observe(move |see| {
                 see(&Observation::Status { place, group_id, status: &status, voters });
             });
         }
@@ -409,8 +409,9 @@ impl World {
     /// Decides what happens to a group that is out of service.
     fn group_failed(&mut self, node: usize, group_id: u64, failure: &libraft::Error) {
         // These stay as they are until the operator acts. They must vote meanwhile, or must not.
-        let is_ill = self.hub.core().nodes[node].apply_fails;
-        if self.nodes[node].is_copy || self.nodes[node].set_back || is_poison(failure) || is_ill {
+        let is_faulty = self.hub.core().nodes[node].apply_fails;
+        if self.nodes[node].is_copy || self.nodes[node].set_back || is_poison(failure) || is_faulty
+        {
             return;
         }
         if self.is_told_to_stop(node) && !self.nodes[node].set_back {
@@ -447,24 +448,24 @@ impl World {
         let (Some(group), Some(running)) = (group, &mut self.nodes[node].running) else { return };
         let Some(hosted) = running.groups.get_mut(&group_id) else { return };
         hosted.stopping = true;
-        let life = running.life.clone();
-        let Some(stopped) = self.caller.stopped(life.id, group_id) else { return };
-        let place = life.place;
+        let run = running.run.clone();
+        let Some(stopped) = self.caller.stopped(run.id, group_id) else { return };
+        let place = run.place;
         self.hub.count("groups stopped");
         stopped
             .group
             .stop()
             .on_complete(move |_| {
                 let removed = false;
-                life.tell(move |see| see(&Observation::Stopped { place, group_id, removed }));
-                let event = Event::StartGroup { node: life.node, life: life.id, group };
-                life.hub.core().after(restart_after, event);
+                run.observe(move |see| see(&Observation::Stopped { place, group_id, removed }));
+                let event = Event::StartGroup { node: run.node, run: run.id, group };
+                run.hub.core().after(restart_after, event);
             })
             .expect("the process has not forked");
     }
 
     /// Applies the faults that occur between two runs of a node.
-    pub fn between_lives(&mut self, node: usize) {
+    pub fn between_runs(&mut self, node: usize) {
         let known = &mut self.nodes[node];
         if self.swarm.has(Fault::OldImage) && known.image.is_none() {
             let stores = known.stores.clone();
@@ -491,8 +492,8 @@ impl World {
     }
 }
 
-fn tell_bounds(
-    life: &crate::hub::Life,
+fn observe_bounds(
+    run: &crate::hub::NodeRun,
     group_id: u64,
     status: &libraft::GroupStatus,
     plans: &[Plan],
@@ -503,8 +504,8 @@ fn tell_bounds(
         ("pending calls", status.pending_proposals, options.pending_count_max),
         ("pending bytes", status.pending_bytes, options.pending_bytes_max),
     ] {
-        let place = life.place;
-        life.tell(move |see| see(&Observation::Bound { place, what, used, limit }));
+        let place = run.place;
+        run.observe(move |see| see(&Observation::Bound { place, what, used, limit }));
     }
 }
 
@@ -517,7 +518,7 @@ impl Node {
             stores: BTreeMap::new(),
             storage: None,
             lost_state: None,
-            shelved: None,
+            detached_volume: None,
             options,
             running: None,
             barrier_max: BARRIER_MAX,
@@ -587,7 +588,7 @@ impl Plan {
             one_voter,
             priorities: (0..priorities).map(|_| random.below(3) as i64).collect(),
             voters_min: if random.once_in(6) { 1 } else { 2 },
-            notebook: Notebook::default(),
+            notes: SharedNotes::default(),
             formations: Vec::new(),
             recovered: Vec::new(),
             may_form: true,

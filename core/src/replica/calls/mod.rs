@@ -43,7 +43,7 @@ struct Forwarding {
     /// Some proposals could not be sent, and must be requeued.
     has_unsent: bool,
     /// The connection was lost, possibly with proposals in flight. Unsettled ones are resent.
-    must_send_again: bool,
+    must_resend: bool,
     /// Nothing is sent before this tick.
     paused_until: Tick,
 }
@@ -88,8 +88,8 @@ impl<C> Calls<C> {
     }
 
     /// Whether some proposal has been pending for [`WAIT_SAMPLES`] election timeouts.
-    pub fn have_waited_for_long(&self) -> bool {
-        self.proposals.has_waited_for_long()
+    pub fn has_overdue_proposals(&self) -> bool {
+        self.proposals.has_overdue()
     }
 
     /// Called once per election timeout.
@@ -172,13 +172,13 @@ impl<C> Calls<C> {
     pub fn on_not_sent(&mut self, now: Tick, envelope: &Envelope) {
         let PeerMessage::Propose { proposals, .. } = &envelope.body else { return };
         for (id, _) in proposals.iter().filter_map(|data| ProposalId::read(data)) {
-            if !self.proposals.went_to(id.sequence, envelope.to) {
+            if !self.proposals.was_sent_to(id.sequence, envelope.to) {
                 continue;
             }
             if self.proposals.mark_dead(id.sequence) {
                 self.forwarding.has_unsent = true;
             } else {
-                (self.forwarding.must_send_again, self.forwarding.paused_until) = (true, now + 1);
+                (self.forwarding.must_resend, self.forwarding.paused_until) = (true, now + 1);
             }
         }
     }

@@ -97,7 +97,7 @@ impl<C> Proposals<C> {
     }
 
     /// Whether fewer proposals have completed than had been made at the oldest sample.
-    pub fn has_waited_for_long(&self) -> bool {
+    pub fn has_overdue(&self) -> bool {
         self.made - self.count < self.made_before[0]
     }
 
@@ -317,7 +317,7 @@ impl<C> Proposals<C> {
     }
 
     /// Whether the proposal was sent to this leader. No other may refuse it.
-    pub fn went_to(&self, sequence: u64, leader: RaftId) -> bool {
+    pub fn was_sent_to(&self, sequence: u64, leader: RaftId) -> bool {
         self.find(sequence).is_some_and(|position| self.runs[position].to == leader)
     }
 
@@ -427,12 +427,12 @@ impl<C> Proposals<C> {
             self.runs.pop_front();
             self.cursor = self.cursor.saturating_sub(1);
         }
-        debug_assert!(self.is_count_right(), "a proposal was lost, or counted twice");
+        debug_assert!(self.is_count_consistent(), "a proposal was lost, or counted twice");
     }
 
     /// Whether `count` matches the pending proposals. Always true if there are many runs, because
     /// this is asserted for every entry.
-    fn is_count_right(&self) -> bool {
+    fn is_count_consistent(&self) -> bool {
         let open = || self.runs.iter().map(|run| run.open).sum::<usize>();
         self.runs.len() > 64 || self.count == (self.queue.len() + open()) as u64
     }

@@ -41,14 +41,14 @@ impl<C> CallHandler<'_, C> {
         let has_forwarded = !self.calls.forwarded.is_empty();
         if self.consensus.leads() {
             let takes_entries = self.consensus.transferee().is_none() && self.append_room() > 0;
-            return takes_entries && (has_forwarded || self.own_may_leave());
+            return takes_entries && (has_forwarded || self.may_dispatch_own());
         }
-        let has_own = self.own_may_leave() || self.calls.forwarding.must_send_again;
+        let has_own = self.may_dispatch_own() || self.calls.forwarding.must_resend;
         has_forwarded || has_own && self.may_forward()
     }
 
     /// Whether proposals are queued, and none from an earlier term is still unsettled.
-    fn own_may_leave(&self) -> bool {
+    fn may_dispatch_own(&self) -> bool {
         let proposals = &self.calls.proposals;
         proposals.has_queued() && !proposals.has_terms_below(self.consensus.term())
     }
@@ -88,7 +88,7 @@ impl<C> CallHandler<'_, C> {
 
     fn append_own(&mut self, mut room_bytes: u64) {
         let (own, term) = (self.cx.raft_id(), self.consensus.term());
-        while self.own_may_leave() && room_bytes > 0 {
+        while self.may_dispatch_own() && room_bytes > 0 {
             let limit_bytes = uncommitted_room(self.cx, self.consensus);
             let (proposals, done) = (&mut self.calls.proposals, self.cx.outbox.completions());
             if proposals.next_bytes() > limit_bytes {
@@ -130,12 +130,12 @@ impl<C> CallHandler<'_, C> {
         let (own, term, leader) =
             (self.cx.raft_id(), self.consensus.term(), self.consensus.leader());
         // Resend these first: the leader ignores proposals older than the last one it received.
-        if std::mem::take(&mut self.calls.forwarding.must_send_again) {
+        if std::mem::take(&mut self.calls.forwarding.must_resend) {
             for proposals in self.calls.proposals.sent(term, leader, LEAVING_BYTES_MAX) {
                 self.members.send(self.cx, leader, PeerMessage::Propose { term, proposals });
             }
         }
-        while self.own_may_leave() {
+        while self.may_dispatch_own() {
             let Calls { proposals, boot, .. } = &mut *self.calls;
             let proposals = proposals.leave(own, *boot, term, leader, LEAVING_BYTES_MAX);
             self.members.send(self.cx, leader, PeerMessage::Propose { term, proposals });
@@ -160,7 +160,7 @@ impl<C> CallHandler<'_, C> {
         let (leader, term) = (self.consensus.leader(), self.consensus.term());
         let is_leaders = self.members.membership().of_node(node_id).any(|m| m.raft_id() == leader);
         if is_leaders && !self.consensus.leads() && self.calls.proposals.has_sent(term, leader) {
-            self.calls.forwarding.must_send_again = true;
+            self.calls.forwarding.must_resend = true;
         }
     }
 
@@ -220,7 +220,7 @@ impl<C> CallHandler<'_, C> {
         let leader = Roster::new(self.cx, self.consensus, self.members).leader();
         let proposals = &mut self.calls.proposals;
         for &sequence in sequences {
-            if !proposals.went_to(sequence, from) {
+            if !proposals.was_sent_to(sequence, from) {
                 continue;
             }
             if code == Code::NotLeader {

@@ -52,7 +52,7 @@ impl Consensus {
     }
 
     /// Whether all raft-rs state is durable, so that the node can be restarted.
-    pub fn is_at_rest(&self) -> bool {
+    pub fn is_fully_persisted(&self) -> bool {
         self.is_durable() && !self.has_ready()
     }
 

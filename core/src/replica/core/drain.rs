@@ -250,7 +250,8 @@ impl<C> Replica<C> {
 
     /// Whether no disk write or restore is pending that a new raft-rs node would not know of.
     pub(super) fn can_restart(&self) -> bool {
-        self.phase.consensus().is_some_and(Consensus::is_at_rest) && !self.machine.is_restoring()
+        self.phase.consensus().is_some_and(Consensus::is_fully_persisted)
+            && !self.machine.is_restoring()
     }
 
     /// Writes the one record that replaces the log by a snapshot.

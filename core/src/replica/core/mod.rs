@@ -115,7 +115,7 @@ impl<C> Replica<C> {
 
     /// Fills in each member's progress, and whether its state differs. Only a leader knows the
     /// progress; otherwise those numbers are 0.
-    pub fn tell_progress(&self, members: &mut [status::Member]) {
+    pub fn fill_in_progress(&self, members: &mut [status::Member]) {
         self.diagnosis().fill_in_progress(members);
     }
 
@@ -194,14 +194,14 @@ impl<C> Replica<C> {
     }
 
     /// Fails if this replica's state differs from the majority's.
-    pub(crate) fn check_state_is_right(&self) -> Result<()> {
+    pub(crate) fn check_not_diverged(&self) -> Result<()> {
         let (comparisons, own) = (self.machine.comparisons(), self.cx.raft_id());
         comparisons.warning(own).filter(|_| comparisons.is_outvoted(own)).map_or(Ok(()), Err)
     }
 
     /// Whether no member is known to have had a wrong state at `index`: one that differs, or that
     /// has a skipped entry.
-    pub(crate) fn are_states_sound_at(&self, index: Index) -> bool {
+    pub(crate) fn are_states_consistent_at(&self, index: Index) -> bool {
         let has_skips = !self.members.membership().skipped.is_empty();
         let may_hold_skipped = has_skips && index < self.cx.meta.repaired_index;
         !may_hold_skipped && !self.machine.comparisons().has_found_difference()

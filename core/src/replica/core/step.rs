@@ -10,7 +10,7 @@ use crate::replica::calls::overload;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::event::Event;
 use crate::replica::data::membership::Membership;
-use crate::replica::data::report::Ailment;
+use crate::replica::data::report::Impairment;
 use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
 use crate::replica::machine::{skipping, Opened};
 use crate::replica::members::removal::{self, Removal};
@@ -112,7 +112,7 @@ impl<C> Replica<C> {
                 self.with_snapshots(|snapshots| snapshots.on_damaged(snapshot));
             }
             Event::SnapshotDoesNotFit { index, error } => {
-                self.snapshots.on_does_not_fit(index, &error)
+                self.snapshots.on_out_of_space(index, &error)
             }
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,
@@ -134,10 +134,7 @@ impl<C> Replica<C> {
         self.expire_calls();
         self.health_handler().note_leader();
         let (removal, has_calls) = (self.phase.removal(), !self.changes.is_empty());
-        if self
-            .diagnosis()
-            .roster()
-            .is_some_and(|r| removal::is_time_to_ask(&r, removal, has_calls))
+        if self.diagnosis().roster().is_some_and(|r| removal::is_query_due(&r, removal, has_calls))
         {
             self.with_reports(|cx, _, reports, _| removal::ask_all(cx, reports));
         }
@@ -392,7 +389,7 @@ impl<C> Replica<C> {
         code: Code,
         reason: &str,
     ) -> Result<()> {
-        if !self.members.believes_refusal(&self.cx, self.phase.consensus(), peer, envelope) {
+        if !self.members.trusts_refusal(&self.cx, self.phase.consensus(), peer, envelope) {
             self.cx.drop_message("a refusal from a node that is not a member");
             return Ok(());
         }
@@ -518,7 +515,7 @@ impl<C> Replica<C> {
                 self.with_calls(|calls| calls.on_read_refused(boot, sequence))
             }
             StateWanted { index } => {
-                let has_state = !self.diagnosis().ailment().is_some_and(Ailment::lacks_state);
+                let has_state = !self.diagnosis().impairment().is_some_and(Impairment::lacks_state);
                 let is_stuck = self.diagnosis().machine_stuck_since().is_some();
                 self.with_snapshots(|it| it.on_state_wanted(from, index, has_state, is_stuck));
             }

@@ -8,7 +8,7 @@ use crate::types::ids::{Index, RaftId, NUMBER_LIMIT};
 /// Why a member should not lead. If there are several reasons, it reports the first. The numbers
 /// are those on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ailment {
+pub enum Impairment {
     MachineFailed = 1,
     /// It waits for the state of another member.
     LostState = 2,
@@ -31,9 +31,9 @@ pub enum Ailment {
     Other = 14,
 }
 
-impl Ailment {
-    fn from_number(number: u64) -> Option<Ailment> {
-        use Ailment::*;
+impl Impairment {
+    fn from_number(number: u64) -> Option<Impairment> {
+        use Impairment::*;
         let known = [
             MachineFailed,
             LostState,
@@ -49,45 +49,45 @@ impl Ailment {
             SnapshotsFail,
             RestoreDelayed,
         ];
-        let found = known.into_iter().find(|ailment| *ailment as u64 == number);
+        let found = known.into_iter().find(|impairment| *impairment as u64 == number);
         found.or((number != 0).then_some(Other))
     }
 
     /// Whether the member's state machine has no state that it could serve or send.
     pub fn lacks_state(self) -> bool {
-        use Ailment::*;
+        use Impairment::*;
         matches!(self, MachineFailed | LostState | RestoreDelayed | Restoring | Opening)
     }
 
     /// Whether the member could still serve as the leader if there is no better candidate.
     pub fn is_mild(self) -> bool {
-        matches!(self, Ailment::StateDiffers | Ailment::Lags | Ailment::SnapshotsFail)
+        matches!(self, Impairment::StateDiffers | Impairment::Lags | Impairment::SnapshotsFail)
     }
 
     /// A description that completes a sentence such as "node 3 ...".
-    pub fn words(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
-            Ailment::MachineFailed => "has a failed state machine",
-            Ailment::LostState => "has lost its state, and waits for a snapshot",
-            Ailment::Restoring => "restores its state from a snapshot",
-            Ailment::Opening => "is still opening its state machine",
-            Ailment::Stopping => "is stopping",
-            Ailment::LogFull => "has a full disk",
-            Ailment::DiskHangs => "has a disk that does not answer",
-            Ailment::LogBehind => "accepts no entries until its log is checkpointed",
-            Ailment::MachineStuck => "has a state machine that applies nothing",
-            Ailment::StateDiffers => "has a different state from the other members",
-            Ailment::Lags => "is behind",
-            Ailment::SnapshotsFail => "cannot save snapshots",
-            Ailment::RestoreDelayed => "cannot read the snapshot that it is to restore",
-            Ailment::Other => "reports a problem that this version of libraft does not know",
+            Impairment::MachineFailed => "has a failed state machine",
+            Impairment::LostState => "has lost its state, and waits for a snapshot",
+            Impairment::Restoring => "restores its state from a snapshot",
+            Impairment::Opening => "is still opening its state machine",
+            Impairment::Stopping => "is stopping",
+            Impairment::LogFull => "has a full disk",
+            Impairment::DiskHangs => "has a disk that does not answer",
+            Impairment::LogBehind => "accepts no entries until its log is checkpointed",
+            Impairment::MachineStuck => "has a state machine that applies nothing",
+            Impairment::StateDiffers => "has a different state from the other members",
+            Impairment::Lags => "is behind",
+            Impairment::SnapshotsFail => "cannot save snapshots",
+            Impairment::RestoreDelayed => "cannot read the snapshot that it is to restore",
+            Impairment::Other => "reports a problem that this version of libraft does not know",
         }
     }
 }
 
-const AILMENT_BITS: u32 = 8;
-/// The highest of the ailment bits.
-const IS_OUT: u64 = 1 << (AILMENT_BITS - 1);
+const IMPAIRMENT_BITS: u32 = 8;
+/// The highest of the impairment bits.
+const IS_UNAVAILABLE: u64 = 1 << (IMPAIRMENT_BITS - 1);
 
 /// A set of raft ids, with one bit for each id modulo 53. It may have false positives in a group
 /// with both an old and a very new member.
@@ -121,10 +121,10 @@ pub struct MemberReport {
     /// The entry at which its state machine has failed; 0 if there is none, or if it is not known
     /// which.
     pub failed_index: Index,
-    pub ailment: Option<Ailment>,
-    /// It is stopping, or its disk hangs. Reported separately because another ailment may mask
+    pub impairment: Option<Impairment>,
+    /// It is stopping, or its disk hangs. Reported separately because another impairment may mask
     /// these.
-    pub is_out: bool,
+    pub is_unavailable: bool,
     /// The voters that it cannot connect to.
     pub unreachable: MemberSet,
     /// It has durably applied every configuration entry up to this index.
@@ -140,9 +140,9 @@ impl MemberReport {
         answer.priority = self.priority;
         answer.log_term = u64::from(self.feature_level);
         answer.reject_hint = self.failed_index;
-        answer.commit_term = self.ailment.map_or(0, |ailment| ailment as u64)
-            | (u64::from(self.is_out) * IS_OUT)
-            | self.unreachable.0 << AILMENT_BITS;
+        answer.commit_term = self.impairment.map_or(0, |impairment| impairment as u64)
+            | (u64::from(self.is_unavailable) * IS_UNAVAILABLE)
+            | self.unreachable.0 << IMPAIRMENT_BITS;
         answer.commit = self.configured_index;
         answer.request_snapshot =
             self.machine_version.map_or(0, |version| version.min(NUMBER_LIMIT - 2) + 1);
@@ -155,9 +155,9 @@ impl MemberReport {
             priority: answer.priority,
             feature_level: u32::try_from(answer.log_term).unwrap_or(0),
             failed_index: answer.reject_hint,
-            ailment: Ailment::from_number(answer.commit_term % IS_OUT),
-            is_out: answer.commit_term & IS_OUT != 0,
-            unreachable: MemberSet(answer.commit_term >> AILMENT_BITS),
+            impairment: Impairment::from_number(answer.commit_term % IS_UNAVAILABLE),
+            is_unavailable: answer.commit_term & IS_UNAVAILABLE != 0,
+            unreachable: MemberSet(answer.commit_term >> IMPAIRMENT_BITS),
             configured_index: answer.commit,
             machine_version: answer.request_snapshot.checked_sub(1),
         }

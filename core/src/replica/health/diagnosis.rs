@@ -164,8 +164,8 @@ impl<'a, C> Diagnosis<'a, C> {
             priority: options.group.priority,
             feature_level: options.feature_level,
             failed_index: self.failed_entry().unwrap_or(0),
-            ailment: self.ailment(),
-            is_out: self.health.handover.is_stopping() || self.disk_hangs_since().is_some(),
+            impairment: self.impairment(),
+            is_unavailable: self.health.handover.is_stopping() || self.disk_hangs_since().is_some(),
             unreachable: MemberSet::of(unreachable.map(|voter| voter.raft_id())),
             configured_index: if self.members.is_durable(outbox) {
                 self.machine.applying()

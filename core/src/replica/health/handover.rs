@@ -123,7 +123,7 @@ impl<C> Handover<C> {
             let peer = roster.peers().get(id).filter(|_| roster.can_take_over(id))?;
             let is_blind = || is_on(Bug::OfferLeadershipBlindly);
             let report = roster.report_of_peer(id);
-            let is_well = report.is_some_and(|report| report.ailment.is_none() || is_blind());
+            let is_well = report.is_some_and(|report| report.impairment.is_none() || is_blind());
             let suits = match reason {
                 Reason::Leaving | Reason::LogFull => true,
                 Reason::DiskHangs { since } => peer.acknowledged_at >= Some(since),

@@ -7,7 +7,7 @@ use crate::log::Admission;
 use crate::replica::calls::{overload, WAIT_SAMPLES};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::replica::data::report::Ailment;
+use crate::replica::data::report::Impairment;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
 use crate::types::ids::RaftId;
@@ -133,23 +133,23 @@ impl<C> Diagnosis<'_, C> {
     }
 
     /// The first reason why this replica should not lead.
-    pub fn ailment(&self) -> Option<Ailment> {
+    pub fn impairment(&self) -> Option<Impairment> {
         let ailments = [
-            (self.machine.has_failed(), Ailment::MachineFailed),
-            (self.machine.loss().is_some(), Ailment::LostState),
-            (self.has(Problem::RestoreDelayed), Ailment::RestoreDelayed),
-            (self.is_restoring(), Ailment::Restoring),
-            (!self.machine.is_open(), Ailment::Opening),
-            (self.health.handover.is_stopping(), Ailment::Stopping),
-            (self.has(Problem::LogFull), Ailment::LogFull),
-            (self.has(Problem::DiskHangs), Ailment::DiskHangs),
-            (self.has(Problem::LogBehind), Ailment::LogBehind),
-            (self.has(Problem::MachineStuck), Ailment::MachineStuck),
-            (self.has(Problem::StateDiffers), Ailment::StateDiffers),
-            (self.roster().is_some_and(|roster| self.lags(&roster)), Ailment::Lags),
-            (self.has(Problem::SnapshotsFail), Ailment::SnapshotsFail),
+            (self.machine.has_failed(), Impairment::MachineFailed),
+            (self.machine.loss().is_some(), Impairment::LostState),
+            (self.has(Problem::RestoreDelayed), Impairment::RestoreDelayed),
+            (self.is_restoring(), Impairment::Restoring),
+            (!self.machine.is_open(), Impairment::Opening),
+            (self.health.handover.is_stopping(), Impairment::Stopping),
+            (self.has(Problem::LogFull), Impairment::LogFull),
+            (self.has(Problem::DiskHangs), Impairment::DiskHangs),
+            (self.has(Problem::LogBehind), Impairment::LogBehind),
+            (self.has(Problem::MachineStuck), Impairment::MachineStuck),
+            (self.has(Problem::StateDiffers), Impairment::StateDiffers),
+            (self.roster().is_some_and(|roster| self.lags(&roster)), Impairment::Lags),
+            (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
         ];
-        ailments.into_iter().find_map(|(has, ailment)| has.then_some(ailment))
+        ailments.into_iter().find_map(|(has, impairment)| has.then_some(impairment))
     }
 
     /// A human-readable description of what calls are waiting for.
@@ -217,7 +217,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::Opening => !machine.is_open() && !is_stuck(),
             Problem::Lags => machine.has_state() && self.lags(roster) && !is_stuck(),
             Problem::ProposalsWait => {
-                self.calls.have_waited_for_long()
+                self.calls.has_overdue_proposals()
                     && roster.hears_leader()
                     && !self.has(Problem::Stalled)
             }

@@ -1,7 +1,7 @@
 //! How many voters help a leader to commit, and how many of them the group can lose.
 
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::replica::data::report::Ailment;
+use crate::replica::data::report::Impairment;
 use crate::replica::members::{Reports, Roster};
 use crate::types::ids::RaftId;
 
@@ -19,7 +19,9 @@ impl Quorum<'_> {
         let takes_entries = match member == roster.own_id {
             true => self.is_own_log_usable,
             false => peers.get(member).is_some_and(|peer| {
-                !peer.is_disconnected && !peer.reported.refuses_entries && !peer.reported.is_out
+                !peer.is_disconnected
+                    && !peer.reported.refuses_entries
+                    && !peer.reported.is_unavailable
             }),
         };
         let keeps_up =
@@ -60,7 +62,7 @@ impl Quorum<'_> {
         let remains = |voter| voter != member && self.stores_entries(voter);
         let can_lead = |candidate| {
             remains(candidate)
-                && reports.ailment_of(candidate).is_none_or(Ailment::is_mild)
+                && reports.impairment_of(candidate).is_none_or(Impairment::is_mild)
                 && membership
                     .is_majority(|voter| remains(voter) && self.are_linked(voter, candidate))
         };
@@ -76,12 +78,12 @@ impl Quorum<'_> {
             return Some(format!("does not answer{}", peers.describe_dial_failure(node_id)));
         }
         let refuses = || reports.report_of(member).is_some_and(|report| report.refuses_entries);
-        let words = match reports.ailment_of(member) {
-            Some(ailment) => ailment.words(),
+        let description = match reports.impairment_of(member) {
+            Some(impairment) => impairment.description(),
             None if refuses() => "accepts no entries",
-            None if !self.stores_entries(member) => Ailment::Lags.words(),
+            None if !self.stores_entries(member) => Impairment::Lags.description(),
             None => return None,
         };
-        Some(words.to_string())
+        Some(description.to_string())
     }
 }

@@ -91,7 +91,7 @@ impl<C> HealthHandler<'_, C> {
             )));
         }
         if self.had_leader_recently() {
-            let message = runs_twice(self.cx.node_id(), node);
+            let message = describe_split_brain(self.cx.node_id(), node);
             self.cx.refuse_as_addressee(peer, envelope, Code::GroupExists, &message);
             self.warn_of_rival(&message, None);
         }
@@ -104,7 +104,7 @@ impl<C> HealthHandler<'_, C> {
     /// **Errors**: `WrongIdentity` if this replica must stop.
     pub fn on_recovered_without(&mut self, node: NodeId) -> Result<()> {
         if self.had_leader_recently() && !is_on(Bug::StopForAMistakenRecovery) {
-            self.warn_of_rival(&runs_twice(self.cx.node_id(), node), None);
+            self.warn_of_rival(&describe_split_brain(self.cx.node_id(), node), None);
             return Ok(());
         }
         if self.cx.meta.is_contested {
@@ -175,7 +175,7 @@ impl<C> HealthHandler<'_, C> {
     }
 }
 
-fn runs_twice(one: NodeId, other: NodeId) -> String {
+fn describe_split_brain(one: NodeId, other: NodeId) -> String {
     format!(
         "the group runs twice: node {one} and node {other} belong to different formations of it, \
          and each has a leader. Both may have acknowledged writes: stop the clients, back up both \

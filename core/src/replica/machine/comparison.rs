@@ -126,13 +126,13 @@ impl Comparisons {
     fn repeats(&mut self, reports: &Reports<'_>, interval: u64) -> bool {
         let has_forgotten = |id| {
             self.different_at(id) > 0
-                && reports.report_of(id).is_some_and(|report| report.ailment.is_none())
+                && reports.report_of(id).is_some_and(|report| report.impairment.is_none())
         };
-        let is_settled = |id| self.has_told(id, self.last_index) && !has_forgotten(id);
+        let is_settled = |id| self.has_hash_of(id, self.last_index) && !has_forgotten(id);
         if self.last_index == 0 || reports.membership().raft_ids().all(is_settled) {
             return false;
         }
-        if !reports.membership().raft_ids().all(|id| reports.is_in_step(id)) {
+        if !reports.membership().raft_ids().all(|id| reports.is_up_to_date(id)) {
             // Reset the backoff: the member may respond once it is back.
             self.repetitions = 0;
             return false;
@@ -202,7 +202,7 @@ impl Comparisons {
         }
         let wait_ticks = retry_ticks(interval_ticks(cx).unwrap_or(0), self.requests);
         for member in members.membership().raft_ids() {
-            if !self.has_told(member, self.last_index) {
+            if !self.has_hash_of(member, self.last_index) {
                 self.send_hash(cx, members, member, self.last_index, true);
                 self.ask_at = Some(cx.now() + wait_ticks);
             }
@@ -235,7 +235,7 @@ impl Comparisons {
         }
     }
 
-    fn has_told(&self, member: RaftId, index: Index) -> bool {
+    fn has_hash_of(&self, member: RaftId, index: Index) -> bool {
         self.hashes.get(&index).is_some_and(|hashes| hashes.contains_key(&member))
     }
 
@@ -250,24 +250,25 @@ impl Comparisons {
     fn compare(&mut self, index: Index, members: &[RaftId]) -> Vec<RaftId> {
         let is_last = self.hashes.last_key_value().is_some_and(|(last, _)| *last == index);
         let Some(hashes) = self.hashes.get(&index) else { return Vec::new() };
-        let told: Vec<(RaftId, StateHash)> = members
+        let reported: Vec<(RaftId, StateHash)> = members
             .iter()
             .filter_map(|member| hashes.get(member).map(|hash| (*member, *hash)))
             .collect();
-        let count = |hash: &StateHash| told.iter().filter(|(_, other)| other == hash).count();
-        let usual = told.iter().map(|(_, hash)| *hash).find(|hash| 2 * count(hash) > members.len());
-        let is_complete = told.len() == members.len();
+        let count = |hash: &StateHash| reported.iter().filter(|(_, other)| other == hash).count();
+        let usual =
+            reported.iter().map(|(_, hash)| *hash).find(|hash| 2 * count(hash) > members.len());
+        let is_complete = reported.len() == members.len();
         if usual.is_some_and(|usual| count(&usual) == members.len()) {
             self.equal_index = self.equal_index.max(index);
         }
-        let are_equal = told.windows(2).all(|pair| pair[0].1 == pair[1].1);
+        let are_equal = reported.windows(2).all(|pair| pair[0].1 == pair[1].1);
         if usual.is_none() && (are_equal || is_last && !is_complete) {
             // No verdict is possible until more members have sent their hashes.
             return Vec::new();
         }
         self.verdicts.retain(|member, _| members.contains(member));
         let mut found = Vec::new();
-        for (member, hash) in told {
+        for (member, hash) in reported {
             let known = self.verdicts.get(&member).copied().unwrap_or_default();
             // Without a majority, each of them may be the one that is wrong.
             let differs = usual != Some(hash);
@@ -298,7 +299,7 @@ mod tests {
     use super::*;
 
     /// Compares after each hash. Returns the raft ids that were found to differ.
-    fn told(hashes: &[(Index, u64, u8)], members: &[u64]) -> (Comparisons, Vec<u64>) {
+    fn reported(hashes: &[(Index, u64, u8)], members: &[u64]) -> (Comparisons, Vec<u64>) {
         let members: Vec<RaftId> = members.iter().copied().map(RaftId::new).collect();
         let (mut comparisons, mut found) = (Comparisons::default(), Vec::new());
         for (index, member, hash) in hashes {
@@ -311,8 +312,10 @@ mod tests {
 
     #[test]
     fn the_member_whose_state_differs_from_that_of_most_is_named_once() {
-        let (comparisons, found) =
-            told(&[(5, 1, 7), (5, 2, 8), (5, 3, 7), (9, 2, 8), (9, 1, 7), (9, 3, 7)], &[1, 2, 3]);
+        let (comparisons, found) = reported(
+            &[(5, 1, 7), (5, 2, 8), (5, 3, 7), (9, 2, 8), (9, 1, 7), (9, 3, 7)],
+            &[1, 2, 3],
+        );
         assert_eq!(found, [2]);
         assert_eq!(comparisons.different_at(RaftId::new(2)), 9);
         assert_eq!(comparisons.equal_index(), 0);
@@ -320,22 +323,24 @@ mod tests {
 
     #[test]
     fn without_a_majority_all_are_named_once_no_other_report_can_arrive() {
-        assert_eq!(told(&[(5, 1, 7), (5, 2, 8)], &[1, 2]).1, [1, 2]);
-        assert_eq!(told(&[(5, 1, 7), (5, 2, 8)], &[1, 2, 3]).1, []);
-        assert_eq!(told(&[(5, 1, 7), (5, 2, 8), (9, 1, 7)], &[1, 2, 3]).1, [1, 2]);
+        assert_eq!(reported(&[(5, 1, 7), (5, 2, 8)], &[1, 2]).1, [1, 2]);
+        assert_eq!(reported(&[(5, 1, 7), (5, 2, 8)], &[1, 2, 3]).1, []);
+        assert_eq!(reported(&[(5, 1, 7), (5, 2, 8), (9, 1, 7)], &[1, 2, 3]).1, [1, 2]);
     }
 
     #[test]
     fn a_member_that_differs_is_not_forgotten_because_only_it_has_reported_its_hash() {
         let (comparisons, found) =
-            told(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 3, 8), (13, 1, 7)], &[1, 2, 3]);
+            reported(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 3, 8), (13, 1, 7)], &[1, 2, 3]);
         assert_eq!((found, comparisons.different_at(RaftId::new(3))), (vec![3], 5));
     }
 
     #[test]
     fn a_member_that_got_its_state_again_is_named_no_more() {
-        let (comparisons, _) =
-            told(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 1, 6), (9, 2, 6), (9, 3, 6)], &[1, 2, 3]);
+        let (comparisons, _) = reported(
+            &[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 1, 6), (9, 2, 6), (9, 3, 6)],
+            &[1, 2, 3],
+        );
         assert_eq!(comparisons.different_at(RaftId::new(3)), 0);
         assert_eq!(comparisons.equal_index(), 9);
     }

@@ -11,14 +11,14 @@
 
 use crate::replica::data::membership::Member;
 use crate::replica::data::meta::Meta;
-use crate::replica::data::report::Ailment;
+use crate::replica::data::report::Impairment;
 use crate::replica::members::Reports;
 use crate::types::ids::{Index, RaftId};
 
 /// Whether a majority has applied and compacted entries that a member's failed state machine lacks.
 pub fn is_left_behind(meta: &Meta, reports: &Reports<'_>, member: RaftId) -> bool {
     reports.report_of(member).is_some_and(|report| {
-        report.ailment == Some(Ailment::MachineFailed)
+        report.impairment == Some(Impairment::MachineFailed)
             && kept_by_majority(meta, reports) > report.applied_index.max(report.failed_index)
     })
 }
@@ -42,11 +42,12 @@ fn kept_by_majority(meta: &Meta, reports: &Reports<'_>) -> Index {
     }
     let applied_by = |member: &Member| {
         let report = reports.report_of(member.raft_id())?;
-        let is_useless =
-            |ailment: Ailment| ailment.lacks_state() || ailment == Ailment::StateDiffers;
+        let is_useless = |impairment: Impairment| {
+            impairment.lacks_state() || impairment == Impairment::StateDiffers
+        };
         // A state from before a skip may have the effect of the skipped entry.
         let is_repaired = report.applied_index >= meta.repaired_index;
-        (is_repaired && !report.ailment.is_some_and(is_useless)).then_some(report.applied_index)
+        (is_repaired && !report.impairment.is_some_and(is_useless)).then_some(report.applied_index)
     };
     let mut applied: Vec<Index> = membership.voters().filter_map(applied_by).collect();
     applied.sort_unstable_by(|left, right| right.cmp(left));

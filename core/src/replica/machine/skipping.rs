@@ -15,7 +15,7 @@ use crate::log::RecoveredGroup;
 use crate::replica::context::Context;
 use crate::replica::data::membership::{Member, Membership};
 use crate::replica::data::meta::Meta;
-use crate::replica::data::report::Ailment;
+use crate::replica::data::report::Impairment;
 use crate::replica::members::Reports;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
@@ -94,7 +94,7 @@ fn counts_as_applied(reports: &Reports<'_>, member: RaftId, index: Index) -> boo
         peers.get(member).filter(|peer| leads_since.is_some() && peer.answered_at >= leads_since);
     let report =
         reports.report_of(member).or(last.map(|peer| peer.reported)).unwrap_or(reports.own);
-    report.applied_index >= index && !report.ailment.is_some_and(Ailment::lacks_state)
+    report.applied_index >= index && !report.impairment.is_some_and(Impairment::lacks_state)
 }
 
 /// Whether a stored snapshot at `index` may have the effect of an entry that the group skips. The

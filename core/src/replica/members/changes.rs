@@ -372,7 +372,7 @@ impl<C> ChangeHandler<'_, C> {
         // An earlier change may have been removed from the list.
         let change = self.changes.pending.get(position).filter(|change| change.is_unproposed());
         let Some(change) = change else { return false };
-        if change.call.is_none() && change.steps.iter().any(|step| self.takes_from_live(step)) {
+        if change.call.is_none() && change.steps.iter().any(|step| self.removes_live_member(step)) {
             self.changes.pending.remove(position);
             return false;
         }
@@ -406,7 +406,7 @@ impl<C> ChangeHandler<'_, C> {
 
     /// Whether a step removes or demotes a member that responds. The leader never does that
     /// automatically: the member may have come back while the change waited.
-    fn takes_from_live(&self, step: &Change) -> bool {
+    fn removes_live_member(&self, step: &Change) -> bool {
         let mut named = self.members.membership().of_node(step.node_id);
         matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
             && named

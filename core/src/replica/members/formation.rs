@@ -71,7 +71,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         cx.meta = Meta { expects_empty_machine, ..Meta::new(incarnation) };
         return Unformed::Waiting;
     };
-    let is_resumed = cx.raft_id() != RaftId::NONE && !may_begin_anew(cx);
+    let is_resumed = cx.raft_id() != RaftId::NONE && !may_restart_formation(cx);
     let backup = cx.options.initial_state.as_ref();
     let lacks_backup = cx.options.group.restore_from.is_some() && backup.is_none();
     if lacks_backup && !(is_resumed && is_on(Bug::ForgetTheBackupAtARestart)) {
@@ -107,7 +107,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
 
 /// Whether a group that is still forming starts again with other initial members. It may until this
 /// member has stored the incarnations of all, since no member can have formed the group before.
-pub fn may_begin_anew<C>(cx: &Context<C>) -> bool {
+pub fn may_restart_formation<C>(cx: &Context<C>) -> bool {
     let (meta, nodes) = (&cx.meta, listed_nodes(cx));
     let is_another = !nodes.is_empty() && nodes != meta.initial_nodes;
     let is_unformed = meta.formation.is_nil() && meta.stored.len() < meta.initial_nodes.len();

@@ -253,7 +253,7 @@ impl Members {
 
     /// Whether to trust a refusal. Any node could claim that this replica was removed, but only
     /// nodes that it knows can have received a message to refuse.
-    pub fn believes_refusal<C>(
+    pub fn trusts_refusal<C>(
         &self,
         cx: &Context<C>,
         consensus: Option<&Consensus>,

@@ -9,7 +9,7 @@
 use super::roster::{Reports, Roster};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::membership::{Member, Membership};
-use crate::replica::data::report::Ailment;
+use crate::replica::data::report::Impairment;
 use crate::types::ids::{Index, RaftId};
 
 /// What the members must have reached for one change.
@@ -53,7 +53,7 @@ impl Readiness {
         if keeps_voters || is_on(Bug::CountVotersThatAreAway) {
             return None;
         }
-        let why_not = |voter: &Member| self.why_not_ready(reports, voter);
+        let why_not = |voter: &Member| self.unready_reason(reports, voter);
         if let Some(why) = new_voters(reports.membership(), next).find_map(why_not) {
             return Some(why);
         }
@@ -69,21 +69,21 @@ impl Readiness {
         })
     }
 
-    fn why_not_ready(&self, reports: &Reports<'_>, member: &Member) -> Option<String> {
+    fn unready_reason(&self, reports: &Reports<'_>, member: &Member) -> Option<String> {
         let (raft_id, node_id) = (member.raft_id(), member.node_id);
         if !self.has_reported(reports, raft_id) {
             let is_connected = reports.peers().dial_failure(node_id).is_none();
             let advice = if is_connected { ": `raftctl health` on that node says why" } else { "" };
             return Some(format!("{}{advice}", reports.describe_silence(member)));
         }
-        let is_unready = |ailment: &Ailment| {
-            matches!(ailment, Ailment::Stopping | Ailment::LogFull | Ailment::DiskHangs)
-                || ailment.lacks_state() && !is_on(Bug::PromoteAVoterWithoutState)
+        let is_unready = |impairment: &Impairment| {
+            matches!(impairment, Impairment::Stopping | Impairment::LogFull | Impairment::DiskHangs)
+                || impairment.lacks_state() && !is_on(Bug::PromoteAVoterWithoutState)
         };
-        if let Some(ailment) = reports.ailment_of(raft_id).filter(is_unready) {
-            return Some(format!("node {node_id} {}", ailment.words()));
+        if let Some(impairment) = reports.impairment_of(raft_id).filter(is_unready) {
+            return Some(format!("node {node_id} {}", impairment.description()));
         }
-        if !reports.is_in_step(raft_id) {
+        if !reports.is_up_to_date(raft_id) {
             let matched = reports.consensus.matched(raft_id).unwrap_or(0);
             let last = reports.consensus.last_index();
             return Some(format!(
@@ -125,7 +125,7 @@ impl Readiness {
         let gets_state = |id| {
             matched(id) == 0 && snapshots.is_saving
                 || snapshots.recipients.contains(&id)
-                || reports.ailment_of(id) == Some(Ailment::Restoring)
+                || reports.impairment_of(id) == Some(Impairment::Restoring)
         };
         if new_voters().any(|id| reports.answers(id) && gets_state(id)) {
             // The log grows meanwhile. Catching up with that will be progress.

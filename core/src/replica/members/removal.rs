@@ -113,7 +113,7 @@ pub fn rejoin<C>(
 
 /// Whether it is time to [`ask`] all other members. A learner without a leader asks too: it never
 /// campaigns, so it would not hear of its removal, or of a recovery, otherwise.
-pub fn is_time_to_ask(roster: &Roster<'_>, removal: Option<&Removal>, has_calls: bool) -> bool {
+pub fn is_query_due(roster: &Roster<'_>, removal: Option<&Removal>, has_calls: bool) -> bool {
     let clock = roster.clock;
     match removal {
         Some(Removal::Confirmed) => false,

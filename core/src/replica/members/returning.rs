@@ -86,7 +86,7 @@ impl<C> ChangeHandler<'_, C> {
         let gone = of_node.find(|other| other.raft_id() != live.raft_id())?;
         let is_manual =
             self.cx.options.group.refuse_emptied_nodes || self.changes.concerns(node_id);
-        if is_manual || roster.answers(gone.raft_id()) || !roster.is_in_step(live.raft_id()) {
+        if is_manual || roster.answers(gone.raft_id()) || !roster.is_up_to_date(live.raft_id()) {
             return None;
         }
         let remove = Change::remove(node_id).of(gone.incarnation());
@@ -113,7 +113,7 @@ impl<C> ChangeHandler<'_, C> {
             member.role() == ConfiguredRole::Learner
                 && reports
                     .report_of(member.raft_id())
-                    .is_some_and(|report| report.ailment.is_none())
+                    .is_some_and(|report| report.impairment.is_none())
                 && reports.can_take_over(member.raft_id())
                 && membership.of_node(member.node_id).count() == 1
         })?;

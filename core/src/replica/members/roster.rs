@@ -10,7 +10,7 @@ use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Clock;
 use crate::replica::data::membership::{Member, Membership};
-use crate::replica::data::report::{Ailment, LeaderReport, MemberReport};
+use crate::replica::data::report::{Impairment, LeaderReport, MemberReport};
 use crate::types::error::Leader;
 use crate::types::ids::{Index, RaftId};
 
@@ -76,7 +76,7 @@ impl<'a> Roster<'a> {
     }
 
     /// Whether a member answers and has all but the newest entries.
-    pub fn is_in_step(&self, raft_id: RaftId) -> bool {
+    pub fn is_up_to_date(&self, raft_id: RaftId) -> bool {
         raft_id == self.own_id || self.answers(raft_id) && self.consensus.has_caught_up(raft_id)
     }
 
@@ -91,13 +91,13 @@ impl<'a> Roster<'a> {
     /// from leading.
     pub fn can_take_over(&self, voter: RaftId) -> bool {
         let is_harmless =
-            |ailment: Ailment| ailment.is_mild() || is_on(Bug::OfferLeadershipBlindly);
+            |impairment: Impairment| impairment.is_mild() || is_on(Bug::OfferLeadershipBlindly);
         let is_fit = |report: MemberReport| {
-            !report.refuses_entries && report.ailment.is_none_or(is_harmless)
+            !report.refuses_entries && report.impairment.is_none_or(is_harmless)
         };
         self.peers().is_connected(voter)
             && self.report_of_peer(voter).is_none_or(is_fit)
-            && self.is_in_step(voter)
+            && self.is_up_to_date(voter)
     }
 
     pub fn describe_silence(&self, Member { node_id, address, .. }: &Member) -> String {
@@ -143,8 +143,8 @@ impl Reports<'_> {
         }
     }
 
-    pub fn ailment_of(&self, raft_id: RaftId) -> Option<Ailment> {
-        self.report_of(raft_id)?.ailment
+    pub fn impairment_of(&self, raft_id: RaftId) -> Option<Impairment> {
+        self.report_of(raft_id)?.impairment
     }
 
     /// Whether a member is known to support a feature level. All do once the group uses it.

@@ -149,7 +149,7 @@ impl<C> Snapshots<C> {
         self.schedule.start(index, index);
     }
 
-    pub fn on_does_not_fit(&mut self, index: Index, error: &Error) {
+    pub fn on_out_of_space(&mut self, index: Index, error: &Error) {
         let message = format!(
             "the replica cannot catch up while the storage of its snapshots is full: {}",
             error.message

@@ -498,7 +498,7 @@ fn a_read_waits_until_this_nodes_machine_has_applied_what_was_committed_before_i
     let mut world = World::formed(3);
     let write = world.propose(1, "x");
     // Run everything except the state machines of nodes 2 and 3.
-    let go_on = |world: &mut World| {
+    let advance = |world: &mut World| {
         for _ in 0..20 {
             for node_id in 1..=3 {
                 world.sync(node_id);
@@ -509,10 +509,10 @@ fn a_read_waits_until_this_nodes_machine_has_applied_what_was_committed_before_i
             }
         }
     };
-    go_on(&mut world);
+    advance(&mut world);
     assert!(world.outcome(write).is_ok());
     let read = world.read_index(3);
-    go_on(&mut world);
+    advance(&mut world);
     assert!(!world.is_done(read), "its machine has not applied the write");
     world.work(3);
     assert_eq!(world.outcome(read).as_ref().unwrap().index, 3);

@@ -310,7 +310,7 @@ fn preferring_node_3() -> World {
 }
 
 #[test]
-fn a_sick_leader_passes_over_a_member_whose_machine_has_failed() {
+fn an_unhealthy_leader_passes_over_a_member_whose_machine_has_failed() {
     let mut world = World::formed(5);
     machine_fails(&mut world, 5);
     live(&mut world, 20, &[], &[]);

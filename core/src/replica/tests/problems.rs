@@ -291,7 +291,7 @@ fn voters_that_cannot_connect_to_each_other_are_named_and_tolerate_no_loss_of_th
     assert_says(&world, 3, "`raftctl set-address`");
     let leader = world.node(1).replica.as_ref().unwrap();
     let mut members = leader.members();
-    leader.tell_progress(&mut members);
+    leader.fill_in_progress(&mut members);
     assert!(members[1].problem.starts_with("cannot connect to node 3 at host3:1"), "{members:?}");
     cannot_dial(&mut world, 2, &[]);
     live(&mut world, 4, &[], &[]);

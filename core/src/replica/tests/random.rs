@@ -99,7 +99,7 @@ impl Replacing {
     }
 
     /// Asks for the next step of the replacement.
-    fn go_on(&mut self, world: &mut World, leader: NodeId) {
+    fn advance(&mut self, world: &mut World, leader: NodeId) {
         let Some(node_id) = self.node_id else { return };
         let Some(replica) = &world.node(leader).replica else { return };
         if replica.status().role != Role::Leader {
@@ -195,7 +195,7 @@ fn disturb(world: &mut World, chance: &mut Chance, replacing: &mut Replacing, no
         92..=94 => {
             world.read_index(node_id);
         }
-        95 if replacing.happens => replacing.go_on(world, node_id),
+        95 if replacing.happens => replacing.advance(world, node_id),
         95 => {
             let change = match chance.below(2) {
                 0 => Change::demote(1 + chance.below(nodes)),
@@ -300,7 +300,7 @@ fn heal(world: &mut World, replacing: &mut Replacing, nodes: u64) {
         for node_id in 1..=nodes {
             world.tick(node_id);
             if round % 20 == 0 {
-                replacing.go_on(world, node_id);
+                replacing.advance(world, node_id);
             }
         }
     }

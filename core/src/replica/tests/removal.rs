@@ -46,7 +46,7 @@ fn until_removed(world: &mut World, removed: NodeId, powerless: Option<NodeId>) 
     panic!("node {removed} is not removed");
 }
 
-fn goes_on_alone(world: &mut World, node_id: NodeId) {
+fn serves_alone(world: &mut World, node_id: NodeId) {
     pass(world, 60);
     assert_eq!(world.status(node_id).role, Role::Leader);
     let call = world.propose(node_id, "goes on");
@@ -67,7 +67,7 @@ fn one_of_two_continues_though_it_never_heard_that_the_removal_of_its_leader_was
             world.restart(1).unwrap();
             assert_eq!(world.status(1).failure.unwrap().code, Code::Removed);
         }
-        goes_on_alone(&mut world, 2);
+        serves_alone(&mut world, 2);
         assert_eq!(world.status(1).role, Role::Stopped);
         assert_eq!(world.applied(1).iter().filter(|entry| *entry == "goes on").count(), 0);
     }
@@ -112,7 +112,7 @@ fn one_of_two_continues_though_it_lost_power_right_after_it_removed_the_other() 
     assert!(!world.is_done(removed), "node 1 still needs node 2 after a power cut");
     world.crash(1);
     world.restart(1).unwrap();
-    goes_on_alone(&mut world, 1);
+    serves_alone(&mut world, 1);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::closed;
 use super::completions::{Completions, Delivered};
 use super::group_handle::GroupHandle;
-use crate::backup::{Archive, Backup, BackupWriter, Origin, Surroundings};
+use crate::backup::{Archive, Backup, BackupContext, BackupWriter, Origin};
 use crate::replica::{Membership, ReplicaStatus};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
@@ -155,9 +155,9 @@ impl BackupCall {
         &self,
         origin: Origin,
         point: SnapshotPoint,
-        surroundings: Box<dyn Surroundings>,
+        context: Box<dyn BackupContext>,
     ) -> Result<BackupWriter> {
-        BackupWriter::begin(self.archive()?, self.id, origin, point, self.number, surroundings)
+        BackupWriter::begin(self.archive()?, self.id, origin, point, self.number, context)
     }
 
     /// Passes the result to the program, on the completion thread.

@@ -173,12 +173,12 @@ impl Delivered {
     /// Invokes the program's code, and catches its panics, including one from dropping a replaced
     /// listener.
     pub(crate) fn call(self) {
-        if catch_unwind(AssertUnwindSafe(|| self.call_program())).is_err() {
+        if catch_unwind(AssertUnwindSafe(|| self.invoke_callback())).is_err() {
             tracing::error!("a callback of the program panicked");
         }
     }
 
-    fn call_program(self) {
+    fn invoke_callback(self) {
         match self {
             Delivered::Call(group, delivery) => {
                 // Release first: the completion may make the next call, which needs the room.
@@ -189,7 +189,7 @@ impl Delivered {
                 }
                 delivery.deliver();
             }
-            Delivered::GroupEvent(group, group_event) => group.tell_listener(group_event),
+            Delivered::GroupEvent(group, group_event) => group.notify_listener(group_event),
             Delivered::Run(body) => body(),
         }
     }

@@ -346,7 +346,7 @@ impl GroupHandle {
     }
 
     /// Calls the listener. The lock is not held meanwhile, because the listener may replace itself.
-    pub(crate) fn tell_listener(&self, group_event: GroupEvent) {
+    pub(crate) fn notify_listener(&self, group_event: GroupEvent) {
         self.group_events.fetch_sub(1, Ordering::Relaxed);
         self.subscriptions.publish(&group_event);
         let mut place = self.listener.lock();
@@ -440,7 +440,7 @@ mod tests {
         let group = GroupHandle::new(1, GroupOptions::default(), 100);
         let admitted = (0..2 * EVENTS_MAX).filter(|_| group.admits_event()).count();
         assert_eq!(admitted, EVENTS_MAX);
-        group.tell_listener(GroupEvent::Failed);
+        group.notify_listener(GroupEvent::Failed);
         assert!(group.admits_event(), "there is room again for each event that was told");
         assert!(!group.admits_event());
     }

@@ -39,7 +39,9 @@ impl History {
         state.last += 1;
         let number = state.last;
         let previous = state.events.back();
-        if previous.is_some_and(|past| past.group_id == group_id && goes_on(&past.event, &event)) {
+        if previous
+            .is_some_and(|past| past.group_id == group_id && is_same_transfer(&past.event, &event))
+        {
             state.events.pop_back();
         }
         if state.events.len() == EVENTS_MAX {
@@ -71,7 +73,7 @@ impl History {
 
 /// Whether both events report progress of the same transfer. Only the later one is kept, since a
 /// large snapshot produces thousands.
-fn goes_on(earlier: &GroupEvent, later: &GroupEvent) -> bool {
+fn is_same_transfer(earlier: &GroupEvent, later: &GroupEvent) -> bool {
     use GroupEvent::{SnapshotReceiving, SnapshotSending};
     match (earlier, later) {
         (

@@ -293,7 +293,7 @@ impl Inbox {
     }
 
     /// Whether the inbox is non-empty.
-    pub(crate) fn has_some(&self) -> bool {
+    pub(crate) fn has_pending(&self) -> bool {
         self.filled.load(Ordering::Acquire)
     }
 

@@ -51,7 +51,7 @@ pub(in crate::runtime) fn make_event_loop(
             .collect(),
         options,
     }));
-    network.recall(&own.meta);
+    network.restore_peer_records(&own.meta);
     let own_records = own.log_id;
     EventLoop::new(Parts { node, network, data, presence, log, own_records, recovered, random })
 }

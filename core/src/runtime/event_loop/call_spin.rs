@@ -46,13 +46,13 @@ impl EventLoop {
     /// whether another call has arrived.
     pub(super) fn spin_for_calls(&mut self) -> bool {
         let inbox = &self.node.inbox;
-        if self.log.wants_barrier() || inbox.has_some() {
-            return inbox.has_some();
+        if self.log.wants_barrier() || inbox.has_pending() {
+            return inbox.has_pending();
         }
         if !self.call_spin.completed(self.node.system.now()) {
             return false;
         }
-        let came = self.node.system.spin(SPIN_MAX, &|| inbox.has_some());
+        let came = self.node.system.spin(SPIN_MAX, &|| inbox.has_pending());
         if !came {
             self.call_spin.spin.reset();
         }

@@ -269,7 +269,7 @@ impl EventLoop {
     /// Appends the peers' positions to the log, if they have changed. They let this node detect a
     /// peer that was rolled back.
     pub(super) fn remember_peers(&mut self) {
-        if let Some(memory) = self.network.take_memory() {
+        if let Some(memory) = self.network.take_peer_records() {
             self.log.append(self.own_records, Record::Meta(memory.into()), false);
             self.disk.remembered_at = Some(self.ticks.count());
         }

@@ -69,7 +69,7 @@ impl EventLoop {
         self.append(key, effects);
         self.send_messages(key, &mut effects.messages);
         for work in effects.work.drain(..) {
-            self.give_to_machine(key, work);
+            self.submit_to_machine(key, work);
         }
         self.complete_all(key, effects);
         for (low, high, bytes_max) in effects.reads.drain(..) {
@@ -83,7 +83,7 @@ impl EventLoop {
                 hosted.peers = peers;
                 if let Stage::Running(replica) = &hosted.stage {
                     let mut members = replica.members();
-                    replica.tell_progress(&mut members);
+                    replica.fill_in_progress(&mut members);
                     hosted.group.publish_members(members);
                 }
             }
@@ -118,7 +118,7 @@ impl EventLoop {
         self.disk.await_effects(position, key, effects.number);
     }
 
-    fn give_to_machine(&mut self, key: GroupKey, work: MachineWork) {
+    fn submit_to_machine(&mut self, key: GroupKey, work: MachineWork) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let snapshots = &self.node.machine_snapshots;
         match work {
@@ -230,7 +230,7 @@ impl EventLoop {
             .note_snapshot(status.snapshot_index, || self.node.system.unix_seconds());
         let now = (self.ticks.count(), replica.condition_key());
         if hosted.published.replace(now) != Some(now) {
-            hosted.group.publish_progress(|members| replica.tell_progress(members));
+            hosted.group.publish_progress(|members| replica.fill_in_progress(members));
             hosted.group.publish_condition(replica.condition());
         }
         hosted.group.publish(status);

@@ -142,7 +142,7 @@ impl EventLoop {
             Inbound::Marked { mark } => self.mark_directory(mark),
             Inbound::Doubted { by, is_proven } => match is_proven && self.knows_as_member(by) {
                 true => self.mark_directory(Mark::RolledBack { told_by: by.node_id }),
-                false => self.node.note_doubt(by.node_id),
+                false => self.node.record_rollback_claim(by.node_id),
             },
             Inbound::Snapshot { peer, stream } => self.receive_snapshot(peer, stream),
             Inbound::Control { peer, stream } => {
@@ -153,12 +153,13 @@ impl EventLoop {
 
     /// Tells the replicas why nodes cannot be reached, so that their health and their errors name
     /// the cause.
-    pub(super) fn tell_dial_failures(&mut self) {
-        let mut failures = self.network.status().troubles;
+    pub(super) fn report_dial_failures(&mut self) {
+        let mut failures = self.network.status().dial_errors;
         let why = |node: &EmptiedNode| wrong_incarnation(node.identity(), node.listed).sentence;
         // A node that has rejoined one group can be dialed, even if it is still missing from
         // another.
-        let emptied = self.peers.emptied.iter().filter(|node| !self.runs_with(node.identity()));
+        let emptied =
+            self.peers.emptied.iter().filter(|node| !self.shares_group_with(node.identity()));
         failures.extend(emptied.map(|node| (node.node_id, why(node))));
         if failures[..] == self.peers.dial_failures[..] {
             return;
@@ -170,16 +171,16 @@ impl EventLoop {
     }
 
     /// Whether this incarnation of a node is a member of some group that runs here.
-    fn runs_with(&self, peer: PeerIdentity) -> bool {
+    fn shares_group_with(&self, peer: PeerIdentity) -> bool {
         self.groups.values().flat_map(|hosted| &hosted.peers).any(|(known, _)| *known == peer)
     }
 
-    /// Like `runs_with`, but includes groups in the log that the program has not started yet.
+    /// Like `shares_group_with`, but includes groups in the log that are not started yet.
     fn knows_as_member(&self, peer: PeerIdentity) -> bool {
         let stopped =
             self.stopped_groups.values().filter_map(|group| HeldGroup::of(&group.held).ok());
         let mut members = stopped.flat_map(|held| held.members);
-        self.runs_with(peer)
+        self.shares_group_with(peer)
             || members.any(|m| m.node_id == peer.node_id && m.incarnation == peer.incarnation)
     }
 
@@ -192,13 +193,13 @@ impl EventLoop {
     }
 
     /// Notifies leaders of silent members whose nodes respond with a different data directory.
-    pub(super) fn look_for_returned_nodes(&mut self) {
+    pub(super) fn detect_returned_nodes(&mut self) {
         let (mut returned, mut emptied) = (Vec::new(), Vec::new());
         for (key, hosted) in &self.groups {
             let Stage::Running(replica) = &hosted.stage else { continue };
             for member in replica.silent_members() {
                 let PeerIdentity { node_id, incarnation: listed } = member;
-                let met = self.network.last_met(node_id).filter(|(actual, _)| *actual != listed);
+                let met = self.network.last_seen(node_id).filter(|(actual, _)| *actual != listed);
                 let Some((actual, address)) = met else { continue };
                 let node = EmptiedNode { node_id, listed, actual, address: address.to_string() };
                 if self.network.proven(node_id).is_some() {

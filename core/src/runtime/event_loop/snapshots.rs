@@ -72,7 +72,7 @@ impl EventLoop {
             Stage::Failed => return,
         };
         if let Err(error) =
-            replica.check_state_is_right().and_then(|()| call.check_formation(&replica.status()))
+            replica.check_not_diverged().and_then(|()| call.check_formation(&replica.status()))
         {
             return call.finish(Err(error));
         }
@@ -85,7 +85,7 @@ impl EventLoop {
             .unchanged(
                 &point,
                 |index| replica.term_of(index),
-                |index| replica.are_states_sound_at(index),
+                |index| replica.are_states_consistent_at(index),
             )
             .transpose()
         {

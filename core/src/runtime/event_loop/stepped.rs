@@ -158,13 +158,13 @@ impl SteppedNode {
     }
 
     /// Begins to shut down the node, after a turn returned `Closing`. Keep running the work of its
-    /// threads until [`SteppedNode::may_end`] returns true.
-    pub fn begin_end(&mut self) {
+    /// threads until [`SteppedNode::may_finish_shutdown`] returns true.
+    pub fn begin_shutdown(&mut self) {
         self.machines = Some(self.event_loop.end_groups());
     }
 
     /// Whether all state machines are dropped and all background threads have exited.
-    pub fn may_end(&self) -> bool {
+    pub fn may_finish_shutdown(&self) -> bool {
         if !self.machines.as_ref().is_some_and(|machines| machines.is_open()) {
             return false;
         }
@@ -174,9 +174,9 @@ impl SteppedNode {
     }
 
     /// The worker thread's final work: it deletes old snapshots, and waits for the program's
-    /// storages. Run it once [`SteppedNode::may_end`] returns true, and then call
+    /// storages. Run it once [`SteppedNode::may_finish_shutdown`] returns true, and then call
     /// [`SteppedNode::end`].
-    pub fn last_work(&self) -> Work {
+    pub fn final_work(&self) -> Work {
         let node = self.event_loop.node.clone();
         Box::new(move || {
             node.snapshots.collect_quietly();

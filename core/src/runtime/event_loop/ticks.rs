@@ -64,13 +64,13 @@ impl EventLoop {
             security.warn_of_expiry(self.node.system.unix_seconds());
         }
         if self.ticks.count % self.node.options.election_ticks == 0 {
-            self.look_for_returned_nodes();
+            self.detect_returned_nodes();
             let mut histograms = self.node.round_trips.lock();
             for (node_id, length) in self.network.round_trips() {
                 histograms.entry(node_id).or_default().observe(length);
             }
         }
-        self.tell_dial_failures();
+        self.report_dial_failures();
         *self.node.missed_groups.lock() =
             self.missed_groups.current(self.ticks.count, self.node.options.election_ticks);
         self.tick_groups(now);

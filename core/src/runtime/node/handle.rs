@@ -85,7 +85,7 @@ pub(crate) struct NodeHandle {
     ticked_at: Mutex<Instant>,
     /// The last node that claimed, without causing a mark, that the data directory was rolled back,
     /// and when.
-    doubted: Mutex<Option<(NodeId, Instant)>>,
+    rollback_claim: Mutex<Option<(NodeId, Instant)>>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Arc<Control>,
     pub(crate) request_slots: RequestSlots,
@@ -175,7 +175,7 @@ impl NodeHandle {
             advertised_address,
             inbox,
             ticked_at: Mutex::new(system.now()),
-            doubted: Mutex::default(),
+            rollback_claim: Mutex::default(),
             system,
             security,
             sync_times: Histogram::default(),
@@ -337,7 +337,10 @@ impl NodeHandle {
             is_closing: self.end.lock().begun,
             now_seconds: self.system.unix_seconds(),
             since_tick: now.saturating_duration_since(*self.ticked_at.lock()),
-            doubted: self.doubted.lock().map(|(by, at)| (by, now.saturating_duration_since(at))),
+            rollback_claim: self
+                .rollback_claim
+                .lock()
+                .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
             oldest_storage_call: self.storage_calls.oldest(now),
             awaited_groups,
@@ -346,11 +349,11 @@ impl NodeHandle {
         health::of_node(&facts, &groups)
     }
 
-    pub(in crate::runtime) fn note_doubt(&self, by: NodeId) {
+    pub(in crate::runtime) fn record_rollback_claim(&self, by: NodeId) {
         let now = self.system.now();
-        let before = self.doubted.lock().replace((by, now));
+        let before = self.rollback_claim.lock().replace((by, now));
         if before.is_none_or(|(_, at)| now.saturating_duration_since(at) > health::DOUBT_LASTS) {
-            tracing::error!("{}", health::describe_doubt(by));
+            tracing::error!("{}", health::describe_rollback_claim(by));
         }
     }
 
@@ -495,7 +498,7 @@ impl NodeHandle {
             }
         }
         // Snapshot transfers resume where they stopped, if both nodes still trust each other.
-        self.connections.cut_present();
+        self.connections.shut_down_current();
         Ok(())
     }
 }

@@ -16,7 +16,7 @@ const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
 /// dial.
 pub(super) const DOUBT_LASTS: Duration = Duration::from_secs(10);
 
-pub(super) fn describe_doubt(by: NodeId) -> String {
+pub(super) fn describe_rollback_claim(by: NodeId) -> String {
     format!(
         "node {by} has seen more of this data directory than it holds, so the directory is an older copy. Node {by} may run its groups \
          without this node: stop the clients and this node, and see \"When a directory is marked\" in docs/operations.md"
@@ -34,7 +34,7 @@ pub(super) struct NodeFacts<'a> {
     pub since_tick: Duration,
     /// The last node that claimed, without causing a mark, that the data directory was rolled back,
     /// and how long ago.
-    pub doubted: Option<(NodeId, Duration)>,
+    pub rollback_claim: Option<(NodeId, Duration)>,
     /// Why the snapshot store is not open.
     pub storage_problem: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
@@ -99,8 +99,9 @@ impl NodeFacts<'_> {
             let seconds = self.since_tick.as_secs_f64();
             problems.push(format!("the event loop of the node has not run for {seconds:.1} s"));
         }
-        let doubt = self.doubted.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
-        problems.extend(doubt.map(|(by, _)| describe_doubt(by)));
+        let doubt =
+            self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
+        problems.extend(doubt.map(|(by, _)| describe_rollback_claim(by)));
         if status.full {
             problems.push(format!(
                 "the disk is full: new entries are refused until {} MiB are free",
@@ -143,7 +144,7 @@ mod tests {
             is_closing: false,
             now_seconds: 1_000,
             since_tick: Duration::ZERO,
-            doubted: None,
+            rollback_claim: None,
             storage_problem: None,
             awaited_groups: Vec::new(),
             missed_groups: Vec::new(),

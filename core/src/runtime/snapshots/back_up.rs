@@ -17,7 +17,7 @@ use super::super::calls::inbox::{Command, Inbox, MachineAnswer};
 use super::super::machine::queue::MachineQueue;
 use super::super::system::System;
 use super::save_failed;
-use crate::backup::{Backup, BackupWriter, Origin, Surroundings};
+use crate::backup::{Backup, BackupContext, BackupWriter, Origin};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
 use crate::snapshot::writer::BlockWriter;
@@ -121,8 +121,8 @@ impl Backups {
             machine_kind,
             made_at_seconds: self.system.unix_seconds(),
         };
-        let surroundings = Running { system: self.system.clone(), group: call.group().clone() };
-        call.writer(origin, point, Box::new(surroundings))
+        let context = Running { system: self.system.clone(), group: call.group().clone() };
+        call.writer(origin, point, Box::new(context))
     }
 
     fn finish_on_thread(
@@ -144,8 +144,8 @@ struct Running {
     group: Arc<GroupHandle>,
 }
 
-impl Surroundings for Running {
-    fn check_wanted(&self) -> Result<()> {
+impl BackupContext for Running {
+    fn check_not_cancelled(&self) -> Result<()> {
         self.group.check_in_service()
     }
 

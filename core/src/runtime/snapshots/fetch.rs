@@ -79,7 +79,7 @@ fn check_versions(manifest: &BackupManifest, machine_version: u64) -> Result<()>
 }
 
 /// A node that a running group has taken back needs no backup.
-fn check_wanted(group: &GroupHandle) -> Result<()> {
+fn check_backup_needed(group: &GroupHandle) -> Result<()> {
     group.check_in_service()?;
     match group.status().role {
         Role::Forming => Ok(()),
@@ -95,7 +95,7 @@ fn begin(
 ) -> Result<Option<SnapshotBuilder>> {
     let end = backups.system.now() + BEGIN_WAIT_MAX;
     loop {
-        check_wanted(group)?;
+        check_backup_needed(group)?;
         if backups.store.holds(point.group_id, point.snapshot) {
             return Ok(None);
         }
@@ -130,7 +130,7 @@ fn copy(
     let Some(mut builder) = begin(backups, group, &point)? else { return Ok(initial_state) };
     let mut content = Vec::new();
     for block in manifest.snapshot.blocks.iter() {
-        check_wanted(group)?;
+        check_backup_needed(group)?;
         if !builder.add(*block)? {
             archive.read_block(block, &mut content)?;
             builder.put(&block.hash, &content)?;

@@ -49,7 +49,7 @@ impl MachineSnapshots {
     /// retries failed restores and deletions. Called at every tick.
     pub(in crate::runtime) fn tick(self: &Arc<MachineSnapshots>, now: Instant) {
         if self.store.is_open() {
-            self.delete_again(now);
+            self.retry_deletion(now);
             return self.repeat_restores(now);
         }
         let mut opening = self.opening.lock();
@@ -129,7 +129,7 @@ impl MachineSnapshots {
         self.opening.lock().interrupted.push((at, Arc::downgrade(queue), restore));
     }
 
-    fn delete_again(&self, now: Instant) {
+    fn retry_deletion(&self, now: Instant) {
         let mut opening = self.opening.lock();
         let delete_at = opening.delete_at.get_or_insert(now + DELETE_AGAIN_AFTER);
         if now < *delete_at {

@@ -141,7 +141,7 @@ struct Abandoned {
 /// The slot in which the calling thread leaves the result.
 struct Answer<T> {
     result: Mutex<Option<Result<T>>>,
-    is_there: Signal,
+    arrived: Signal,
 }
 
 /// The prefix of a node's object names. Nodes may share a storage, and an operator should be able
@@ -193,7 +193,7 @@ impl ProgramStorage {
         let name = format!("{}{name}", self.prefix);
         let begun = self.system.now();
         let (number, wait_max) = self.calls.lock().begin(action, &name, begun)?;
-        let answer = Arc::new(Answer { result: Mutex::new(None), is_there: Signal::default() });
+        let answer = Arc::new(Answer { result: Mutex::new(None), arrived: Signal::default() });
         let (storage, calls) = (self.storage.clone(), self.calls.clone());
         let (for_thread, name_of_call) = (answer.clone(), name.clone());
         let cancellation = Cancellation::default();
@@ -207,7 +207,8 @@ impl ProgramStorage {
                 let result = of_thread.during(|| body(&*storage, &name_of_call));
                 result.map_err(|error| explain(action, &storage.display(&name_of_call), error))
             }));
-            let panicked = |_| Err(nonsense(format!("`{action}` panicked for {name_of_call}")));
+            let panicked =
+                |_| Err(invalid_answer(format!("`{action}` panicked for {name_of_call}")));
             let result = made.unwrap_or_else(panicked);
             let mut calls = calls.lock();
             calls.is_silent = false;
@@ -215,7 +216,7 @@ impl ProgramStorage {
                 *for_thread.result.lock() = Some(result);
             }
             drop(calls);
-            for_thread.is_there.give();
+            for_thread.arrived.give();
         });
         loop {
             let now = self.system.now();
@@ -229,7 +230,7 @@ impl ProgramStorage {
                 return Err(calls.abandon(number, call, now));
             }
             drop(calls);
-            self.system.wait(&answer.is_there, LOOK_EVERY.min(end - now));
+            self.system.wait(&answer.arrived, LOOK_EVERY.min(end - now));
         }
     }
 }
@@ -310,7 +311,7 @@ fn explain(action: &str, place: &str, error: Error) -> Error {
     Error::rejected(code, message)
 }
 
-fn nonsense(what: String) -> Error {
+fn invalid_answer(what: String) -> Error {
     Error::rejected(Code::Io, what)
 }
 
@@ -328,7 +329,7 @@ impl Storage for ProgramStorage {
             let found = storage.get(name, &mut buffer)?;
             if buffer.len() > OBJECT_BYTES_MAX {
                 let length = buffer.len();
-                return Err(nonsense(format!(
+                return Err(invalid_answer(format!(
                     "it returned {length} bytes, more than any object has"
                 )));
             }
@@ -349,7 +350,7 @@ impl Storage for ProgramStorage {
             for name in &mut names {
                 if !name.starts_with(prefix) {
                     let name: String = name.chars().take(200).collect();
-                    return Err(nonsense(format!(
+                    return Err(invalid_answer(format!(
                         "it returned {name:?}, which does not begin with that prefix"
                     )));
                 }

@@ -74,7 +74,7 @@ impl Progress {
         transfer.next_event_bytes = bytes + EVENT_EVERY_BYTES;
         let Transfer { index, moved: Moved { total_bytes, .. }, .. } = *transfer;
         let node_id = self.peer;
-        self.tell(
+        self.emit(
             transfer,
             match self.direction {
                 Direction::Out => {
@@ -100,7 +100,7 @@ impl Progress {
             total_bytes,
             "the transfer of a snapshot makes no progress"
         );
-        self.tell(transfer, GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes });
+        self.emit(transfer, GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes });
     }
 
     /// Ends the transfer, and returns its final progress.
@@ -112,7 +112,7 @@ impl Progress {
         // `Busy` until then.
         if let Some(error) = failure.filter(|error| error.code != Code::Busy) {
             let (node_id, code) = (self.peer, error.code);
-            self.tell(
+            self.emit(
                 &transfer,
                 GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code },
             );
@@ -132,7 +132,7 @@ impl Progress {
         }
     }
 
-    fn tell(&self, transfer: &Transfer, event: GroupEvent) {
+    fn emit(&self, transfer: &Transfer, event: GroupEvent) {
         self.events.emit(&transfer.group, event);
     }
 }

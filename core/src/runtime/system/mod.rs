@@ -93,7 +93,7 @@ pub trait Network: Send {
     /// A node's last seen incarnation and address, if it was authenticated.
     fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)>;
     /// Like `proven`, but also without TLS.
-    fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
+    fn last_seen(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         self.proven(node_id)
     }
     /// Sets the position up to which the journal is durable. Every frame carries it.
@@ -101,9 +101,9 @@ pub trait Network: Send {
     /// Restores what the network saved about peers before a restart: see [`RollbackDetector`].
     ///
     /// [`RollbackDetector`]: crate::transport::RollbackDetector
-    fn recall(&mut self, memory: &[u8]);
+    fn restore_peer_records(&mut self, memory: &[u8]);
     /// Returns what must be saved about peers, if it has changed.
-    fn take_memory(&mut self) -> Option<Vec<u8>>;
+    fn take_peer_records(&mut self) -> Option<Vec<u8>>;
     fn status(&self) -> TransportStatus;
     /// The address at which a node was last dialed, if that is known.
     fn dialed_address(&self, _node_id: NodeId) -> Option<&str> {

@@ -144,20 +144,20 @@ impl Network for Sockets {
         self.transport.proven(node_id)
     }
 
-    fn last_met(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
-        self.transport.last_met(node_id)
+    fn last_seen(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
+        self.transport.last_seen(node_id)
     }
 
     fn set_position(&mut self, lsn: Lsn) {
         self.transport.set_position(lsn);
     }
 
-    fn recall(&mut self, memory: &[u8]) {
-        self.transport.recall(memory);
+    fn restore_peer_records(&mut self, memory: &[u8]) {
+        self.transport.restore_peer_records(memory);
     }
 
-    fn take_memory(&mut self) -> Option<Vec<u8>> {
-        self.transport.take_memory()
+    fn take_peer_records(&mut self) -> Option<Vec<u8>> {
+        self.transport.take_peer_records()
     }
 
     fn status(&self) -> TransportStatus {

@@ -28,7 +28,7 @@ struct Slow {
     storage: DirectoryStorage,
     prefix: &'static str,
     begins: SyncSender<()>,
-    may_go_on: Mutex<Option<Receiver<()>>>,
+    resumed: Mutex<Option<Receiver<()>>>,
 }
 
 impl Storage for Slow {
@@ -42,10 +42,10 @@ impl Storage for Slow {
 
     fn remove(&self, name: &str) -> Result<()> {
         if name.starts_with(self.prefix) {
-            let may_go_on = self.may_go_on.lock().take();
-            if let Some(may_go_on) = may_go_on {
+            let resumed = self.resumed.lock().take();
+            if let Some(resumed) = resumed {
                 self.begins.send(()).unwrap();
-                may_go_on.recv_timeout(TIMEOUT).unwrap();
+                resumed.recv_timeout(TIMEOUT).unwrap();
             }
         }
         self.storage.remove(name)
@@ -64,11 +64,11 @@ impl Storage for Slow {
 /// that releases it.
 fn slow(prefix: &'static str) -> (SnapshotStore, Receiver<()>, SyncSender<()>) {
     let (begins, begun) = mpsc::sync_channel(1);
-    let (go_on, may_go_on) = mpsc::sync_channel(1);
+    let (resume, resumed) = mpsc::sync_channel(1);
     let storage = DirectoryStorage::open_exclusively(Arc::new(MemoryDisk::new()), 0).unwrap();
-    let may_go_on = Mutex::new(Some(may_go_on));
-    let storage = Arc::new(Slow { storage, prefix, begins, may_go_on });
-    (SnapshotStore::open(storage, &[], SMALL).unwrap(), begun, go_on)
+    let resumed = Mutex::new(Some(resumed));
+    let storage = Arc::new(Slow { storage, prefix, begins, resumed });
+    (SnapshotStore::open(storage, &[], SMALL).unwrap(), begun, resume)
 }
 
 fn point(index: Index) -> SnapshotPoint {
@@ -84,7 +84,7 @@ fn put(store: &SnapshotStore, index: Index, content: &[u8]) {
 
 #[test]
 fn a_snapshot_waits_for_the_deletion_of_a_block_that_it_needs() {
-    let (store, begun, go_on) = slow("blocks/");
+    let (store, begun, resume) = slow("blocks/");
     let (waits, waiting) = mpsc::channel();
     store.wait_with(move |signal, most| {
         waits.send(()).unwrap();
@@ -97,7 +97,7 @@ fn a_snapshot_waits_for_the_deletion_of_a_block_that_it_needs() {
     let writing = store.clone();
     let writing = thread::spawn(move || put(&writing, 30, b"first"));
     waiting.recv_timeout(TIMEOUT).expect("it waits for the storage");
-    go_on.send(()).unwrap();
+    resume.send(()).unwrap();
     deleting.join().unwrap();
     writing.join().unwrap();
     let mut content = Vec::new();
@@ -108,7 +108,7 @@ fn a_snapshot_waits_for_the_deletion_of_a_block_that_it_needs() {
 #[test]
 fn whoever_does_not_need_the_storage_does_not_wait_while_it_deletes() {
     for prefix in ["blocks/", "manifests/", "partial/"] {
-        let (store, begun, go_on) = slow(prefix);
+        let (store, begun, resume) = slow(prefix);
         put(&store, 10, b"first");
         // A partly received snapshot becomes garbage once there is a newer one.
         drop(store.begin_received(point(15)).unwrap());
@@ -122,7 +122,7 @@ fn whoever_does_not_need_the_storage_does_not_wait_while_it_deletes() {
             answers.send(store.newest(GROUP).unwrap().unwrap().point.index).unwrap();
         });
         assert_eq!(answered.recv_timeout(TIMEOUT), Ok(20), "while {prefix} is deleted");
-        go_on.send(()).unwrap();
+        resume.send(()).unwrap();
         deleting.join().unwrap();
         asking.join().unwrap();
     }

@@ -16,11 +16,11 @@ fn refused_dial(
     drive(&mut [&mut one, &mut two], "a refusal", |nodes| {
         assert_eq!(nodes[0].connected_peers(), 0, "must not connect");
         nodes[1].transport.status().refused_connections > 0
-            && !nodes[0].transport.status().troubles.is_empty()
+            && !nodes[0].transport.status().dial_errors.is_empty()
     });
-    let troubles = one.transport.status().troubles;
-    assert_eq!(troubles[0].0, expected.node_id);
-    assert!(troubles[0].1.starts_with("it refuses: node "), "{troubles:?}");
+    let dial_errors = one.transport.status().dial_errors;
+    assert_eq!(dial_errors[0].0, expected.node_id);
+    assert!(dial_errors[0].1.starts_with("it refuses: node "), "{dial_errors:?}");
     (one, two)
 }
 
@@ -177,7 +177,7 @@ fn of_two_copies_of_a_directory_the_second_must_stop_and_the_first_continues() {
         mark_of(nodes[2]).is_some()
     });
     assert_eq!(mark_of(&copy), Some(Mark::Copied { told_by: 2 }));
-    let (_, why) = &copy.transport.status().troubles[0];
+    let (_, why) = &copy.transport.status().dial_errors[0];
     assert!(why.contains(&copy.address()), "{why}");
     assert!(!first.disconnected(2) && mark_of(&first).is_none());
 }
@@ -207,8 +207,9 @@ fn no_peer_can_stop_a_node_by_claiming_at_an_unlisted_address_that_it_is_a_copy_
             (dialed.unwrap(), dialed_back, listener)
         });
         drive(&mut [&mut one], "hear the lie", |nodes| {
-            let trouble = nodes[0].transport.peers.get(&2).and_then(|peer| peer.trouble.clone());
-            trouble.is_some_and(|why| why.contains("two copies run"))
+            let dial_error =
+                nodes[0].transport.peers.get(&2).and_then(|peer| peer.dial_error.clone());
+            dial_error.is_some_and(|why| why.contains("two copies run"))
         });
         assert_eq!(mark_of(&one), None);
         drop(lie.join().unwrap());

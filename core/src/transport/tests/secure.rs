@@ -198,7 +198,7 @@ fn a_node_with_tls_and_one_without_say_what_is_wrong() {
     one.knows(&[&two]);
     two.knows(&[&one]);
     drive(&mut [&mut one, &mut two], "say why", |nodes| {
-        nodes.iter().all(|node| !node.transport.status().troubles.is_empty())
+        nodes.iter().all(|node| !node.transport.status().dial_errors.is_empty())
     });
     assert_eq!((one.connected_peers(), two.connected_peers()), (0, 0));
 }
@@ -294,7 +294,7 @@ fn a_handshake_that_spans_the_revocation_of_its_key_is_refused() {
     let thief = std::thread::spawn(move || {
         let security = security(&old, 1);
         let mut stream = TlsStream::new(socket, security.dialed().unwrap(), &security);
-        stream.shake_hands(TIMEOUT).unwrap();
+        stream.handshake(TIMEOUT).unwrap();
         stream.write(&hello.encode(), TIMEOUT).unwrap();
         let mut answer = [0; 4];
         stream.read(&mut answer, TIMEOUT).unwrap();
@@ -334,7 +334,7 @@ fn another_node_at_the_address_of_a_member_cannot_mark_a_directory() {
     liar.transport.rollback.met(&PeerInfo { openings: opened(&[5]), ..one.transport.peer_info() });
     one.knows(&[&liar]);
     drive(&mut [&mut one, &mut liar], "hear the lie", |nodes| {
-        nodes[0].transport.status().troubles.iter().any(|(_, why)| why.contains("older copy"))
+        nodes[0].transport.status().dial_errors.iter().any(|(_, why)| why.contains("older copy"))
     });
     assert_eq!(mark_of(&one), None);
 }

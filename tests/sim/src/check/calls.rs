@@ -40,12 +40,12 @@ struct Call {
     called: Moment,
     /// The highest index acknowledged before the call, if its replica had a history then.
     acknowledged: Index,
-    fate: Fate,
+    outcome: KnownOutcome,
 }
 
 /// The outcome as the client knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum KnownOutcome {
     Pending,
     /// It had no effect, and never will.
     Rejected,
@@ -67,7 +67,14 @@ impl Calls {
             histories.find(place, group_id).and_then(|of| self.acknowledged.get(&of));
         let (history, acknowledged) =
             (histories.of(place, group_id), acknowledged.map_or(0, |at| *at));
-        let known = Call { place, history, operation, called, acknowledged, fate: Fate::Pending };
+        let known = Call {
+            place,
+            history,
+            operation,
+            called,
+            acknowledged,
+            outcome: KnownOutcome::Pending,
+        };
         self.pending.insert(call, place);
         match self.calls.insert(call, known) {
             None => Ok(()),
@@ -92,7 +99,7 @@ impl Calls {
                 rule: "completion",
                 what: format!(
                     "call {call} completes, and nobody waits: {:?}",
-                    known.map(|known| known.fate)
+                    known.map(|known| known.outcome)
                 ),
             }),
         }
@@ -113,7 +120,7 @@ impl Calls {
         let (known, effect) = self.end(call, histories)?;
         match answer {
             Answer::Value(value, completion) => {
-                known.fate = Fate::Value(*value, now);
+                known.outcome = KnownOutcome::Value(*value, now);
                 known.require_true(call, (*value, completion), effect, machines)?;
                 known.require_committed(call, completion, commits)?;
                 known.require_fresh(call, completion)?;
@@ -125,13 +132,13 @@ impl Calls {
                 Ok(())
             }
             Answer::Done(completion) => {
-                known.fate = Fate::Done;
+                known.outcome = KnownOutcome::Done;
                 known.require_committed(call, completion, commits)
             }
             Answer::Failed(error) => match error.outcome {
                 Outcome::Rejected => known.reject(call, error, effect),
                 Outcome::Unknown => {
-                    known.fate = Fate::Unknown;
+                    known.outcome = KnownOutcome::Unknown;
                     known.require_unknown(call, error)
                 }
                 Outcome::Applied => {
@@ -171,7 +178,7 @@ impl Calls {
         }
         // The end of a recovered log may hold a swap that a later leader of the old
         // history has dropped.
-        if known.fate == Fate::Rejected && known.history == history {
+        if known.outcome == KnownOutcome::Rejected && known.history == history {
             return broken("rejected", || {
                 format!(
                     "call {call} was rejected, and is applied at {} of group {group_id}",
@@ -221,13 +228,14 @@ impl Calls {
     /// effect, which may happen at any time after the call.
     pub fn by_register(&self) -> BTreeMap<(History, u8), Vec<Timed>> {
         let mut registers: BTreeMap<(History, u8), Vec<Timed>> = BTreeMap::new();
-        let answered = self.calls.iter().filter_map(|(call, known)| match known.fate {
-            Fate::Value(saw, ended) => Some((known.history, *call, saw, Some(ended))),
+        let answered = self.calls.iter().filter_map(|(call, known)| match known.outcome {
+            KnownOutcome::Value(saw, ended) => Some((known.history, *call, saw, Some(ended))),
             _ => None,
         });
         let unanswered = self.effects.iter().filter_map(|((history, call), (.., saw))| {
             let known = self.calls.get(call)?;
-            let is_answered = known.history == *history && matches!(known.fate, Fate::Value(..));
+            let is_answered =
+                known.history == *history && matches!(known.outcome, KnownOutcome::Value(..));
             (!is_answered).then_some((*history, *call, *saw, None))
         });
         for (history, call, saw, ended) in answered.chain(unanswered) {
@@ -247,7 +255,7 @@ impl Calls {
 
 impl Call {
     fn reject(&mut self, call: CallId, error: &Error, effect: Option<Effect>) -> Verdict {
-        self.fate = Fate::Rejected;
+        self.outcome = KnownOutcome::Rejected;
         if error.outcome != Outcome::Rejected {
             return broken("completion", || {
                 format!("call {call} was refused at once, and may be applied: {error:?}")

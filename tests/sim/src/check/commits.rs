@@ -9,7 +9,7 @@ use libraft::log::{HardState, Record};
 use libraft::GroupStatus;
 
 use super::configuration::{Configurations, Electorate};
-use super::entries::{electorate_in, Entries, Meaning};
+use super::entries::{electorate_in, Entries, EntryKind};
 use super::histories::History;
 use super::logs::Logs;
 use super::state::{LogState, Position};
@@ -194,8 +194,8 @@ impl Commits {
         let Some(log) = logs.current(place, history) else { return Ok(()) };
         let is_configuration = |index: &Index| {
             let at = log.term_at(*index).map(|term| Position { index: *index, term });
-            let meaning = at.and_then(|at| meaning(logs.entries(history), at));
-            matches!(meaning, Some(Meaning::Configuration(_)))
+            let kind = at.and_then(|at| kind(logs.entries(history), at));
+            matches!(kind, Some(EntryKind::Configuration(_)))
         };
         let commit = status.commit_index;
         let ahead: Vec<Index> = (commit + 1..=log.last).filter(is_configuration).collect();
@@ -319,7 +319,7 @@ impl Commits {
             };
             let at = Position { index, term };
             group.terms.push(term);
-            if let Some(Meaning::Configuration(electorate)) = meaning(logs.entries(history), at) {
+            if let Some(EntryKind::Configuration(electorate)) = kind(logs.entries(history), at) {
                 group.configurations.push(index, electorate.clone());
             }
         }
@@ -359,6 +359,6 @@ impl Commits {
     }
 }
 
-fn meaning(entries: Option<&Entries>, at: Position) -> Option<&Meaning> {
-    Some(&entries?.get(at)?.meaning)
+fn kind(entries: Option<&Entries>, at: Position) -> Option<&EntryKind> {
+    Some(&entries?.get(at)?.kind)
 }

@@ -17,7 +17,7 @@ use crate::registers::Payload;
 
 /// What an entry is for.
 #[derive(Clone, Debug)]
-pub enum Meaning {
+pub enum EntryKind {
     /// Affects no state: the empty entry of a new leader, or an entry that the group must skip.
     Empty,
     /// The payload is passed to the state machine.
@@ -28,13 +28,13 @@ pub enum Meaning {
 
 /// An entry that was in some log.
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct KnownEntry {
     term: Term,
     previous_term: Term,
-    kind: EntryType,
+    entry_type: EntryType,
     data: Bytes,
     context: Bytes,
-    pub meaning: Meaning,
+    pub kind: EntryKind,
     /// Set if only this place has appended the entry, before its term was durable there, which
     /// happens with a single voter. After a crash the entry may be lost and replaced by another.
     loose_at: Option<Place>,
@@ -43,17 +43,17 @@ pub struct Known {
 /// The entries of one group. Each index has only a few: at most one per leader that appended there.
 #[derive(Debug, Default)]
 pub struct Entries {
-    known: Vec<Vec<Known>>,
+    known: Vec<Vec<KnownEntry>>,
 }
 
 impl Entries {
-    pub fn get(&self, at: Position) -> Option<&Known> {
+    pub fn get(&self, at: Position) -> Option<&KnownEntry> {
         self.known.get(at.index as usize)?.iter().find(|known| known.term == at.term)
     }
 
     /// Whether this entry is passed to state machines.
     pub fn is_shown(&self, at: Position) -> bool {
-        self.get(at).is_some_and(|known| matches!(known.meaning, Meaning::Payload(_)))
+        self.get(at).is_some_and(|known| matches!(known.kind, EntryKind::Payload(_)))
     }
 
     /// Records an entry whose predecessor has `previous_term`. `loose_at` names its place if the
@@ -71,7 +71,7 @@ impl Entries {
         let Some(known) = known else {
             return self.add(history, entry, previous_term, loose_at);
         };
-        let same = known.data == entry.data && known.kind == entry.entry_type;
+        let same = known.data == entry.data && known.entry_type == entry.entry_type;
         if known.loose_at.is_some() && known.loose_at == loose_at {
             if !same || known.previous_term != previous_term {
                 self.known[at.index as usize].retain(|known| known.term != at.term);
@@ -114,7 +114,7 @@ impl Entries {
         previous_term: Term,
         loose_at: Option<Place>,
     ) -> Verdict {
-        let Ok(meaning) = meaning_of(entry) else {
+        let Ok(kind) = kind_of(entry) else {
             return broken("log matching", || {
                 format!("group {history} has {entry:?}, which cannot be read")
             });
@@ -130,36 +130,38 @@ impl Entries {
         }
         // A copy, because the data may be a slice of a much larger buffer.
         let data = Bytes::copy_from_slice(&entry.data);
-        let meaning = match meaning {
-            Meaning::Payload(payload) => Meaning::Payload(data.slice(data.len() - payload.len()..)),
+        let kind = match kind {
+            EntryKind::Payload(payload) => {
+                EntryKind::Payload(data.slice(data.len() - payload.len()..))
+            }
             other => other,
         };
-        let (kind, context) = (entry.entry_type, entry.context.clone());
-        self.known[index].push(Known {
+        let (entry_type, context) = (entry.entry_type, entry.context.clone());
+        self.known[index].push(KnownEntry {
             term: entry.term,
             previous_term,
-            kind,
+            entry_type,
             data,
             context,
-            meaning,
+            kind,
             loose_at,
         });
         Ok(())
     }
 }
 
-fn meaning_of(entry: &Entry) -> libraft::Result<Meaning> {
+fn kind_of(entry: &Entry) -> libraft::Result<EntryKind> {
     if entry.entry_type != EntryType::EntryNormal {
         let (_, membership) = ConfChange::from_bytes(&entry.data)?;
-        return Ok(Meaning::Configuration(Rc::new(Electorate::of(&membership))));
+        return Ok(EntryKind::Configuration(Rc::new(Electorate::of(&membership))));
     }
     // No proposal begins with 0, which marks a leader's request for a state comparison.
     if entry.data.first().is_none_or(|first| *first == 0) {
-        return Ok(Meaning::Empty);
+        return Ok(EntryKind::Empty);
     }
     let id_bytes = ProposalId::read(&entry.data).map_or(0, |(_, bytes)| bytes);
     let payload = entry.data.slice(id_bytes..);
-    Ok(if Payload::is_poison(&payload) { Meaning::Empty } else { Meaning::Payload(payload) })
+    Ok(if Payload::is_poison(&payload) { EntryKind::Empty } else { EntryKind::Payload(payload) })
 }
 
 /// The voters of the membership in a record.

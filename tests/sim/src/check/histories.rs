@@ -149,7 +149,12 @@ impl Histories {
     }
 
     /// A member that has forgotten its votes never participates again under the same raft id.
-    pub fn require_memory(&self, place: Place, history: History, status: &GroupStatus) -> Verdict {
+    pub fn require_votes_retained(
+        &self,
+        place: Place,
+        history: History,
+        status: &GroupStatus,
+    ) -> Verdict {
         let takes_part = !matches!(status.role, Role::Forming | Role::Stopped);
         let has_forgotten = self.forgotten.contains(&(history, RaftId::new(status.raft_id)))
             || self.rolled_back.contains(&place);

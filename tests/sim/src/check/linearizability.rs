@@ -27,23 +27,23 @@ pub fn require(history: History, key: u8, operations: &[Operation]) -> Verdict {
         return Ok(());
     }
     broken("linearizability", || {
-        let culprit = culprit(operations);
-        format!("nothing explains what clients saw of register {key} of group {history}; maybe call {culprit:?} is wrong")
+        let find_violation = find_violation(operations);
+        format!("nothing explains what clients saw of register {key} of group {history}; maybe call {find_violation:?} is wrong")
     })
 }
 
 /// Finds an operation that saw a value that was already overwritten, or never written.
-fn culprit(operations: &[Operation]) -> Option<&Operation> {
+fn find_violation(operations: &[Operation]) -> Option<&Operation> {
     operations.iter().find(|operation| {
         let putter = operations.iter().find(|other| other.puts == Some(operation.saw));
         let is_early =
             putter.is_some_and(|putter| operation.ended.is_some_and(|ended| ended < putter.called));
-        let is_of_nobody = operation.saw != 0 && putter.is_none();
+        let was_never_written = operation.saw != 0 && putter.is_none();
         let replaces = |other: &&Operation| other.puts.is_some() && other.saw == operation.saw;
         let is_late = operations.iter().filter(replaces).any(|other| {
             other.call != operation.call
                 && other.ended.is_some_and(|ended| ended < operation.called)
         });
-        is_early || is_of_nobody || is_late
+        is_early || was_never_written || is_late
     })
 }

@@ -7,7 +7,7 @@ use libraft::ids::{Index, Term};
 use libraft::machine::AppliedEntry;
 
 use super::commits::Commits;
-use super::entries::Meaning;
+use super::entries::EntryKind;
 use super::histories::History;
 use super::logs::Logs;
 use super::state::Position;
@@ -19,7 +19,7 @@ use crate::registers::Registers;
 #[derive(Default)]
 pub struct Machines {
     groups: BTreeMap<History, Reference>,
-    lives: BTreeMap<(Place, History), Life>,
+    running: BTreeMap<(Place, History), RunningMachine>,
     /// The highest index that any state machine of a place has reached.
     reached: BTreeMap<(Place, History), Index>,
     /// The content hashes of the states saved at each index.
@@ -47,7 +47,7 @@ struct Step {
 
 /// A running state machine.
 #[derive(Default)]
-struct Life {
+struct RunningMachine {
     applied: Index,
     /// Whether it has applied an entry, or was restored, since it was opened.
     is_used: bool,
@@ -87,7 +87,7 @@ impl Machines {
     }
 
     pub fn all_ended(&mut self, place: Place) {
-        self.lives.retain(|(of, _), _| *of != place);
+        self.running.retain(|(of, _), _| *of != place);
     }
 
     /// Starts a history with the state that `parent` had at `kept`.
@@ -118,7 +118,7 @@ impl Machines {
                 format!("the machine of group {history} at {place:?} opens with {applied}, which it was never shown")
             });
         }
-        self.lives.insert((place, history), Life { applied, is_used: false });
+        self.running.insert((place, history), RunningMachine { applied, is_used: false });
         Ok(())
     }
 
@@ -132,9 +132,9 @@ impl Machines {
         (result, hash): (u64, u64),
         (logs, commits): (&Logs, &Commits),
     ) -> Result<bool, Violation> {
-        let life = self.lives.entry((place, history)).or_default();
-        require_next(place, history, life.applied, entry, (logs, commits))?;
-        (life.applied, life.is_used) = (entry.index, true);
+        let machine = self.running.entry((place, history)).or_default();
+        require_next(place, history, machine.applied, entry, (logs, commits))?;
+        (machine.applied, machine.is_used) = (entry.index, true);
         let reached = self.reached.entry((place, history)).or_default();
         *reached = entry.index.max(*reached);
         let reference = self.groups.entry(history).or_default();
@@ -169,14 +169,14 @@ impl Machines {
         content: &str,
     ) -> Verdict {
         self.saves.entry((history, applied)).or_default().insert(content.to_string());
-        let life = self.lives.get(&(place, history)).map_or(0, |life| life.applied);
+        let actual = self.running.get(&(place, history)).map_or(0, |machine| machine.applied);
         let expected = self.groups.entry(history).or_default().hash(applied);
-        if life == applied && expected == Some(hash) {
+        if actual == applied && expected == Some(hash) {
             return Ok(());
         }
         broken("snapshot", || {
             format!(
-                "{place:?} saves group {history} at {applied} with {hash}; it is at {life}, and {expected:?} is right"
+                "{place:?} saves group {history} at {applied} with {hash}; it is at {actual}, and {expected:?} is right"
             )
         })
     }
@@ -213,16 +213,17 @@ impl Machines {
                 format!("{place:?} restores group {history} at {applied} with {hash}, where {expected:?} is right")
             });
         }
-        let life = self.lives.entry((place, history)).or_default();
-        if life.is_used && applied < life.applied {
+        let machine = self.running.entry((place, history)).or_default();
+        if machine.is_used && applied < machine.applied {
             return broken("snapshot", || {
                 format!(
                     "{place:?} goes back to {applied} of group {history}, and was at {}",
-                    life.applied
+                    machine.applied
                 )
             });
         }
-        let is_first = !std::mem::replace(life, Life { applied, is_used: true }).is_used;
+        let is_first =
+            !std::mem::replace(machine, RunningMachine { applied, is_used: true }).is_used;
         let reached = self.reached.entry((place, history)).or_default();
         *reached = applied.max(*reached);
         if is_first {
@@ -279,9 +280,9 @@ fn require_next(
     let committed = commits.position(history, index);
     let known = committed.and_then(|at| logs.entries(history)?.get(at));
     let is_that =
-        |meaning: &Meaning| matches!(meaning, Meaning::Payload(payload) if *payload == entry.data);
+        |kind: &EntryKind| matches!(kind, EntryKind::Payload(payload) if *payload == entry.data);
     if committed.is_some_and(|at| at.term == entry.term)
-        && known.is_some_and(|known| is_that(&known.meaning))
+        && known.is_some_and(|known| is_that(&known.kind))
     {
         return Ok(());
     }

@@ -31,7 +31,7 @@ mod transfers;
 use calls::{Calls, Moment};
 use commits::Commits;
 use elections::Elections;
-use entries::{electorate_in, Meaning};
+use entries::{electorate_in, EntryKind};
 use histories::{Formed, Histories, History};
 use logs::Logs;
 use machines::Machines;
@@ -127,8 +127,8 @@ impl Checks {
     /// A change of the voters begins only when each new voter has the state in its state machine.
     fn require_states(&self, history: History, at: Position) -> Verdict {
         let entry = self.logs.entries(history).and_then(|entries| entries.get(at));
-        let (Some(Meaning::Configuration(next)), Some(before)) =
-            (entry.map(|entry| &entry.meaning), self.commits.electorate(history))
+        let (Some(EntryKind::Configuration(next)), Some(before)) =
+            (entry.map(|entry| &entry.kind), self.commits.electorate(history))
         else {
             return Ok(());
         };
@@ -302,7 +302,7 @@ impl Judge for Checks {
             }
             Observation::Status { place, group_id, status, voters } => {
                 let history = self.histories.of(*place, *group_id);
-                self.histories.require_memory(*place, history, status)?;
+                self.histories.require_votes_retained(*place, history, status)?;
                 self.commits.status(*place, history, status, voters, &self.logs)?;
                 self.elections.status(*place, history, status, &self.logs, &self.commits)
             }

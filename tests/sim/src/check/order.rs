@@ -10,7 +10,7 @@ use super::linearizability::Operation;
 /// and its completion.
 pub fn exists(operations: &[Operation]) -> bool {
     let mut events = Events::new(operations);
-    let mut happened = Happened(vec![0; operations.len().div_ceil(64)]);
+    let mut happened = OperationSet(vec![0; operations.len().div_ceil(64)]);
     // The visited states. The rest of the search depends on nothing else.
     let mut tried = HashSet::new();
     let mut order: Vec<(usize, u64)> = Vec::new();
@@ -25,7 +25,7 @@ pub fn exists(operations: &[Operation]) -> bool {
             let Some((last, before)) = order.pop() else { return false };
             happened.flip(last);
             value = before;
-            events.put_back(last);
+            events.reinsert(last);
             at = events.after_call(last);
             continue;
         }
@@ -35,7 +35,7 @@ pub fn exists(operations: &[Operation]) -> bool {
             if tried.insert((happened.clone(), after)) {
                 order.push((number, value));
                 value = after;
-                events.take_out(number);
+                events.remove(number);
                 at = events.first();
                 continue;
             }
@@ -48,9 +48,9 @@ pub fn exists(operations: &[Operation]) -> bool {
 
 /// A set of operations, by their numbers.
 #[derive(Clone, PartialEq, Eq, Hash)]
-struct Happened(Vec<u64>);
+struct OperationSet(Vec<u64>);
 
-impl Happened {
+impl OperationSet {
     fn flip(&mut self, number: usize) {
         self.0[number / 64] ^= 1 << (number % 64);
     }
@@ -110,7 +110,7 @@ impl Events {
         self.next[self.places[operation][0]]
     }
 
-    fn take_out(&mut self, operation: usize) {
+    fn remove(&mut self, operation: usize) {
         for place in self.places[operation] {
             let (previous, next) = (self.previous[place], self.next[place]);
             self.next[previous] = next;
@@ -119,7 +119,7 @@ impl Events {
     }
 
     /// Operations must be reinserted in reverse order.
-    fn put_back(&mut self, operation: usize) {
+    fn reinsert(&mut self, operation: usize) {
         for place in self.places[operation].into_iter().rev() {
             let (previous, next) = (self.previous[place], self.next[place]);
             self.next[previous] = place;

@@ -22,7 +22,7 @@ use raft::eraftpb::{EntryType, Message, MessageType};
 
 use super::{address, node_at, parse, Arrival, ConnectionId, PipeEnd};
 use crate::event::MS;
-use crate::hub::{Core, Life};
+use crate::hub::{Core, NodeRun};
 use crate::observation::{Observation, Violation};
 
 /// The backoff between dials doubles, from the minimum to the maximum.
@@ -34,7 +34,7 @@ const REPLAYED_EVERY: ConnectionId = 8;
 
 /// See the module.
 pub struct Endpoint {
-    life: Life,
+    run: NodeRun,
     own: PeerInfo,
     peers: BTreeMap<NodeId, Peer>,
     /// Connections on which others send to this node, with the newest opening of their directory.
@@ -96,7 +96,7 @@ impl Peer {
 }
 
 impl Endpoint {
-    pub fn new(life: Life, known: &Identity, frame_bytes_max: usize) -> Endpoint {
+    pub fn new(run: NodeRun, known: &Identity, frame_bytes_max: usize) -> Endpoint {
         let identity = PeerIdentity { node_id: known.node_id, incarnation: known.incarnation };
         let own = PeerInfo {
             cluster: known.cluster.clone(),
@@ -104,11 +104,11 @@ impl Endpoint {
             openings: known.openings.clone(),
             receipt: None,
             feature_level: FEATURE_LEVEL,
-            advertised_address: address(life.node),
+            advertised_address: address(run.node),
             frame_bytes_max,
         };
         Endpoint {
-            life,
+            run,
             own,
             peers: BTreeMap::new(),
             receiving: BTreeMap::new(),
@@ -121,7 +121,7 @@ impl Endpoint {
     }
 
     fn core(&self) -> std::sync::MutexGuard<'_, Core> {
-        self.life.hub.core()
+        self.run.hub.core()
     }
 
     fn arrived(&mut self, arrival: Arrival, inbound: &mut Vec<Inbound>) -> Result<(), WireError> {
@@ -141,7 +141,7 @@ impl Endpoint {
                 if let Err(refuse) = &answer {
                     let refuser = self.refuser(node_id);
                     if refuse.code == Code::WrongIdentity && refuser.is_at_listed_address {
-                        self.told_of_rollback();
+                        self.on_rollback_reported();
                     }
                     let mark = refuser.verdict(refuse);
                     inbound.extend(mark.map(|mark| Inbound::Marked { mark }));
@@ -194,24 +194,24 @@ impl Endpoint {
             Ok(welcome) => welcome,
             Err(refuse) => {
                 self.status.refused_connections += 1;
-                self.life.hub.count("handshakes refused");
-                self.life.hub.note(|| format!("refused: {}", refuse.sentence));
-                let mut core = self.life.hub.core();
+                self.run.hub.count("handshakes refused");
+                self.run.hub.note(|| format!("refused: {}", refuse.sentence));
+                let mut core = self.run.hub.core();
                 core.answer(connection, refuse.encode());
                 return;
             }
         };
         if proven != Some(peer.node_id) {
             let what = format!("node {proven:?} is believed to be node {}", peer.node_id);
-            self.life.hub.break_rule(Violation { rule: "proof", what });
+            self.run.hub.break_rule(Violation { rule: "proof", what });
         }
-        let mut core = self.life.hub.core();
+        let mut core = self.run.hub.core();
         core.answer(connection, welcome.encode());
         let pipe = core.net.connections.get(&connection).and_then(|known| known.pipe);
         drop(core);
         match (hello.intent, pipe) {
             (Intent::Snapshot, Some(pipe)) => {
-                let stream = Box::new(PipeEnd::new(self.life.clone(), pipe, 1));
+                let stream = Box::new(PipeEnd::new(self.run.clone(), pipe, 1));
                 inbound.push(Inbound::Snapshot { peer, stream });
             }
             (Intent::Messages, _) => {
@@ -248,7 +248,7 @@ impl Endpoint {
         let Some(connection) = connected else { return Ok(()) };
         let ask = |question| self.core().ask(connection, question);
         let (_, opening) = &self.receiving[&connection];
-        opening.give_way(&hello.peer_info, &connection, ask)
+        opening.check_displacement(&hello.peer_info, &connection, ask)
     }
 
     /// The newest connection on which a peer sends to us.
@@ -310,27 +310,27 @@ impl Endpoint {
         })
     }
 
-    fn tell_of_message(&self, envelope: &Envelope) {
+    fn observe_message(&self, envelope: &Envelope) {
         let PeerMessage::Raft(message) = &envelope.body else { return };
-        let (place, group_id, to) = (self.life.place, envelope.group_id, envelope.to);
+        let (place, group_id, to) = (self.run.place, envelope.group_id, envelope.to);
         if message.get_msg_type() == MessageType::MsgHeartbeat && !message.context.is_empty() {
             let (term, context) = (message.term, message.context.clone());
             let told = Observation::ConfirmsRead { place, group_id, term, to, context };
-            self.life.tell(move |see| see(&told));
+            self.run.observe(move |see| see(&told));
         } else if message.get_msg_type() == MessageType::MsgRequestVoteResponse && !message.reject {
             let told = Observation::GrantsVote { place, group_id, term: message.term, to };
-            self.life.tell(move |see| see(&told));
+            self.run.observe(move |see| see(&told));
         }
     }
 
     /// From now on the node must not vote, unless it cannot write the mark to its disk.
-    fn told_of_rollback(&self) {
-        let (mut core, place) = (self.core(), self.life.place);
-        if !core.nodes[self.life.node].may_lose_blocks {
+    fn on_rollback_reported(&self) {
+        let (mut core, place) = (self.core(), self.run.place);
+        if !core.nodes[self.run.node].may_lose_blocks {
             core.counters.count("nodes told of their rollback");
-            core.net.witnesses.remove(&self.life.node);
+            core.net.witnesses.remove(&self.run.node);
             drop(core);
-            self.life.tell(move |see| see(&Observation::ToldOfRollback { place }));
+            self.run.observe(move |see| see(&Observation::ToldOfRollback { place }));
         }
     }
 
@@ -361,12 +361,12 @@ impl Endpoint {
             }
             Err(refuse) => {
                 self.status.refused_connections += 1;
-                self.life.hub.note(|| format!("refused an answer: {}", refuse.sentence));
-                self.life.hub.count("handshakes refused");
+                self.run.hub.note(|| format!("refused an answer: {}", refuse.sentence));
+                self.run.hub.count("handshakes refused");
                 if !refuse.incarnation.is_nil() {
                     peer.met = Some((refuse.incarnation, peer.dialed.clone()));
                 }
-                self.hang_up(node_id);
+                self.disconnect(node_id);
             }
         }
     }
@@ -380,13 +380,13 @@ impl Endpoint {
         }
         let dialed = self.peers.iter().find(|(_, peer)| peer.connection == Some(connection));
         if let Some(node_id) = dialed.map(|(node_id, _)| *node_id) {
-            self.hang_up(node_id);
+            self.disconnect(node_id);
         }
-        self.tell_lost(inbound);
+        self.report_lost(inbound);
     }
 
     /// Closes the connection to a peer. It is redialed later.
-    fn hang_up(&mut self, node_id: NodeId) {
+    fn disconnect(&mut self, node_id: NodeId) {
         let now_ms = self.now_ms;
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
         let connection = peer.connection.take();
@@ -397,14 +397,14 @@ impl Endpoint {
             peer.failures += 1;
         }
         let full_ms = (WAIT_MIN_MS << peer.failures.min(10)).min(WAIT_MAX_MS);
-        let mut core = self.life.hub.core();
+        let mut core = self.run.hub.core();
         peer.dial_ms = now_ms + full_ms / 2 + core.random.below(full_ms / 2 + 1);
         if let Some(connection) = connection {
             core.close(connection, MS);
         }
     }
 
-    fn tell_lost(&mut self, inbound: &mut Vec<Inbound>) {
+    fn report_lost(&mut self, inbound: &mut Vec<Inbound>) {
         let lost = self.lost.drain(..);
         inbound.extend(lost.map(|node_id| Inbound::Disconnected { node_id }));
     }
@@ -414,16 +414,16 @@ impl Endpoint {
     fn drop_unwanted(&mut self, node_id: NodeId) {
         let Some(peer) = self.peers.get(&node_id) else { return };
         if peer.open.is_some_and(|open| !peer.may_be(open.incarnation)) {
-            self.hang_up(node_id);
+            self.disconnect(node_id);
         }
         let Some(peer) = self.peers.get(&node_id) else { return };
         if peer.listed.is_empty() && peer.advertised.is_none() {
-            self.hang_up(node_id);
+            self.disconnect(node_id);
             self.peers.remove(&node_id);
         }
     }
 
-    fn dial_who_is_due(&mut self) {
+    fn dial_due_peers(&mut self) {
         for (node_id, peer) in &mut self.peers {
             if peer.connection.is_some() || peer.dial_ms > self.now_ms {
                 continue;
@@ -432,10 +432,10 @@ impl Endpoint {
             let dialed = address.to_string();
             let expected = PeerIdentity { node_id: *node_id, incarnation };
             let hello = Hello::new(self.own.clone(), Intent::Messages, expected).encode();
-            let mut core = self.life.hub.core();
+            let mut core = self.run.hub.core();
             let nodes = core.nodes.len();
             let Some(to) = node_at(address, nodes) else { continue };
-            let from = (self.life.node, self.life.id);
+            let from = (self.run.node, self.run.id);
             let connection = core.connect(self.own.identity.node_id, from, to, &hello, None);
             peer.dialed = dialed;
             peer.connection = Some(connection);
@@ -451,12 +451,12 @@ impl Core {
     pub fn dial(
         &mut self,
         own: &PeerInfo,
-        life: &Life,
+        run: &NodeRun,
         to: usize,
         hello: &[u8],
         pipe: u64,
     ) -> ConnectionId {
-        self.connect(own.identity.node_id, (life.node, life.id), to, hello, Some(pipe))
+        self.connect(own.identity.node_id, (run.node, run.id), to, hello, Some(pipe))
     }
 }
 
@@ -466,20 +466,20 @@ impl Network for Endpoint {
 
     fn receive(&mut self, now_ms: u64, inbound: &mut Vec<Inbound>) {
         self.now_ms = now_ms;
-        self.tell_lost(inbound);
-        let arrived = std::mem::take(&mut self.core().net.arrived[self.life.node]);
+        self.report_lost(inbound);
+        let arrived = std::mem::take(&mut self.core().net.arrived[self.run.node]);
         for arrival in arrived {
             if self.arrived(arrival, inbound).is_err() {
                 self.status.refused_frames += 1;
-                self.life.hub.count("frames refused");
+                self.run.hub.count("frames refused");
             }
         }
-        self.tell_lost(inbound);
-        self.dial_who_is_due();
+        self.report_lost(inbound);
+        self.dial_due_peers();
     }
 
     fn next_deadline_ms(&self) -> u64 {
-        if !self.core().net.arrived[self.life.node].is_empty() {
+        if !self.core().net.arrived[self.run.node].is_empty() {
             return 0;
         }
         let waiting = self.peers.values().filter(|peer| peer.connection.is_none());
@@ -503,8 +503,8 @@ impl Network for Endpoint {
         // A forwarded proposal is not a Raft message. It relies on the connection not to
         // deliver anything twice.
         let may_double = !matches!(envelope.body, PeerMessage::Propose { .. });
-        self.tell_of_message(envelope);
-        self.core().watch_message(self.life.node, to, envelope);
+        self.observe_message(envelope);
+        self.core().watch_message(self.run.node, to, envelope);
         self.core().send(connection, bytes.flat().into_owned(), may_double)
     }
 
@@ -540,12 +540,12 @@ impl Network for Endpoint {
         self.position = lsn;
     }
 
-    fn recall(&mut self, memory: &[u8]) {
-        self.rollback.recall(memory);
+    fn restore_peer_records(&mut self, memory: &[u8]) {
+        self.rollback.restore_peer_records(memory);
     }
 
-    fn take_memory(&mut self) -> Option<Vec<u8>> {
-        self.rollback.take_memory()
+    fn take_peer_records(&mut self) -> Option<Vec<u8>> {
+        self.rollback.take_peer_records()
     }
 
     fn status(&self) -> TransportStatus {

@@ -18,7 +18,7 @@ pub use arrivals::Arrived;
 pub use endpoint::Endpoint;
 pub use pipe::{Pipe, PipeEnd};
 
-use crate::event::{Event, LifeId, Time, MS, SECOND};
+use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::{Core, NodeClock};
 use crate::tasks::Pause;
 
@@ -35,7 +35,7 @@ pub enum Arrival {
 
 /// The rates of network faults. 0 means never.
 #[derive(Clone, Debug, Default)]
-pub struct Weather {
+pub struct FaultRates {
     pub lost_once_in: u64,
     pub doubled_once_in: u64,
     pub reordered_once_in: u64,
@@ -69,8 +69,8 @@ struct Stall {
 pub struct Connection {
     /// The node named in the dialer's certificate.
     pub proven: NodeId,
-    pub from: (usize, LifeId),
-    pub to: (usize, LifeId),
+    pub from: (usize, RunId),
+    pub to: (usize, RunId),
     /// If a task made this connection and waits for the answer: the pipe that the
     /// connection then becomes.
     pub pipe: Option<u64>,
@@ -84,7 +84,7 @@ pub struct Connection {
 }
 
 pub struct Net {
-    pub weather: Weather,
+    pub fault_rates: FaultRates,
     links: Vec<Vec<Link>>,
     pub arrived: Vec<VecDeque<Arrival>>,
     pub connections: BTreeMap<ConnectionId, Connection>,
@@ -93,9 +93,9 @@ pub struct Net {
     pub pipe_breaks: Vec<u64>,
     /// The journal position that a node (the second) has reported as durable to another,
     /// and in which run.
-    positions: BTreeMap<(usize, usize), (LifeId, Lsn)>,
+    positions: BTreeMap<(usize, usize), (RunId, Lsn)>,
     /// A node with an older image of its directory reaches only these runs of other nodes.
-    pub witnesses: BTreeMap<usize, Vec<LifeId>>,
+    pub witnesses: BTreeMap<usize, Vec<RunId>>,
     /// Until when messages to a node omit the commit index.
     pub late_commits: BTreeMap<usize, Time>,
     next: u64,
@@ -109,7 +109,7 @@ const NOTICED_AFTER: Time = 2 * SECOND;
 impl Net {
     pub fn new(nodes: usize) -> Net {
         Net {
-            weather: Weather { delay_max: MS, ..Weather::default() },
+            fault_rates: FaultRates { delay_max: MS, ..FaultRates::default() },
             links: vec![vec![Link::default(); nodes]; nodes],
             arrived: (0..nodes).map(|_| VecDeque::new()).collect(),
             connections: BTreeMap::new(),
@@ -136,19 +136,19 @@ impl Net {
     /// positions that the other reports.
     fn met(&mut self, connection: ConnectionId) {
         let Some(known) = self.connections.get(&connection) else { return };
-        let (node, (other, life)) = (known.from.0, known.to);
+        let (node, (other, run)) = (known.from.0, known.to);
         let position = self.positions.entry((node, other)).or_default();
-        if position.0 != life {
-            *position = (life, 0);
+        if position.0 != run {
+            *position = (run, 0);
         }
     }
 
     /// A node received the position up to which another node's journal is durable.
     fn heard(&mut self, connection: ConnectionId, position: Lsn) {
         let Some(known) = self.connections.get(&connection) else { return };
-        let (node, (other, life)) = (known.to.0, known.from);
+        let (node, (other, run)) = (known.to.0, known.from);
         let position_of = self.positions.get_mut(&(node, other));
-        if let Some(latest) = position_of.filter(|(met, _)| *met == life) {
+        if let Some(latest) = position_of.filter(|(met, _)| *met == run) {
             latest.1 = latest.1.max(position);
         }
     }
@@ -182,25 +182,25 @@ impl Core {
         let link = *self.net.link(from, to);
         let avoids = |node: usize, other: usize| {
             let witnesses = self.net.witnesses.get(&node);
-            witnesses.is_some_and(|lives| !lives.contains(&self.nodes[other].life))
+            witnesses.is_some_and(|lives| !lives.contains(&self.nodes[other].run))
         };
         if link.blocked || avoids(from, to) || avoids(to, from) {
             return None;
         }
-        let usual = self.net.weather.delays.get(&(from, to)).copied().unwrap_or(0);
-        let jitter = self.random.skewed(1, self.net.weather.delay_max.max(1));
+        let usual = self.net.fault_rates.delays.get(&(from, to)).copied().unwrap_or(0);
+        let jitter = self.random.skewed(1, self.net.fault_rates.delay_max.max(1));
         Some(20 + usual + jitter + link.delay + link.byte_ns * bytes as u64 / 1000)
     }
 
     /// The runs of the nodes that remember the current opening of a node, and its journal
     /// beyond `position`.
-    pub fn witnesses_of(&self, node: usize, position: Option<Lsn>) -> Vec<LifeId> {
-        let remembers = |(life, heard): &(LifeId, Lsn)| {
-            *life == self.nodes[node].life && position.is_none_or(|position| *heard > position)
+    pub fn witnesses_of(&self, node: usize, position: Option<Lsn>) -> Vec<RunId> {
+        let remembers = |(run, heard): &(RunId, Lsn)| {
+            *run == self.nodes[node].run && position.is_none_or(|position| *heard > position)
         };
         let all = self.net.positions.iter();
         let witnesses = all.filter(|((_, of), known)| *of == node && remembers(known));
-        witnesses.map(|((witness, _), _)| self.nodes[*witness].life).collect()
+        witnesses.map(|((witness, _), _)| self.nodes[*witness].run).collect()
     }
 
     /// Stalls each connection to a node for `length`, plus up to `more`.
@@ -211,21 +211,21 @@ impl Core {
         }
     }
 
-    fn arrive(&mut self, at: (usize, LifeId), delay: Time, arrival: Arrival) {
-        self.after(delay, Event::Arrival { node: at.0, life: at.1, arrival });
+    fn arrive(&mut self, at: (usize, RunId), delay: Time, arrival: Arrival) {
+        self.after(delay, Event::Arrival { node: at.0, run: at.1, arrival });
     }
 
     /// Dials an address and sends a hello. The result arrives later. `pipe` is set if a task dials.
     fn connect(
         &mut self,
         proven: NodeId,
-        from: (usize, LifeId),
+        from: (usize, RunId),
         to: usize,
         hello: &[u8],
         pipe: Option<u64>,
     ) -> u64 {
         let connection = self.net.next();
-        let to = (to, self.nodes[to].life);
+        let to = (to, self.nodes[to].run);
         self.trace.bytes(hello);
         let (answer, waiting, last_at, in_flight) = (None, None, 0, 0);
         let made =
@@ -245,9 +245,9 @@ impl Core {
     /// Another node replays a recorded hello as its own.
     fn replay(&mut self, from: usize, to: usize, hello: &[u8]) {
         let liar = (0..self.nodes.len()).find(|node| ![from, to].contains(node));
-        let liar = liar.filter(|liar| self.nodes[*liar].life != 0);
+        let liar = liar.filter(|liar| self.nodes[*liar].run != 0);
         if let Some(liar) = liar {
-            self.connect(liar as NodeId + 1, (liar, self.nodes[liar].life), to, hello, None);
+            self.connect(liar as NodeId + 1, (liar, self.nodes[liar].run), to, hello, None);
         }
     }
 
@@ -276,7 +276,8 @@ impl Core {
             .filter(|stall| self.now < stall.until)
             .map_or(0, |stall| stall.until + (self.now - stall.since) * stall.spacing / 100);
         self.counters.count("messages");
-        let Weather { lost_once_in, doubled_once_in, reordered_once_in, .. } = self.net.weather;
+        let FaultRates { lost_once_in, doubled_once_in, reordered_once_in, .. } =
+            self.net.fault_rates;
         let way = self.way(from.0, to.0, bytes.len());
         let (Some(delay), false) = (way, self.random.once_in(lost_once_in)) else {
             self.counters.count("messages lost");
@@ -295,10 +296,10 @@ impl Core {
             copies = 2;
         }
         for copy in 0..copies {
-            let (node, life) = to;
+            let (node, run) = to;
             self.connection(connection).in_flight += bytes.len() as u64;
             let arrival = Arrival::Frame { connection, bytes: bytes.clone() };
-            self.queue.push(at, Event::Arrival { node, life, arrival });
+            self.queue.push(at, Event::Arrival { node, run, arrival });
             at += copy + self.random.below(300 * MS);
         }
         true
@@ -311,7 +312,7 @@ impl Core {
         let Some(known) = self.net.connections.get(&connection) else { return };
         let (from, to) = (known.from, known.to);
         match self.way(to.0, from.0, bytes.len()) {
-            Some(delay) if self.nodes[from.0].life == from.1 => {
+            Some(delay) if self.nodes[from.0].run == from.1 => {
                 self.arrive(from, delay, Arrival::Frame { connection, bytes });
             }
             Some(delay) => self.close(connection, delay),
@@ -345,7 +346,7 @@ impl Core {
     }
 
     /// Something arrives at a node, or at one of its tasks.
-    pub fn arrived(&mut self, node: usize, life: LifeId, arrival: Arrival) {
+    pub fn arrived(&mut self, node: usize, run: RunId, arrival: Arrival) {
         let (Arrival::Hello { connection, .. }
         | Arrival::Answer { connection, .. }
         | Arrival::Frame { connection, .. }
@@ -354,7 +355,7 @@ impl Core {
         if let Arrival::Frame { bytes, .. } = &arrival {
             known.in_flight = known.in_flight.saturating_sub(bytes.len() as u64);
         }
-        if known.pipe.is_some() && known.from == (node, life) {
+        if known.pipe.is_some() && known.from == (node, run) {
             let closed = matches!(arrival, Arrival::Closed { .. });
             if let Arrival::Answer { bytes, .. } = arrival {
                 known.answer = Some(bytes);
@@ -368,7 +369,7 @@ impl Core {
             }
             return;
         }
-        if self.nodes[node].life != life {
+        if self.nodes[node].run != run {
             if !matches!(arrival, Arrival::Closed { .. }) {
                 self.close(*connection, MS);
             }
@@ -391,8 +392,8 @@ impl Core {
 
     /// Closes the connections of a run that has ended, and discards the ones that
     /// were already closed.
-    pub fn close_all_of(&mut self, node: usize, life: LifeId) {
-        let of = |connection: &Connection| [connection.from, connection.to].contains(&(node, life));
+    pub fn close_all_of(&mut self, node: usize, run: RunId) {
+        let of = |connection: &Connection| [connection.from, connection.to].contains(&(node, run));
         let all = self.net.connections.iter();
         let closed: Vec<u64> =
             all.filter(|(_, known)| of(known)).map(|(number, _)| *number).collect();
@@ -401,9 +402,9 @@ impl Core {
         }
         self.net.arrived[node].clear();
         self.net.positions.retain(|(witness, _), _| *witness != node);
-        let lives: Vec<LifeId> = self.nodes.iter().map(|clock| clock.life).collect();
-        let lives_on = |end: (usize, LifeId)| lives[end.0] == end.1;
-        self.net.connections.retain(|_, known| lives_on(known.from) || lives_on(known.to));
+        let lives: Vec<RunId> = self.nodes.iter().map(|clock| clock.run).collect();
+        let survives = |end: (usize, RunId)| lives[end.0] == end.1;
+        self.net.connections.retain(|_, known| survives(known.from) || survives(known.to));
     }
 }
 

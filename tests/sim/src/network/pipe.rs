@@ -9,7 +9,7 @@ use libraft::stream::Stream;
 
 use super::arrivals::Arrivals;
 use crate::event::{Event, Time, MS};
-use crate::hub::{instant, Core, Life};
+use crate::hub::{instant, Core, NodeRun};
 use crate::observation::Observation;
 use crate::tasks::{self, Pause};
 
@@ -31,7 +31,7 @@ pub struct Pipe {
 #[derive(Default)]
 struct Way {
     arrived: VecDeque<u8>,
-    on_the_way: usize,
+    in_flight: usize,
     last_at: Time,
     /// The sender has finished. The receiver sees end-of-file once all data has arrived.
     ended: bool,
@@ -55,7 +55,7 @@ impl Core {
     pub fn chunk_arrived(&mut self, pipe: u64, side: usize, bytes: &[u8]) {
         let Some(known) = self.net.pipes.get_mut(&pipe) else { return };
         known.ways[side].arrived.extend(bytes);
-        known.ways[side].on_the_way -= bytes.len();
+        known.ways[side].in_flight -= bytes.len();
         self.wake_pipe(pipe);
     }
 
@@ -77,7 +77,7 @@ impl Core {
 
 /// One end of a pipe.
 pub struct PipeEnd {
-    life: Life,
+    run: NodeRun,
     pipe: u64,
     /// 0 at the node that sends a snapshot, and 1 at the one that receives it.
     side: usize,
@@ -85,35 +85,35 @@ pub struct PipeEnd {
 }
 
 impl PipeEnd {
-    pub fn new(life: Life, pipe: u64, side: usize) -> PipeEnd {
-        if let Some(known) = life.hub.core().net.pipes.get_mut(&pipe) {
+    pub fn new(run: NodeRun, pipe: u64, side: usize) -> PipeEnd {
+        if let Some(known) = run.hub.core().net.pipes.get_mut(&pipe) {
             known.handles[side] += 1;
         }
-        PipeEnd { life, pipe, side, arrivals: Arrivals::default() }
+        PipeEnd { run, pipe, side, arrivals: Arrivals::default() }
     }
 
     pub fn is_broken(&self) -> bool {
-        self.life.is_over()
-            || self.life.hub.core().net.pipes.get(&self.pipe).is_none_or(|pipe| pipe.broken)
+        self.run.is_over()
+            || self.run.hub.core().net.pipes.get(&self.pipe).is_none_or(|pipe| pipe.broken)
     }
 
     /// Reports the blocks that have arrived with these bytes.
     fn report(&mut self, read: &[u8]) {
-        let core = self.life.hub.core();
+        let core = self.run.hub.core();
         // This end drains unneeded data before it closes the connection.
         let has_ended = core.net.pipes.get(&self.pipe).is_none_or(|pipe| pipe.ways[0].ended);
-        let node = &core.nodes[self.life.node];
+        let node = &core.nodes[self.run.node];
         let may_lose_blocks = node.may_lose_blocks || node.is_closing;
         drop(core);
         if self.side == 0 || has_ended {
             return;
         }
-        let (place, transfer) = (self.life.place, self.pipe);
+        let (place, transfer) = (self.run.place, self.pipe);
         for arrived in self.arrivals.take(read) {
-            self.life.hub.count("blocks of snapshots sent");
+            self.run.hub.count("blocks of snapshots sent");
             if !may_lose_blocks {
                 let told = Observation::BlockArrived { place, transfer, arrived };
-                self.life.tell(move |see| see(&told));
+                self.run.observe(move |see| see(&told));
             }
         }
     }
@@ -126,10 +126,10 @@ impl PipeEnd {
     ) -> io::Result<T> {
         let mut deadline = None;
         loop {
-            if self.life.is_over() {
+            if self.run.is_over() {
                 return Err(io::ErrorKind::ConnectionReset.into());
             }
-            let mut core = self.life.hub.core();
+            let mut core = self.run.hub.core();
             let Some(mut pipe) = core.net.pipes.remove(&self.pipe) else {
                 return Err(io::ErrorKind::ConnectionReset.into());
             };
@@ -143,7 +143,7 @@ impl PipeEnd {
             }
             let now = core.now;
             let until = *deadline
-                .get_or_insert_with(|| now + core.nodes[self.life.node].in_world_time(timeout));
+                .get_or_insert_with(|| now + core.nodes[self.run.node].in_world_time(timeout));
             let Some(next) = next.filter(|_| now < until) else {
                 return Err(io::ErrorKind::TimedOut.into());
             };
@@ -160,8 +160,8 @@ impl Stream for PipeEnd {
     }
 
     fn now(&self) -> Instant {
-        let core = self.life.hub.core();
-        instant(core.nodes[self.life.node].shows(core.now))
+        let core = self.run.hub.core();
+        instant(core.nodes[self.run.node].shows(core.now))
     }
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
@@ -172,7 +172,7 @@ impl Stream for PipeEnd {
                 return Some(Err(io::ErrorKind::ConnectionReset.into()));
             }
             if way.arrived.is_empty() {
-                return (way.ended && way.on_the_way == 0).then_some(Ok(0));
+                return (way.ended && way.in_flight == 0).then_some(Ok(0));
             }
             let count = buffer.len().min(way.arrived.len());
             Some(io::Read::read_exact(&mut way.arrived, &mut buffer[..count]).map(|()| count))
@@ -188,7 +188,7 @@ impl Stream for PipeEnd {
                 return Some(Err(io::ErrorKind::BrokenPipe.into()));
             }
             let way = &mut pipe.ways[side];
-            let room = CAPACITY.saturating_sub(way.arrived.len() + way.on_the_way);
+            let room = CAPACITY.saturating_sub(way.arrived.len() + way.in_flight);
             if room == 0 {
                 return None;
             }
@@ -200,7 +200,7 @@ impl Stream for PipeEnd {
             };
             core.trace.bytes(sent);
             core.counters.add("snapshot bytes sent", sent.len() as u64);
-            way.on_the_way += sent.len();
+            way.in_flight += sent.len();
             way.last_at = way.last_at.max(core.now + delay);
             let at = way.last_at;
             core.queue.push(at, Event::Chunk { pipe: number, side, bytes: sent.to_vec() });
@@ -217,14 +217,14 @@ impl Stream for PipeEnd {
     }
 
     fn has_input(&self) -> bool {
-        let core = self.life.hub.core();
+        let core = self.run.hub.core();
         let Some(pipe) = core.net.pipes.get(&self.pipe) else { return true };
         let way = &pipe.ways[self.side];
-        pipe.broken || !way.arrived.is_empty() || way.ended && way.on_the_way == 0
+        pipe.broken || !way.arrived.is_empty() || way.ended && way.in_flight == 0
     }
 
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {
-        let mut core = self.life.hub.core();
+        let mut core = self.run.hub.core();
         match core.net.pipes.get_mut(&self.pipe) {
             Some(pipe) if how == Shutdown::Write => pipe.ways[1 - self.side].ended = true,
             Some(pipe) => pipe.broken = true,
@@ -235,13 +235,13 @@ impl Stream for PipeEnd {
     }
 
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(PipeEnd::new(self.life.clone(), self.pipe, self.side)))
+        Ok(Box::new(PipeEnd::new(self.run.clone(), self.pipe, self.side)))
     }
 }
 
 impl Drop for PipeEnd {
     fn drop(&mut self) {
-        let mut core = self.life.hub.core();
+        let mut core = self.run.hub.core();
         let Some(pipe) = core.net.pipes.get_mut(&self.pipe) else { return };
         pipe.handles[self.side] -= 1;
         if pipe.handles[self.side] > 0 {

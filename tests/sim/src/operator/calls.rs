@@ -6,7 +6,7 @@ use std::time::Duration;
 use libraft::error::Code;
 use libraft::{Change, Completion, Group, Member, MemberRole};
 
-use super::Asked;
+use super::ReplicaStatus;
 use crate::client::{Call, Done, Finish};
 use crate::event::{Time, MS};
 use crate::network::address;
@@ -17,7 +17,7 @@ use crate::world::World;
 impl World {
     /// Chooses the replica for a leader-only call: usually the one that this node believes
     /// to be the leader.
-    fn addressee(&mut self, group: usize, node: usize) -> Option<Asked> {
+    fn addressee(&mut self, group: usize, node: usize) -> Option<ReplicaStatus> {
         let group_id = self.groups[group].options.group_id;
         let asked = self.ask(node, group_id)?;
         match asked.status.leader.as_ref().filter(|_| !self.random.once_in(6)) {
@@ -94,7 +94,13 @@ impl World {
     }
 
     /// Requests a change, which counts as `what` if it succeeds.
-    pub(super) fn change(&self, group: usize, at: &Asked, what: &'static str, steps: Vec<Change>) {
+    pub(super) fn change(
+        &self,
+        group: usize,
+        at: &ReplicaStatus,
+        what: &'static str,
+        steps: Vec<Change>,
+    ) {
         if steps.is_empty() {
             return;
         }
@@ -102,17 +108,17 @@ impl World {
         let (group_id, has_founder) = (plan.options.group_id, plan.initial.len() == 1);
         self.hub.note(|| format!("operator of group {group_id}: {steps:?}"));
         for node_id in steps.iter().filter(|step| step.force).map(|step| step.node_id) {
-            self.hub.tell(move |see| see(&Observation::Forced { group_id, node_id }));
+            self.hub.observe(move |see| see(&Observation::Forced { group_id, node_id }));
         }
-        let (notebook, life) = (plan.notebook.clone(), at.life.clone());
-        notebook.open().changing.push(life.clone());
+        let (notes, run) = (plan.notes.clone(), at.run.clone());
+        notes.open().changing.push(run.clone());
         let done = Box::new(move |result: &libraft::Result<_>| {
-            let mut notes = notebook.open();
-            if let Some(at) = notes.changing.iter().position(|known| known.id == life.id) {
+            let mut notes = notes.open();
+            if let Some(at) = notes.changing.iter().position(|known| known.id == run.id) {
                 notes.changing.remove(at);
             }
             match result {
-                Ok(_) => life.hub.count(what),
+                Ok(_) => run.hub.count(what),
                 Err(error) if error.code == Code::InitialMembersConflict && has_founder => {
                     notes.founder_refuses = true;
                 }
@@ -124,7 +130,7 @@ impl World {
         let timeout = (!steps.iter().any(joins)).then_some(plan.options.proposal_timeout_ms * MS);
         let make =
             |group: &Group, finish| self.caller.submit(group.change_membership(steps), finish);
-        self.caller.other(&at.life, group_id, Call { what: "change", timeout, done }, make);
+        self.caller.other(&at.run, group_id, Call { what: "change", timeout, done }, make);
     }
 
     /// Counts a call as `what` if it succeeds.
@@ -140,14 +146,14 @@ impl World {
         let call = self.counted("transfers", Some(2 * self.election_timeout()));
         let make =
             |group: &Group, finish| self.caller.submit(group.transfer_leadership(to), finish);
-        self.caller.other(&asked.life, asked.status.group_id, call, make);
+        self.caller.other(&asked.run, asked.status.group_id, call, make);
     }
 
     pub fn take_snapshot(&self, group: usize, node: usize) {
         let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
         let call = self.counted("snapshots on demand", None);
         let make = |group: &Group, finish| self.caller.submit(group.take_snapshot(), finish);
-        self.caller.other(&asked.life, asked.status.group_id, call, make);
+        self.caller.other(&asked.run, asked.status.group_id, call, make);
     }
 
     /// Makes the read-only calls.
@@ -163,7 +169,7 @@ impl World {
             self.caller.submit(call, finish)
         };
         let call = self.counted("waits", Some(timeout));
-        self.caller.other(&asked.life, asked.status.group_id, call, make);
+        self.caller.other(&asked.run, asked.status.group_id, call, make);
         if let Some(running) = &self.nodes[node].running {
             // The results do not matter here; the calls just must not block or panic.
             drop((running.node.metrics(), running.node.status()));
@@ -179,29 +185,27 @@ impl World {
         let Some(running) = self.nodes[node].running.as_ref().filter(|_| has_formed) else {
             return;
         };
-        let (life, handle) = (running.life.clone(), running.node.clone());
+        let (run, handle) = (running.run.clone(), running.node.clone());
         let refused = move |result: libraft::Result<()>| {
-            if result.is_ok() && !life.is_over() {
-                let what = format!("{} forgets group {group_id}, which has formed", life.place);
-                life.hub.break_rule(Violation { rule: "identity", what });
+            if result.is_ok() && !run.is_over() {
+                let what = format!("{} forgets group {group_id}, which has formed", run.place);
+                run.hub.break_rule(Violation { rule: "identity", what });
             }
         };
         running
-            .life
+            .run
             .later(lasts / 2, move || drop(handle.forget_group(group_id).on_complete(refused)));
     }
 
     pub(super) fn back_up(&self, group: usize, node: usize) {
         let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
-        let archive =
-            Arc::new(CalledStore { store: self.archive.clone(), life: asked.life.clone() });
-        let (notebook, life) = (self.groups[group].notebook.clone(), asked.life.clone());
+        let archive = Arc::new(CalledStore { store: self.archive.clone(), run: asked.run.clone() });
+        let (notes, run) = (self.groups[group].notes.clone(), asked.run.clone());
         let make = |group: &Group, finish: Finish| {
             let handle = group.clone();
             let done = move |result: libraft::Result<libraft::backup::Backup>| {
-                if let (Ok(backup), Ok(status), false) = (&result, handle.status(), life.is_over())
-                {
-                    notebook.open().backups.push((status.formation, backup.index));
+                if let (Ok(backup), Ok(status), false) = (&result, handle.status(), run.is_over()) {
+                    notes.open().backups.push((status.formation, backup.index));
                 }
                 finish(
                     result.map(|made| Completion { index: made.index, ..Completion::default() }),
@@ -209,11 +213,11 @@ impl World {
             };
             group.backup(archive).on_complete(done)
         };
-        self.caller.other(&asked.life, asked.status.group_id, self.counted("backups", None), make);
+        self.caller.other(&asked.run, asked.status.group_id, self.counted("backups", None), make);
     }
 
     pub(super) fn has_backup(&self, group: usize) -> bool {
-        !self.groups[group].notebook.open().backups.is_empty()
+        !self.groups[group].notes.open().backups.is_empty()
     }
 
     /// Checks that every call completes within its timeout.

@@ -11,7 +11,7 @@ use libraft::log::{Log, LogOptions, RecoveredGroup};
 use libraft::replica::{recover_alone, tombstone, HeldGroup};
 
 use crate::disk::Folder;
-use crate::event::{Event, LifeId, Relief, MS, SECOND};
+use crate::event::{Event, FaultEnd, RunId, MS, SECOND};
 use crate::machine::Store;
 use crate::observation::{Held, Observation, Violation};
 use crate::storages::LostState;
@@ -19,7 +19,7 @@ use crate::truth::View;
 use crate::world::World;
 
 /// The volume of a node that has started without it.
-pub struct Shelved {
+pub struct DetachedVolume {
     incarnation: Uuid,
     disk: MemoryDisk,
     stores: BTreeMap<GroupId, Store>,
@@ -100,7 +100,7 @@ impl World {
             return;
         }
         self.hub.count("redeployments with an old list");
-        self.hub.tell(move |see| see(&Observation::FormsAnew { group_id, backup: None }));
+        self.hub.observe(move |see| see(&Observation::FormsAnew { group_id, backup: None }));
         let plan = &mut self.groups[0];
         (plan.may_form, plan.forms_by_mistake) = (true, true);
         plan.without_list.clear();
@@ -110,13 +110,17 @@ impl World {
     /// A node starts once without its volume, and later with it.
     pub(super) fn start_without_volume(&mut self, node: usize) {
         let known = &self.nodes[node];
-        if known.shelved.is_some() || known.set_back || known.damaged || known.running.is_none() {
+        if known.detached_volume.is_some()
+            || known.set_back
+            || known.damaged
+            || known.running.is_none()
+        {
             return;
         }
         self.hub.count("starts without the volume");
         self.halt(node);
         let known = &mut self.nodes[node];
-        known.shelved = Some(Shelved {
+        known.detached_volume = Some(DetachedVolume {
             incarnation: known.incarnation,
             disk: known.disk.clone(),
             stores: known.stores.clone(),
@@ -125,23 +129,23 @@ impl World {
         });
         self.give_new_directory(node);
         let lasts = SECOND + self.swarm.lasts(&mut self.random);
-        self.hub.core().after(lasts, Event::Relief(Relief::Volume { node }));
+        self.hub.core().after(lasts, Event::FaultEnd(FaultEnd::Volume { node }));
     }
 
     pub fn mount_volume(&mut self, node: usize) {
-        let Some(shelved) = self.nodes[node].shelved.take() else { return };
+        let Some(detached_volume) = self.nodes[node].detached_volume.take() else { return };
         self.hub.note(|| format!("node {} gets its volume back", node + 1));
         self.halt(node);
         self.lose(node);
         self.give_new_directory(node);
         let known = &mut self.nodes[node];
-        Shelved {
+        DetachedVolume {
             incarnation: known.incarnation,
             disk: known.disk,
             stores: known.stores,
             views: known.views,
             lost_state: known.lost_state,
-        } = shelved;
+        } = detached_volume;
         known.disk.set_capacity(None);
     }
 
@@ -149,12 +153,12 @@ impl World {
     /// data, so the node reaches only the peers that remember a later state of it, until one of
     /// them has reported the rollback.
     pub fn set_back(&mut self, node: usize) {
-        let Some(life) = self.nodes[node].life().map(|life| life.id) else { return };
+        let Some(run) = self.nodes[node].run().map(|run| run.id) else { return };
         let known = &self.nodes[node];
         if known.image.is_none() {
-            return self.copy_while_running(node, life);
+            return self.copy_while_running(node, run);
         }
-        let position = known.image_of.filter(|(of, _)| *of == life).map(|(_, position)| position);
+        let position = known.image_of.filter(|(of, _)| *of == run).map(|(_, position)| position);
         let witnesses = self.hub.core().witnesses_of(node, position);
         // An old copy of a single voter elects itself before it connects to any peer.
         if !self.can_lose(node) || witnesses.is_empty() || known.has_voted_alone {
@@ -172,19 +176,19 @@ impl World {
         let lasts = 3 * SECOND + 2 * self.swarm.lasts(&mut self.random);
         let mut core = self.hub.core();
         core.net.witnesses.insert(node, witnesses);
-        core.after(lasts, Event::Relief(Relief::OldImage { node }));
+        core.after(lasts, Event::FaultEnd(FaultEnd::OldImage { node }));
     }
 
     /// Copies the directory of a running node, like a careless backup.
-    fn copy_while_running(&mut self, node: usize, life: LifeId) {
+    fn copy_while_running(&mut self, node: usize, run: RunId) {
         let known = &mut self.nodes[node];
         let Some(running) = &known.running else { return };
         let position = running.stepped.log_status().appended_lsn;
         let stores = known.stores.iter().map(|(id, store)| (*id, store.after_crash(None)));
         known.image = Some((known.disk.image(), stores.collect()));
-        known.image_of = Some((life, position));
+        known.image_of = Some((run, position));
         let after = self.random.between(1_000, 6_000) * MS;
-        self.hub.core().after(after, Event::Relief(Relief::Backup { node }));
+        self.hub.core().after(after, Event::FaultEnd(FaultEnd::Backup { node }));
     }
 
     /// Does what `raftctl recover` does, whether or not the majority is lost. Returns whether the
@@ -211,7 +215,7 @@ impl World {
         known.has_voted_alone = true;
         self.groups[group].formations.push(formation);
         self.groups[group].recovered.push(formation);
-        self.hub.tell(move |see| see(&Observation::Recovered { place, records, held }));
+        self.hub.observe(move |see| see(&Observation::Recovered { place, records, held }));
         true
     }
 
@@ -236,7 +240,7 @@ impl World {
         known.views.remove(&group_id);
         (known.image, known.image_of) = (None, None);
 
-        self.hub.tell(move |see| see(&Observation::Forgot { place, group_id, held }));
+        self.hub.observe(move |see| see(&Observation::Forgot { place, group_id, held }));
     }
 
     /// Stops a node and edits its log of a group. Returns the group's log afterwards, or `None` if
@@ -256,7 +260,7 @@ impl World {
             let (mut log, held) = self.open_log(node)?;
             let missing = || Error::rejected(Code::GroupNotFound, "the node does not hold it");
             let group = held.iter().find(|held| of_group(held)).map(|held| held.group.clone());
-            self.hub.tell(move |see| see(&Observation::Opened { place, held }));
+            self.hub.observe(move |see| see(&Observation::Opened { place, held }));
             let result = group.ok_or_else(missing).and_then(|group| edit(&mut log, &group));
             log.close().and(result)?;
             let (log, held) = self.open_log(node)?;

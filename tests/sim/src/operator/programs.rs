@@ -46,14 +46,14 @@ impl World {
         self.hub.count("clusters restored");
         let now = self.now();
         for plan in self.groups.iter_mut().filter(|plan| plan.created_at <= now) {
-            let backups = plan.notebook.open().backups.clone();
+            let backups = plan.notes.open().backups.clone();
             // Of several backups with one index, the archive returns the last one.
             let index = self.random.pick(&backups).map(|(_, index)| *index);
             let backup = backups.into_iter().rfind(|(_, at)| Some(*at) == index);
             (plan.restore_index, plan.may_form, plan.stuck_since) = (index, true, None);
             plan.forms_by_mistake = false;
             let group_id = plan.options.group_id;
-            self.hub.tell(move |see| see(&Observation::FormsAnew { group_id, backup }));
+            self.hub.observe(move |see| see(&Observation::FormsAnew { group_id, backup }));
         }
         for node in 0..self.nodes.len() {
             self.halt(node);
@@ -76,9 +76,9 @@ impl World {
     pub(super) fn poison(&mut self, group: usize, node: usize) {
         let group_id = self.groups[group].options.group_id;
         let Some(handle) = self.group_on(node, group_id) else { return };
-        if !self.groups[group].notebook.open().has_poison {
+        if !self.groups[group].notes.open().has_poison {
             let proposed = handle.propose(&Payload::POISON.encode(0)).on_complete_quick(drop);
-            self.groups[group].notebook.open().has_poison = proposed.is_ok();
+            self.groups[group].notes.open().has_poison = proposed.is_ok();
             self.destroys_states = true;
         } else if self.random.once_in(2) {
             self.skip_poison(group);
@@ -98,7 +98,7 @@ impl World {
             let Some(failure) = status.failure.filter(is_poison) else { continue };
             let named = failure.message.strip_prefix("entry ");
             let index = named.and_then(|rest| rest.split(' ').next()?.parse().ok());
-            let is_skipped = self.groups[group].notebook.skips(status.formation);
+            let is_skipped = self.groups[group].notes.skips(status.formation);
             // Restarts help only once the others have compacted the entry, and the log is long. The
             // manual has a quicker way.
             let is_passed =
@@ -126,11 +126,11 @@ impl World {
         let group_id = self.groups[group].options.group_id;
         for asked in (0..self.nodes.len()).filter_map(|node| self.ask(node, group_id)) {
             let (hub, formation) = (self.hub.clone(), asked.status.formation);
-            let notebook = self.groups[group].notebook.clone();
+            let notes = self.groups[group].notes.clone();
             let done = Box::new(move |result: &libraft::Result<_>| match result {
                 Ok(_) if hub.core().poisoned.contains(&(group_id, index)) => {
                     hub.count("entries skipped");
-                    notebook.open().skipping.push(formation);
+                    notes.open().skipping.push(formation);
                 }
                 Ok(_) => {
                     let what = format!("entry {index} is skipped, and no machine has failed at it");
@@ -140,7 +140,7 @@ impl World {
             });
             let call = Call { what: "skip", timeout: Some(10 * self.election_timeout()), done };
             let make = |group: &Group, finish| self.caller.submit(group.skip_entry(index), finish);
-            self.caller.other(&asked.life, group_id, call, make);
+            self.caller.other(&asked.run, group_id, call, make);
         }
     }
 }

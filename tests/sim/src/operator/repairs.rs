@@ -4,7 +4,7 @@
 use libraft::ids::RaftId;
 use libraft::{Change, Code, Member, MemberRole};
 
-use super::Asked;
+use super::ReplicaStatus;
 use crate::event::{Time, MS, SECOND};
 use crate::network::address;
 use crate::truth::place_of;
@@ -51,9 +51,7 @@ impl World {
         let plan = &mut self.groups[group];
         let has_formed =
             self.nodes[founder].views.get(&group_id).is_some_and(|view| view.commit > 1);
-        if std::mem::take(&mut plan.notebook.open().founder_refuses) && has_formed
-            || refuses_to_join
-        {
+        if std::mem::take(&mut plan.notes.open().founder_refuses) && has_formed || refuses_to_join {
             plan.without_list.insert(founder);
             self.hub.count("founders started without their list");
             self.stop_group(founder, group_id, 10 * MS);
@@ -89,12 +87,12 @@ impl World {
     }
 
     fn is_changing(&self, group: usize) -> bool {
-        let changing = &mut self.groups[group].notebook.open().changing;
-        changing.retain(|life| !life.is_over());
+        let changing = &mut self.groups[group].notes.open().changing;
+        changing.retain(|run| !run.is_over());
         !changing.is_empty()
     }
 
-    fn gone<'a>(&'a self, led: &'a Asked) -> impl Iterator<Item = &'a Member> {
+    fn gone<'a>(&'a self, led: &'a ReplicaStatus) -> impl Iterator<Item = &'a Member> {
         let formation = led.status.formation;
         led.members
             .iter()
@@ -102,7 +100,7 @@ impl World {
     }
 
     /// Adds members to a group of one, and replaces lost members unless the library does so.
-    fn complete_members(&mut self, group: usize, led: &Asked) {
+    fn complete_members(&mut self, group: usize, led: &ReplicaStatus) {
         let plan = &self.groups[group];
         if let [only] = &led.members[..] {
             let others = (0..self.nodes.len()).filter(|node| *node as u64 + 1 != only.node_id);
@@ -123,7 +121,7 @@ impl World {
     }
 
     /// The next step to replace a lost member.
-    fn replacement(&self, led: &Asked) -> Vec<Change> {
+    fn replacement(&self, led: &ReplicaStatus) -> Vec<Change> {
         let lost = self.gone(led).max_by_key(|member| member.role == MemberRole::Learner);
         let Some(lost) = lost else { return Vec::new() };
         let (node_id, node) = (lost.node_id, &self.nodes[lost.node_id as usize - 1]);
@@ -145,12 +143,12 @@ impl World {
             return Some(format!("node {} does not serve", node.index + 1));
         }
         (0..self.groups.len()).find_map(|group| {
-            let what = self.what_group_lacks(group)?;
+            let what = self.needed_repair(group)?;
             Some(format!("group {} {what}", self.groups[group].options.group_id))
         })
     }
 
-    fn what_group_lacks(&self, group: usize) -> Option<String> {
+    fn needed_repair(&self, group: usize) -> Option<String> {
         if let Some(node) = self.in_other_formation(group) {
             return Some(format!("has another formation on node {}", node + 1));
         }

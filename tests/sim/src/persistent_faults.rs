@@ -25,7 +25,7 @@ const SWAPS_BESIDE: u64 = 24;
 
 /// A persistent fault of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Illness {
+pub enum PersistentFault {
     Dead,
     CutOff,
     /// Its disk hangs.
@@ -45,9 +45,9 @@ pub enum Illness {
     Restarted,
 }
 
-use Illness::*;
+use PersistentFault::*;
 
-impl Illness {
+impl PersistentFault {
     /// A replica needs only its log to vote.
     fn votes(self) -> bool {
         matches!(self, FailedMachines | Opening | WithoutState | DamagedSnapshots | Restarted)
@@ -84,8 +84,8 @@ pub enum Damage {
 
 /// A set of simultaneous faults.
 #[derive(Clone, Debug, Default)]
-pub struct Ward {
-    patients: Vec<(usize, Illness)>,
+pub struct FaultSet {
+    faulty: Vec<(usize, PersistentFault)>,
     /// No application storage responds, on any node.
     pub has_silent_storages: bool,
     /// The healthy nodes stop once, possibly while their state is being requested.
@@ -95,9 +95,9 @@ pub struct Ward {
     serving: Vec<(GroupId, bool)>,
 }
 
-impl Ward {
-    pub fn illness(&self, node: usize) -> Option<Illness> {
-        self.patients.iter().find(|(patient, _)| *patient == node).map(|(_, illness)| *illness)
+impl FaultSet {
+    pub fn fault(&self, node: usize) -> Option<PersistentFault> {
+        self.faulty.iter().find(|(faulty_node, _)| *faulty_node == node).map(|(_, fault)| *fault)
     }
 
     pub fn serving(&self) -> impl Iterator<Item = (GroupId, bool)> + '_ {
@@ -106,51 +106,55 @@ impl Ward {
 
     /// Whether a node must serve a group.
     pub fn expects(&self, node: usize, group_id: GroupId) -> bool {
-        self.illness(node).is_none() && self.serving.iter().any(|(id, _)| *id == group_id)
+        self.fault(node).is_none() && self.serving.iter().any(|(id, _)| *id == group_id)
     }
 }
 
 impl World {
     /// Keeps some nodes faulty until the others have served requests, and then heals them.
-    pub fn serve_beside_ill_nodes(&mut self, judge: &mut dyn Judge) {
+    pub fn serve_with_faulty_nodes(&mut self, judge: &mut dyn Judge) {
         // A restarting node must know that the last membership change completed. Otherwise it needs
         // a majority of the previous configuration.
         self.run_for(SETTLED_AFTER, judge);
-        let ward = self.drawn_ward();
-        self.fall_ill(&ward);
+        let faults = self.random_fault_set();
+        self.inject_faults(&faults);
         let (begun, election) = (self.now(), self.election_timeout());
         // An in-memory state machine waits for the storage for half a minute, and may do so once
         // for each of a few calls.
-        let within = if ward.has_silent_storages { 120 * SECOND } else { 40 * SECOND };
+        let within = if faults.has_silent_storages { 120 * SECOND } else { 40 * SECOND };
         let mut swaps = SWAPS_BESIDE;
         while self.now() < begun + LASTS_ELECTIONS * election && !self.is_broken() {
-            let (probes, asked_at) = (self.loaded_probes(&ward, swaps), self.now());
+            let (probes, asked_at) = (self.loaded_probes(&faults, swaps), self.now());
             let not_served = |world: &mut World| {
-                world.require_writes(&ward, &probes, asked_at);
-                world.not_probed(&probes, Some(&ward))
+                world.require_writes(&faults, &probes, asked_at);
+                world.not_probed(&probes, Some(&faults))
             };
-            self.demand(&[&not_served], asked_at + within, judge);
+            self.run_until_met(&[&not_served], asked_at + within, judge);
             self.run_for(election, judge);
             swaps = 1;
         }
         let known = begun + KNOWN_AFTER_ELECTIONS * election;
-        self.demand(&[&|world| world.not_diagnosed(&ward, known)], self.now() + within, judge);
-        self.get_well(&ward);
+        self.run_until_met(
+            &[&|world| world.not_diagnosed(&faults, known)],
+            self.now() + within,
+            judge,
+        );
+        self.clear_faults(&faults);
     }
 
     /// A minority of the first group's voters is faulty. If one of them can still vote, another
     /// node may be down as well.
-    fn drawn_ward(&mut self) -> Ward {
+    fn random_fault_set(&mut self) -> FaultSet {
         let mut nodes = self.random.sample((0..self.nodes.len()).collect(), self.nodes.len());
         let leader =
             self.led(0).and_then(|led| led.status.leader).filter(|_| self.random.once_in(2));
         let voters = self.voters(0);
         let is_leader = |node: usize| leader.as_ref().is_some_and(|l| l.node_id == node as u64 + 1);
         nodes.sort_by_key(|node| (!is_leader(*node), !voters.contains(node)));
-        let mut ward = Ward::default();
-        let illnesses =
+        let mut faults = FaultSet::default();
+        let kinds =
             if self.nodes.iter().any(|node| node.storage.is_some()) && self.random.once_in(2) {
-                ward.has_silent_storages = true;
+                faults.has_silent_storages = true;
                 if self.random.once_in(2) {
                     vec![Restarted, Dead]
                 } else {
@@ -160,68 +164,71 @@ impl World {
                 let mut all = vec![Dead, CutOff, HungDisk, FullDisk, StuckMachines, FailedMachines];
                 all.extend([Opening, WithoutState, DamagedSnapshots]);
                 let mut drawn = self.random.sample(all, (voters.len().max(3) - 1) / 2);
-                if drawn.iter().any(|illness| illness.votes()) && self.random.once_in(2) {
+                if drawn.iter().any(|fault| fault.votes()) && self.random.once_in(2) {
                     drawn.push(Dead);
                 }
                 drawn
             };
-        ward.patients = nodes.into_iter().zip(illnesses).collect();
-        ward.kills_others = ward.patients.iter().any(|(_, illness)| illness.loses_state())
-            && self.random.once_in(3);
+        faults.faulty = nodes.into_iter().zip(kinds).collect();
+        faults.kills_others =
+            faults.faulty.iter().any(|(_, fault)| fault.loses_state()) && self.random.once_in(3);
         for group in 0..self.groups.len() {
             let voters = self.voters(group);
-            let count = |counts: fn(Option<Illness>) -> bool| {
-                voters.iter().filter(|voter| counts(ward.illness(**voter))).count()
+            let count = |counts: fn(Option<PersistentFault>) -> bool| {
+                voters.iter().filter(|voter| counts(faults.fault(**voter))).count()
             };
-            let healthy = count(|illness| illness.is_none());
-            if healthy > 0 && count(|illness| illness.is_none_or(Illness::votes)) > voters.len() / 2
+            let healthy = count(|fault| fault.is_none());
+            if healthy > 0
+                && count(|fault| fault.is_none_or(PersistentFault::votes)) > voters.len() / 2
             {
-                ward.serving
+                faults
+                    .serving
                     .push((self.groups[group].options.group_id, healthy > voters.len() / 2));
             }
         }
-        ward
+        faults
     }
 
     /// One healthy voter of each group proposes `swaps` times, and each other member once.
-    fn loaded_probes(&self, ward: &Ward, swaps: u64) -> Vec<Vec<Probe>> {
-        let loaded = |group| self.voters(group).into_iter().find(|n| ward.illness(*n).is_none());
+    fn loaded_probes(&self, faults: &FaultSet, swaps: u64) -> Vec<Vec<Probe>> {
+        let loaded = |group| self.voters(group).into_iter().find(|n| faults.fault(*n).is_none());
         let probe = |node, group| Probe::new(if loaded(group) == Some(node) { swaps } else { 1 });
         let of_node = |node| (0..self.groups.len()).map(|group| probe(node, group)).collect();
         (0..self.nodes.len()).map(of_node).collect()
     }
 
     /// A healthy majority never leaves its clients waiting for long.
-    fn require_writes(&self, ward: &Ward, probes: &[Vec<Probe>], asked_at: Time) {
-        let is_disturbed = ward.has_silent_storages || ward.kills_others;
-        for (group_id, _) in ward.serving.iter().filter(|(_, healthy)| *healthy && !is_disturbed) {
+    fn require_writes(&self, faults: &FaultSet, probes: &[Vec<Probe>], asked_at: Time) {
+        let is_disturbed = faults.has_silent_storages || faults.kills_others;
+        for (group_id, _) in faults.serving.iter().filter(|(_, healthy)| *healthy && !is_disturbed)
+        {
             let waits = probes.iter().any(|of_node| of_node[*group_id as usize - 1].awaits_swap());
             let waited = self.now() - self.caller.written_at(*group_id).max(asked_at);
             if waits && waited > RESUMES_WITHIN_ELECTIONS * self.election_timeout() {
                 let what =
-                    format!("group {group_id} takes no write for {} ms: {ward:?}", waited / MS);
+                    format!("group {group_id} takes no write for {} ms: {faults:?}", waited / MS);
                 self.hub.break_rule(Violation { rule: "availability", what });
             }
         }
     }
 
-    fn fall_ill(&mut self, ward: &Ward) {
-        self.hub.note(|| format!("ill, with nodes counted from 0: {ward:?}"));
-        if ward.has_silent_storages {
+    fn inject_faults(&mut self, faults: &FaultSet) {
+        self.hub.note(|| format!("faulty, with nodes counted from 0: {faults:?}"));
+        if faults.has_silent_storages {
             self.hub.count("storages that do not answer");
             let storages = self.nodes.iter().filter_map(|node| node.storage.as_ref());
             storages.for_each(|storage| storage.set_silent(true));
         }
-        if ward.has_silent_storages || ward.patients.iter().any(|(_, ill)| *ill == FullDisk) {
+        if faults.has_silent_storages || faults.faulty.iter().any(|(_, ill)| *ill == FullDisk) {
             (0..self.nodes.len()).for_each(|node| self.may_lose_blocks(node, true));
         }
         // Some member of each group must keep the state.
-        let keeps_state = |node: &usize| ward.illness(*node).is_none_or(|ill| !ill.loses_state());
+        let keeps_state = |node: &usize| faults.fault(*node).is_none_or(|ill| !ill.loses_state());
         let may_lose_state =
             (0..self.groups.len()).all(|at| self.voters(at).iter().any(keeps_state));
-        for (node, illness) in ward.patients.iter().copied() {
-            self.hub.count(illness.counter());
-            match illness {
+        for (node, fault) in faults.faulty.iter().copied() {
+            self.hub.count(fault.counter());
+            match fault {
                 Dead => self.crash(node, false, 3600 * SECOND),
                 Opening | WithoutState | DamagedSnapshots | Restarted => {
                     self.crash(node, false, SECOND)
@@ -229,7 +236,7 @@ impl World {
                 _ => {}
             }
             let known = &mut self.nodes[node];
-            match illness {
+            match fault {
                 CutOff => self.isolate(node, 3600 * SECOND),
                 HungDisk => known.disk_hangs = true,
                 FullDisk => known.disk.set_capacity(Some(known.disk.used_bytes())),
@@ -243,16 +250,16 @@ impl World {
                 _ => {}
             }
         }
-        if ward.kills_others {
+        if faults.kills_others {
             self.hub.count("nodes restarted while they were asked for state");
             let after = self.random.between(1_000, 4_000) * MS;
-            let healthy = (0..self.nodes.len()).filter(|node| ward.illness(*node).is_none());
+            let healthy = (0..self.nodes.len()).filter(|node| faults.fault(*node).is_none());
             healthy.for_each(|node| self.schedule_kill(node, after));
         }
     }
 
-    fn get_well(&mut self, ward: &Ward) {
-        self.hub.note(|| "all nodes are well again".to_string());
+    fn clear_faults(&mut self, faults: &FaultSet) {
+        self.hub.note(|| "all nodes are healthy again".to_string());
         self.hub.core().net.heal(Time::MAX);
         for node in 0..self.nodes.len() {
             if let Some(storage) = &self.nodes[node].storage {
@@ -260,12 +267,12 @@ impl World {
             }
             self.may_lose_blocks(node, false);
         }
-        for (node, _) in ward.patients.iter().copied() {
+        for (node, _) in faults.faulty.iter().copied() {
             let known = &mut self.nodes[node];
             (known.disk_hangs, known.machines_are_stuck) = (false, false);
             known.disk.set_capacity(None);
-            let event = match known.life() {
-                Some(life) => Event::BarrierEnd { node, life: life.id },
+            let event = match known.run() {
+                Some(run) => Event::BarrierEnd { node, run: run.id },
                 None => Event::Open { node },
             };
             self.hub.core().after(0, event);
