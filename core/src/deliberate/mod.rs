@@ -88,8 +88,6 @@ bugs! {
     ForgetTheVote,
     /// A restarted replica reverts to the term of its last entry.
     ForgetTheTerm,
-    /// A leader counts an entry as committed once it is on its own disk, and completes the call.
-    CommitWithoutAQuorum,
     /// A leader keeps leading although its disk hangs or is full, or its state machine is stalled.
     KeepASickLeader,
     /// Leadership is offered to a member regardless of its reported health and of earlier failed
@@ -112,8 +110,6 @@ bugs! {
     LoseTheMembershipOfASnapshot,
     /// After a restart, the votes of learners count.
     CountTheVotesOfLearners,
-    /// After a restart, the outgoing voters of a joint configuration do not vote.
-    ForgetTheOldHalf,
     /// A joint configuration is never left.
     StayInTheJointConfiguration,
     /// The membership changes although most of the new voters are unreachable or lack the log.
@@ -208,8 +204,6 @@ bugs! {
     /// When an entry is applied, pending proposals of the same term are proposed again. Only those
     /// of earlier terms are certain never to be applied.
     ProposeAgainWhatMayBeApplied,
-    /// The result of an entry completes the call of another one.
-    AnswerAnotherCall,
     /// Proposals overwritten by a new leader are not proposed again, so their calls never complete.
     LoseWhatWasOverwritten,
     /// The total size of pending proposals is unbounded.

@@ -150,13 +150,9 @@ impl<C> Starter<'_, C> {
     /// Loads the recorded membership, and applies the later configuration entries up to `commit`.
     fn load_membership(&mut self, group: &RecoveredGroup, commit: Index) -> Result<()> {
         let Starter { cx, members, machine, log, .. } = self;
-        let load = |members: &mut Members, index, next: Membership, bytes: &Bytes| {
-            let forgets = next.is_joint() && is_on(Bug::ForgetTheOldHalf);
-            members.load(index, if forgets { next.after_joint() } else { next }, bytes.clone());
-        };
         if !group.membership.is_empty() {
             let recorded = Membership::from_bytes(&group.membership)?;
-            load(members, group.membership_index, recorded, &group.membership);
+            members.load(group.membership_index, recorded, group.membership.clone());
         }
         let from = group.membership_index.max(group.compacted_index);
         log.for_each_configuration(from, commit, |entry| {
@@ -165,7 +161,7 @@ impl<C> Starter<'_, C> {
             }
             let (change, next) = ConfChange::from_bytes(&entry.data)?;
             machine.notice_skipped(cx, (members.membership(), &next), entry.index, None)?;
-            load(members, entry.index, next, change.membership());
+            members.load(entry.index, next, change.membership().clone());
             Ok(())
         })
     }

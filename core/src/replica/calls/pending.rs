@@ -302,11 +302,7 @@ impl<C> Proposals<C> {
         let Some(position) = self.find(sequence) else { return };
         self.cursor = position;
         let run = &mut self.runs[position];
-        let mut offset = (sequence - run.first_sequence) as usize;
-        if run.open > 1 && is_on(Bug::AnswerAnotherCall) {
-            offset = run.slots.iter().rposition(|slot| slot.completion.is_some()).unwrap_or(offset);
-        }
-        let slot = &mut run.slots[offset];
+        let slot = &mut run.slots[(sequence - run.first_sequence) as usize];
         if let Some(completion) = slot.completion.take() {
             run.open -= 1;
             self.count -= 1;

@@ -132,9 +132,6 @@ impl Consensus {
             self.readies.pop(outbox)?;
         self.node.on_persist_ready(number);
         if let Some(index) = last_index {
-            if self.leads() && is_on(Bug::CommitWithoutAQuorum) {
-                self.raise_commit_index(index);
-            }
             self.log_mut().persisted(index);
         }
         if let Some(index) = snapshot_index {

@@ -284,7 +284,6 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::ForgetTheVote, &[TRANSCRIPTS, worlds(40)]),
     row(Bug::ForgetTheTerm, &[REPLICA, worlds(40)]),
-    row(Bug::CommitWithoutAQuorum, &[REPLICA, worlds(40)]),
     row(
         Bug::TrustACommitBeyondTheLog,
         &[core("replica::tests::messages", "a_heartbeat_that_commits_beyond_the_log_is_refused")],
@@ -301,16 +300,6 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::LoseTheMembershipOfASnapshot, &[core("replica::tests::snapshots", "a_snapshot_brings_the_members_that_were_added_meanwhile"), worlds(40)]),
     row(Bug::CountTheVotesOfLearners, &[REPLICA, worlds(40)]),
-    row(
-        Bug::ForgetTheOldHalf,
-        &[
-            core(
-                "replica::tests::removal",
-                "one_of_two_continues_though_it_lost_power_right_after_it_removed_the_other",
-            ),
-            worlds(40),
-        ],
-    ),
     row(
         Bug::StayInTheJointConfiguration,
         &[core("replica::tests::members", "a_group_of_one_grows_to_three"), worlds(40)],
@@ -386,7 +375,6 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::RejectWhatIsUnknown, &[REPLICA, worlds(40)]),
     row(Bug::ProposeAgainWhatMayBeApplied, &[REPLICA, worlds(40)]),
-    row(Bug::AnswerAnotherCall, &[REPLICA, worlds(40)]),
     row(Bug::LoseWhatWasOverwritten, &[REPLICA, worlds(40)]),
     row(
         Bug::AdmitAnyBytes,
