@@ -232,7 +232,7 @@
 #define LIBRAFT_ERR_EMPTY_PROPOSAL 105
 
 /**
- * A proposal, or the result that the state machine returned for it, is larger than allowed.
+ * A proposal, a batch, or the result that the state machine returned, is larger than allowed.
  */
 #define LIBRAFT_ERR_TOO_LARGE 106
 
@@ -2664,7 +2664,7 @@ int32_t libraft_group_propose_wait(libraft_group *group,
  *
  * **Threads**: any thread, but not in a callback. Blocks.
  * **Ownership**: not transferred.
- * **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_BUSY if 1,024 calls already wait for room,
+ * **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_BUSY if too many calls already wait for room,
  * LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the
  * group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
  */
@@ -2678,7 +2678,7 @@ int32_t libraft_group_wait_for_room(libraft_group *group,
  * **Threads**: any thread; never blocks.
  * **Ownership**: not transferred. The call completes once, possibly before this function returns.
  * **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY
- * if 1,024 calls already wait for room, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that
+ * if too many calls wait for room, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that
  * stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE,
  * LIBRAFT_ERR_INVALID_HANDLE or LIBRAFT_ERR_FORKED. The completion may carry LIBRAFT_ERR_TIMEOUT,
  * and the error that stopped the group.
@@ -2885,9 +2885,10 @@ int32_t libraft_request_set_message(libraft_request *request,
 
 /**
  * Returns 1 if the request was cancelled: the group has stopped, the node is closing, or a storage
- * call has timed out. A long-running callback should poll this and return early. Snapshot reads
- * and writes also fail once it is cancelled. Returns 0 otherwise, and 1 for a request that was
- * answered. The request may be one to a state machine or to a storage.
+ * call has timed out. A long-running callback should poll this and return early; the request has
+ * then failed, whatever the callback returns. Snapshot reads and writes also fail once it is
+ * cancelled. Returns 0 otherwise, and 1 for a request that was answered. The request may be one to
+ * a state machine or to a storage.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: not transferred.

@@ -143,7 +143,7 @@ pub unsafe extern "C" fn libraft_group_propose_wait(
 ///
 /// **Threads**: any thread, but not in a callback. Blocks.
 /// **Ownership**: not transferred.
-/// **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_BUSY if 1,024 calls already wait for room,
+/// **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_BUSY if too many calls already wait for room,
 /// LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the
 /// group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
 #[no_mangle]
@@ -170,7 +170,7 @@ pub unsafe extern "C" fn libraft_group_wait_for_room(
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: not transferred. The call completes once, possibly before this function returns.
 /// **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY
-/// if 1,024 calls already wait for room, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that
+/// if too many calls wait for room, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that
 /// stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE,
 /// LIBRAFT_ERR_INVALID_HANDLE or LIBRAFT_ERR_FORKED. The completion may carry LIBRAFT_ERR_TIMEOUT,
 /// and the error that stopped the group.

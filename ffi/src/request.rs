@@ -355,9 +355,10 @@ pub unsafe extern "C" fn libraft_request_set_message(
 }
 
 /// Returns 1 if the request was cancelled: the group has stopped, the node is closing, or a storage
-/// call has timed out. A long-running callback should poll this and return early. Snapshot reads
-/// and writes also fail once it is cancelled. Returns 0 otherwise, and 1 for a request that was
-/// answered. The request may be one to a state machine or to a storage.
+/// call has timed out. A long-running callback should poll this and return early; the request has
+/// then failed, whatever the callback returns. Snapshot reads and writes also fail once it is
+/// cancelled. Returns 0 otherwise, and 1 for a request that was answered. The request may be one to
+/// a state machine or to a storage.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: not transferred.

@@ -24,7 +24,7 @@ enum class Code : std::int32_t {
   invalid_utf8 = LIBRAFT_ERR_INVALID_UTF8,
   /// A proposal is empty. It needs at least one byte.
   empty_proposal = LIBRAFT_ERR_EMPTY_PROPOSAL,
-  /// A proposal, or the result that the state machine returned for it, is larger than allowed.
+  /// A proposal, a batch, or the result that the state machine returned, is larger than allowed.
   too_large = LIBRAFT_ERR_TOO_LARGE,
   /// A blocking call was made in a callback, or on another thread of the library, where it would
   /// deadlock.

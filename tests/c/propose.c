@@ -298,7 +298,13 @@ static void a_limit_on_pending_proposals_answers_busy_with_a_retriable_error(voi
   libraft_group *group = start_with_limit(node, m, 2);
   libraft_error *error = NULL;
   size_t offsets[4] = {0, 1, 2, 3};
-  int32_t code = libraft_group_propose_batch(group, "abc", offsets, 3, NULL, NULL, &error);
+  static blocker b = BLOCKER;
+  EXPECT(LIBRAFT_ERR_TOO_LARGE,
+         libraft_group_propose_batch(group, "abc", offsets, 3, NULL, NULL, &failure));
+  block_event_loop(group, &b);
+  OK(libraft_group_propose(group, "a", 1, NULL, NULL, &failure));
+  int32_t code = libraft_group_propose_batch(group, "abc", offsets, 2, NULL, NULL, &error);
+  gate_pass(&b.go_on);
   record_code(code);
   CHECK_EQ(code, LIBRAFT_ERR_BUSY);
   CHECK_EQ(libraft_error_retriable(error), 1);

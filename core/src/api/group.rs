@@ -87,7 +87,8 @@ impl Group {
     /// Either all entries are accepted, or none. After that, each entry succeeds or fails
     /// independently: when the leader is overloaded, some may fail with `Busy`.
     ///
-    /// **Errors**: as [`Group::propose`]; `EmptyProposal` if there are no entries.
+    /// **Errors**: as [`Group::propose`]; `EmptyProposal` if there are no entries; `TooLarge` if
+    /// the batch alone exceeds `pending_count_max` or `pending_bytes_max`.
     pub fn propose_batch<'a, E: AsRef<[u8]> + Send + 'a>(
         &'a self,
         entries: impl IntoIterator<Item = E>,
@@ -139,7 +140,7 @@ impl Group {
     /// A follower does not know when a leader that refused its proposals accepts them again. So it
     /// waits longer after each refusal, up to an election timeout.
     ///
-    /// **Errors**: `Timeout`.
+    /// **Errors**: `Timeout`; `Busy` if `pending_count_max` calls, or at least 1,024, already wait.
     pub fn wait_for_room(&self, timeout: Duration) -> Pending<'_, Completion> {
         Pending::new(move |callback| {
             self.check_in_service()?;
@@ -286,14 +287,15 @@ impl Group {
     /// `Stopped`. The data stays, so the group can be started again. Stopping a stopped group does
     /// nothing.
     ///
-    /// It does not wait for a prepared snapshot that is being saved. Delete the files of a state
-    /// machine only when its views are dropped too, or after [`Node::close`](crate::Node::close).
+    /// A [`PreparedSnapshot`](crate::machine::PreparedSnapshot) that is being saved may outlive
+    /// it, although its writes fail. Delete the files of a state machine only when those are
+    /// dropped too.
     ///
     /// **Errors**: only `Forked`.
     pub fn stop(&self) -> Pending<'_, ()> {
         let stopping = Pending::new(|callback| {
             self.node.check_process()?;
-            self.handle.when_gone(callback.deliver);
+            self.handle.when_ended(callback.deliver);
             // A closing node refuses this command, and stops all of its groups by itself.
             let _ = self.node.command(Command::StopGroup { key: self.handle.key });
             Ok(())

@@ -136,7 +136,9 @@ impl Node {
 
     /// Closes the node: stops all groups, fails their pending calls with `Closed`, and releases the
     /// data directory. Completes when running callbacks have returned and the directory can be
-    /// opened again; `wait` also joins the node's threads. Closing a closed node does nothing.
+    /// opened again; `wait` also joins the node's threads. It does not wait for requests that the
+    /// program answers later. A callback runs on the node's last thread, not its completion thread.
+    /// Closing a closed node does nothing.
     ///
     /// **Errors**: `Forked`; `StorageFailed` or `Io` if the log could not be closed properly. If
     /// the disk does not respond for five seconds, the call fails with `StorageFailed`, and the

@@ -173,6 +173,8 @@ bugs! {
     DateASnapshotAhead,
     /// A state machine that blocks its thread stalls other state machines.
     LetABlockedMachineStopTheOthers,
+    /// A save that returned early, because it was cancelled, counts as a snapshot.
+    AcceptACancelledSave,
     /// The log is compacted beyond the last entry passed to the state machine.
     CompactBeyondTheApplied,
     /// A state machine that lost its state resumes from a snapshot that ends before the log begins.

@@ -16,9 +16,11 @@ use bytes::Bytes;
 
 pub use crate::types::message::AppliedEntry;
 
+use crate::deliberate::{is_on, Bug};
 use crate::types::cancellation::Cancellation;
 use crate::types::ids::Index;
 
+pub(crate) mod cancellable;
 pub mod folder;
 pub(crate) mod lent;
 mod request;
@@ -33,6 +35,8 @@ pub use snapshot_reader::{SnapshotInfo, SnapshotReader};
 pub use traits::{
     ConcurrentStateMachine, Machine, OnDiskStateMachine, PreparedSnapshot, StateMachine,
 };
+
+const CANCELLED: &str = "the request was cancelled, because the group has stopped";
 
 /// The kind of a state machine. See the module's documentation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -101,7 +105,7 @@ impl<T> Reply<T> {
     }
 
     /// Whether the request was cancelled, because the group has stopped or the node is closing.
-    /// Long-running work should then return early.
+    /// Long-running work should then answer early. The request has failed, whatever the answer.
     pub fn is_cancelled(&self) -> bool {
         self.cancellation.is_cancelled()
     }
@@ -120,6 +124,9 @@ impl<T> Reply<T> {
 
     /// Answers the request. The next request may begin before this returns.
     pub fn send(mut self, result: MachineResult<T>) {
+        // Work that was cut short may report success, and half a state must not become a snapshot.
+        let is_void = self.is_cancelled() && !is_on(Bug::AcceptACancelledSave);
+        let result = if is_void { Err(MachineError::new(CANCELLED)) } else { result };
         if let Some(deliver) = self.deliver.take() {
             deliver(result);
         }
@@ -135,7 +142,10 @@ impl<T> fmt::Debug for Reply<T> {
 impl<T> Drop for Reply<T> {
     fn drop(&mut self) {
         if let Some(deliver) = self.deliver.take() {
-            deliver(Err(MachineError::new("the request was dropped without an answer")));
+            deliver(Err(MachineError::new(match std::thread::panicking() {
+                true => "the request was dropped without an answer, by a thread that panicked",
+                false => "the request was dropped without an answer",
+            })));
         }
     }
 }

@@ -6,6 +6,7 @@ use std::fmt;
 
 use bytes::Bytes;
 
+use super::cancellable::Cancellable;
 use super::{
     AppliedEntry, Apply, MachineError, MachineKind, Opened, Reply, SnapshotReader, SnapshotWriter,
 };
@@ -63,12 +64,13 @@ pub trait RequestHandler: Send + 'static {
 
     /// Takes a request. The next one is sent only after this one was answered. A group stops
     /// without waiting for the answer, but if it starts again in this process, an on-disk state
-    /// machine is opened only after that answer.
+    /// machine is opened only after that answer. The other kinds do not wait: each start needs a
+    /// new, empty state, which the previous state machine's requests cannot reach.
     fn handle(&mut self, request: Request);
 }
 
 /// A [`PreparedSnapshot`](super::PreparedSnapshot) that may answer later, from any thread. It is
-/// dropped after it has answered.
+/// dropped after it has answered. Neither `stop` nor `close` waits for an answer that comes later.
 pub trait SnapshotSaver: Send {
     /// Writes the snapshot to `writer`, which fails once `reply` is sent. Called at most once.
     fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>);
@@ -120,18 +122,24 @@ pub enum AnyReply {
 }
 
 impl Request {
-    /// Lets the program see when the request is cancelled.
-    pub(crate) fn cancelled_by(mut self, cancellation: &Cancellation) -> Request {
-        let cancellation = cancellation.clone();
-        match &mut self {
-            Request::Open(reply) => reply.cancellation = cancellation,
-            Request::Apply(Apply { reply, .. }) => reply.cancellation = cancellation,
-            Request::PrepareSnapshot(reply) => reply.cancellation = cancellation,
-            Request::Sync(reply)
-            | Request::SaveSnapshot(_, reply)
-            | Request::RestoreSnapshot(_, reply) => reply.cancellation = cancellation,
+    /// Lets the program see when the request is cancelled, and makes its stream fail then.
+    pub(crate) fn cancelled_by(self, by: &Cancellation) -> Request {
+        match self {
+            Request::Open(reply) => Request::Open(reply.cancelled_by(by)),
+            Request::Apply(Apply { entries, reply }) => {
+                Request::Apply(Apply { entries, reply: reply.cancelled_by(by) })
+            }
+            Request::Sync(reply) => Request::Sync(reply.cancelled_by(by)),
+            Request::PrepareSnapshot(reply) => Request::PrepareSnapshot(reply.cancelled_by(by)),
+            Request::SaveSnapshot(writer, reply) => {
+                let writer = Box::new(Cancellable::new(writer, by));
+                Request::SaveSnapshot(writer, reply.cancelled_by(by))
+            }
+            Request::RestoreSnapshot(reader, reply) => {
+                let reader = SnapshotReader::new(reader.info(), Cancellable::new(reader, by));
+                Request::RestoreSnapshot(reader, reply.cancelled_by(by))
+            }
         }
-        self
     }
 
     /// Takes the request apart, so that a binding can treat all kinds alike.

@@ -11,8 +11,11 @@ use super::{
 };
 use crate::types::ids::Index;
 
-/// A state machine in memory. At each start, the library rebuilds it from a snapshot and the log.
-/// No entries are applied while it is saved.
+/// A state machine in memory. No entries are applied while it is saved.
+///
+/// **It must be empty at each start of its group**: the library restores the newest snapshot, if
+/// there is one, and applies the entries after it. A state that is shared through an `Arc`, and
+/// reused for the next start, would have them applied twice.
 ///
 /// **Threads**: the library's apply threads call the methods, one call at a time.
 ///
@@ -44,8 +47,8 @@ pub trait StateMachine: Send + 'static {
     }
 }
 
-/// A state machine in memory that continues to apply entries while a snapshot is saved. At each
-/// start, the library rebuilds it from a snapshot and the log.
+/// A state machine in memory that continues to apply entries while a snapshot is saved. Like a
+/// [`StateMachine`], it must be empty at each start of its group.
 ///
 /// **Threads** and panics: as [`StateMachine`]. Only [`PreparedSnapshot::save`] runs concurrently
 /// with other calls.

@@ -27,7 +27,7 @@ pub enum Code {
     InvalidUtf8 = 104,
     /// A proposal is empty. It needs at least one byte.
     EmptyProposal = 105,
-    /// A proposal, or the result that the state machine returned for it, is larger than allowed.
+    /// A proposal, a batch, or the result that the state machine returned, is larger than allowed.
     TooLarge = 106,
     /// A blocking call was made in a callback, or on another thread of the library, where it would
     /// deadlock.

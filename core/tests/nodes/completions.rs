@@ -172,7 +172,7 @@ fn a_completion_finds_room_for_the_next_call_under_a_limit_of_one() {
     }
     let (sender, receiver) = mpsc::channel();
     let refused = group.propose_packed(b"ab", &[0, 1, 2]).on_complete(drop);
-    assert_eq!(refused.unwrap_err().code, Code::Busy);
+    assert_eq!(refused.unwrap_err().code, Code::TooLarge);
     group
         .propose_packed(b"..b..", &[2, 3])
         .on_complete(move |results| sender.send(results.unwrap().len()).unwrap())

@@ -12,9 +12,9 @@ use crate::support::{
 use bytes::Bytes;
 use libraft::machine::{
     AppliedEntry, Apply, Machine, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    Request, RequestHandler, SnapshotReader, SnapshotWriter, StateMachine,
+    Request, RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter, StateMachine,
 };
-use libraft::{Code, Group, GroupOptions, InitialMember, Node, Outcome};
+use libraft::{Code, DirectoryStorage, Group, GroupOptions, InitialMember, Node, Outcome};
 
 /// Passes every request to the program's thread, and returns at once.
 struct Deferring {
@@ -266,6 +266,114 @@ fn an_on_disk_machine_is_opened_again_only_after_its_last_request_was_answered()
     assert!(requests.try_recv().is_err(), "it was opened while an entry was being applied");
     answer(applying, &mut Vec::new(), 0);
     assert_eq!(name(&requests.recv_timeout(TIMEOUT).unwrap()), "open");
+}
+
+/// A prepared snapshot whose save is deferred too. It holds a token until it is dropped.
+struct DeferredView {
+    requests: mpsc::Sender<Request>,
+    _token: Arc<()>,
+}
+
+impl SnapshotSaver for DeferredView {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+        self.requests.send(Request::SaveSnapshot(writer, reply)).unwrap();
+    }
+}
+
+/// Starts a group, and applies two entries.
+fn start_with_entries(
+    node: &Node,
+    members: &[InitialMember],
+    group_id: u64,
+    kind: MachineKind,
+) -> (Group, mpsc::Receiver<Request>) {
+    let (group, requests) = start(node, members, group_id, kind);
+    answer(requests.recv_timeout(TIMEOUT).unwrap(), &mut Vec::new(), 0);
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    for entry in ["first", "second"] {
+        let proposed = group.propose(entry).submit().unwrap();
+        answer(requests.recv_timeout(TIMEOUT).unwrap(), &mut Vec::new(), 0);
+        proposed.wait().unwrap();
+    }
+    (group, requests)
+}
+
+/// Returns the next request to save the state. A prepared snapshot holds `token`.
+fn next_save(
+    requests: &mpsc::Receiver<Request>,
+    token: &Arc<()>,
+) -> (Box<dyn SnapshotWriter>, Reply<()>) {
+    match requests.recv_timeout(TIMEOUT).unwrap() {
+        Request::SaveSnapshot(writer, reply) => (writer, reply),
+        Request::PrepareSnapshot(reply) => {
+            let (requests, saves) = mpsc::channel();
+            reply.send(Ok(Box::new(DeferredView { requests, _token: token.clone() })));
+            next_save(&saves, token)
+        }
+        other => panic!("{other:?} came instead of a save"),
+    }
+}
+
+#[test]
+fn a_save_that_returns_early_when_it_is_cancelled_is_no_snapshot() {
+    for kind in [MachineKind::InMemory, MachineKind::Concurrent] {
+        let folder = Folder::new();
+        let (node, members) = open(&folder);
+        let (group, requests) = start_with_entries(&node, &members, 1, kind);
+        group.take_snapshot().on_complete(drop).unwrap();
+        let (mut writer, reply) = next_save(&requests, &Arc::default());
+        writer.write_all(b"first\n").unwrap();
+        group.stop().wait().unwrap();
+        assert!(reply.is_cancelled());
+        assert!(writer.write_all(b"second\n").is_err(), "its stream has failed");
+        reply.send(Ok(()));
+        // A snapshot of another group is saved after that one would have been.
+        let (other, other_requests) = start(&node, &members, 2, kind);
+        let _program = Program::start(other_requests, Vec::new(), 0);
+        propose(&other, "entry").unwrap();
+        take_snapshot(&other).unwrap();
+        node.close().wait().unwrap();
+
+        let node = open(&folder).0;
+        let (group, requests) = start(&node, &members, 1, kind);
+        let program = Program::start(requests, Vec::new(), 0);
+        group.wait_ready(TIMEOUT).wait().unwrap();
+        node.close().wait().unwrap();
+        assert_eq!(program.end(), ["first", "second"], "{kind:?}");
+    }
+}
+
+#[test]
+fn unanswered_saves_of_stopped_groups_block_neither_other_groups_nor_the_close() {
+    let folder = Folder::new();
+    let ((node, members), token) = (open(&folder), Arc::default());
+    let mut unanswered = Vec::new();
+    // More than there are threads for snapshots.
+    for group_id in 1..=6 {
+        let (group, requests) =
+            start_with_entries(&node, &members, group_id, MachineKind::Concurrent);
+        group.take_snapshot().on_complete(drop).unwrap();
+        unanswered.push(next_save(&requests, &token));
+        group.stop().wait().unwrap();
+    }
+    node.close().submit().unwrap().wait_timeout(TIMEOUT).expect("it does not hang").unwrap();
+    assert_eq!(Arc::strong_count(&token), 7, "the program may still use its prepared snapshots");
+    drop(unanswered);
+    assert_eq!(Arc::strong_count(&token), 1);
+}
+
+#[test]
+fn a_backup_fails_when_the_node_closes_although_its_request_is_unanswered() {
+    let folder = Folder::new();
+    let (node, members) = open(&folder);
+    let (group, requests) = start_with_entries(&node, &members, 1, MachineKind::OnDisk);
+    let archive = Arc::new(DirectoryStorage::at(folder.node(99)).unwrap());
+    let mut backup = group.backup(archive).submit().unwrap();
+    let unanswered = requests.recv_timeout(TIMEOUT).unwrap();
+    assert_eq!(name(&unanswered), "prepare");
+    node.close().wait().unwrap();
+    let error = backup.wait_timeout(TIMEOUT).expect("it completes").unwrap_err();
+    assert_eq!(error.code, Code::Closed);
 }
 
 #[test]

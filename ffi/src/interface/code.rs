@@ -15,7 +15,7 @@ pub const LIBRAFT_ERR_INVALID_SIZE: i32 = 103;
 pub const LIBRAFT_ERR_INVALID_UTF8: i32 = 104;
 /// A proposal is empty. It needs at least one byte.
 pub const LIBRAFT_ERR_EMPTY_PROPOSAL: i32 = 105;
-/// A proposal, or the result that the state machine returned for it, is larger than allowed.
+/// A proposal, a batch, or the result that the state machine returned, is larger than allowed.
 pub const LIBRAFT_ERR_TOO_LARGE: i32 = 106;
 /// A blocking call was made in a callback, or on another thread of the library, where it would
 /// deadlock.

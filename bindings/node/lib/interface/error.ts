@@ -15,7 +15,7 @@ export const Code = {
   INVALID_UTF8: 'INVALID_UTF8',
   /** A proposal is empty. It needs at least one byte. */
   EMPTY_PROPOSAL: 'EMPTY_PROPOSAL',
-  /** A proposal, or the result that the state machine returned for it, is larger than allowed. */
+  /** A proposal, a batch, or the result that the state machine returned, is larger than allowed. */
   TOO_LARGE: 'TOO_LARGE',
   /**
    * A blocking call was made in a callback, or on another thread of the library, where it would

@@ -23,7 +23,9 @@ class Code(enum.IntEnum):
     EMPTY_PROPOSAL = 105
     """A proposal is empty. It needs at least one byte."""
     TOO_LARGE = 106
-    """A proposal, or the result that the state machine returned for it, is larger than allowed."""
+    """A proposal, a batch, or the result that the state machine returned, is larger than
+    allowed.
+    """
     WOULD_DEADLOCK = 107
     """A blocking call was made in a callback, or on another thread of the library, where it
     would deadlock.

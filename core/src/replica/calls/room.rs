@@ -54,7 +54,8 @@ impl<C> RoomWaiters<C> {
         has_room: impl Fn(Wanted) -> bool,
         done: &mut Done<C>,
     ) {
-        if now >= self.paused_until {
+        // Under overload many calls wait, so they are examined only once there is some room.
+        if now >= self.paused_until && has_room(Wanted::default()) {
             let result = || Ok(Completion { index, ..Completion::default() });
             done.extend(self.take(|waiter| has_room(waiter.wanted)).map(|call| (call, result())));
         }

@@ -18,8 +18,8 @@ use crate::types::status::{GroupStatus, Member, Role};
 /// How many events may wait for a group's listener.
 const EVENTS_MAX: usize = 1024;
 
-/// How many calls of a group may wait for room.
-const ROOM_WAITERS_MAX: usize = 1024;
+/// As many calls may wait for room as may be pending, but at least this many.
+const ROOM_WAITERS_MIN: u64 = 1024;
 
 type Listener = Box<dyn FnMut(GroupEvent) + Send>;
 
@@ -152,7 +152,7 @@ impl GroupHandle {
     }
 
     /// Counts `count` calls with a total of `bytes` against the group's limits, or refuses them
-    /// with `Busy`.
+    /// with `Busy`, or with `TooLarge` if they can never fit.
     pub(crate) fn reserve(&self, count: usize, bytes: usize) -> Result<()> {
         let counted = self.pending_count.fetch_add(count, Ordering::Relaxed) + count;
         let weighed = self.pending_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
@@ -163,6 +163,14 @@ impl GroupHandle {
             return Ok(());
         }
         self.release(count, bytes);
+        if count as u64 > options.pending_count_max || bytes as u64 > options.pending_bytes_max {
+            let message = format!(
+                "a batch of {count} entries with {bytes} bytes exceeds the limits of {} \
+                 (`pending_count_max`) and {} (`pending_bytes_max`): split it",
+                options.pending_count_max, options.pending_bytes_max
+            );
+            return Err(Error::rejected(Code::TooLarge, message));
+        }
         self.refused_count.store(count, Ordering::Relaxed);
         self.refused_bytes.store(bytes, Ordering::Relaxed);
         Err(Error::rejected(
@@ -181,14 +189,14 @@ impl GroupHandle {
     /// Counts a call that waits for room. It has a limit of its own, because it must not use the
     /// room that it waits for. Returns the size of the last call that was refused.
     pub(crate) fn reserve_waiter(&self) -> Result<Wanted> {
-        if self.room_waiters.fetch_add(1, Ordering::Relaxed) >= ROOM_WAITERS_MAX {
+        let waiters_max = self.options.pending_count_max.max(ROOM_WAITERS_MIN);
+        if self.room_waiters.fetch_add(1, Ordering::Relaxed) as u64 >= waiters_max {
             self.release_waiter();
-            return Err(Error::rejected(
-                Code::Busy,
-                format!(
-                    "{ROOM_WAITERS_MAX} calls are already waiting for room: wait for one of them"
-                ),
-            ));
+            let message = format!(
+                "{waiters_max} calls are already waiting for room: make fewer calls at a time, or \
+                 raise `pending_count_max`"
+            );
+            return Err(Error::rejected(Code::Busy, message));
         }
         Ok(Wanted {
             count: self.refused_count.load(Ordering::Relaxed) as u64,
@@ -293,7 +301,7 @@ impl GroupHandle {
     }
 
     /// Calls `done` once the state machine has been dropped, which may be immediately.
-    pub(crate) fn when_gone(&self, done: Done) {
+    pub(crate) fn when_ended(&self, done: Done) {
         let mut end = self.end.lock();
         if !end.gone {
             return end.waiting.push(done);
@@ -303,7 +311,7 @@ impl GroupHandle {
     }
 
     /// Records that the state machine has been dropped. Returns the waiting callbacks.
-    pub(crate) fn set_gone(&self) -> Vec<Done> {
+    pub(crate) fn set_ended(&self) -> Vec<Done> {
         let mut end = self.end.lock();
         end.gone = true;
         std::mem::take(&mut end.waiting)
@@ -401,9 +409,22 @@ mod tests {
         for (count, bytes) in [(1, 5), (2, 1)] {
             assert_eq!(group.reserve(count, bytes).expect_err("too much").code, Code::Busy);
         }
+        for (count, bytes) in [(1, 11), (3, 3)] {
+            assert_eq!(
+                group.reserve(count, bytes).expect_err("it never fits").code,
+                Code::TooLarge
+            );
+        }
         group.reserve(1, 4).expect("a refused call takes no room");
         group.release(1, 6);
         group.reserve(1, 6).expect("a completed call gives its room back");
+    }
+
+    #[test]
+    fn as_many_calls_may_wait_for_room_as_may_be_pending() {
+        let options = GroupOptions { pending_count_max: 3000, ..GroupOptions::default() };
+        let group = GroupHandle::new(1, options, 100);
+        assert_eq!((0..4000).filter(|_| group.reserve_waiter().is_ok()).count(), 3000);
     }
 
     #[test]

@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
@@ -18,6 +18,7 @@ use super::super::system::System;
 use super::threads::MachineThreads;
 use super::unanswered::{self, StateId};
 use crate::diagnostics::metrics::GroupMetrics;
+use crate::machine::cancellable::Cancellable;
 use crate::machine::{
     Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, SnapshotSaver,
     SnapshotWriter,
@@ -47,26 +48,66 @@ impl Work {
     }
 }
 
-/// A prepared snapshot. The program's part of it is dropped through the queue, so that its
-/// destructor never runs concurrently with another callback of the state machine.
+/// A prepared snapshot. The request to save it shares the view, which so outlives an answer that
+/// comes after the group has stopped.
 struct Prepared {
+    view: Arc<Mutex<View>>,
+    queue: Arc<MachineQueue>,
+}
+
+/// The program's part of a prepared snapshot. It is dropped through the queue, so that its
+/// destructor never runs concurrently with another callback of the state machine.
+struct View {
     saver: Option<Box<dyn SnapshotSaver>>,
     queue: Arc<MachineQueue>,
 }
 
 impl SnapshotSaver for Prepared {
     fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
-        if let Some(saver) = &mut self.saver {
-            saver.save(writer, reply.cancelled_by(&self.queue.cancellation));
+        // A snapshot thread waits for this reply. The stop of the group fails it, and so frees the
+        // thread even if the program never answers.
+        let (reply, view) = (self.queue.until_stopped(reply), self.view.clone());
+        let cancellation = &self.queue.cancellation;
+        let of_program = Reply::new(move |saved| {
+            drop(view);
+            if let Some(reply) = reply.take() {
+                reply.send(saved);
+            }
+        });
+        let writer = Box::new(Cancellable::new(writer, cancellation));
+        if let Some(saver) =
+            self.view.lock().saver.as_mut().filter(|_| !cancellation.is_cancelled())
+        {
+            saver.save(writer, of_program.cancelled_by(cancellation));
         }
     }
 }
 
-impl Drop for Prepared {
+impl Drop for View {
     fn drop(&mut self) {
         if let Some(saver) = self.saver.take() {
             self.queue.release(saver);
         }
+    }
+}
+
+/// A value that waits for an answer of the program: see [`MachineQueue::until_stopped`].
+pub(in crate::runtime) struct UntilStopped<T>(Mutex<Option<T>>);
+
+impl<T> UntilStopped<T> {
+    /// `None` if the group has stopped.
+    pub(in crate::runtime) fn take(&self) -> Option<T> {
+        self.0.lock().take()
+    }
+}
+
+trait Discard: Send + Sync {
+    fn discard(&self);
+}
+
+impl<T: Send> Discard for UntilStopped<T> {
+    fn discard(&self) {
+        drop(self.take());
     }
 }
 
@@ -111,6 +152,8 @@ struct State {
     closed: bool,
     /// The state machine was dropped with an unanswered request: see [`unanswered`].
     is_abandoned: bool,
+    /// What is discarded when the state machine is dropped.
+    until_stopped: Vec<Weak<dyn Discard>>,
     on_dropped: Option<Box<dyn FnOnce() + Send>>,
 }
 
@@ -184,7 +227,26 @@ impl MachineQueue {
         self: &Arc<MachineQueue>,
         saver: Box<dyn SnapshotSaver>,
     ) -> Box<dyn SnapshotSaver> {
-        Box::new(Prepared { saver: Some(saver), queue: self.clone() })
+        let view = Arc::new(Mutex::new(View { saver: Some(saver), queue: self.clone() }));
+        Box::new(Prepared { view, queue: self.clone() })
+    }
+
+    /// Holds a call or a reply that waits for an answer of the program. The stop of the group drops
+    /// it, which fails it, because that answer may never come.
+    pub(in crate::runtime) fn until_stopped<T: Send + 'static>(
+        &self,
+        value: T,
+    ) -> Arc<UntilStopped<T>> {
+        let held = Arc::new(UntilStopped(Mutex::new(Some(value))));
+        let mut state = self.state.lock();
+        if state.closed {
+            drop(state);
+            held.discard();
+        } else {
+            state.until_stopped.retain(|earlier| earlier.strong_count() > 0);
+            state.until_stopped.push(Arc::downgrade(&held) as Weak<dyn Discard>);
+        }
+        held
     }
 
     fn release(self: &Arc<MachineQueue>, saver: Box<dyn SnapshotSaver>) {
@@ -234,11 +296,13 @@ impl MachineQueue {
     fn drop_machine(&self, mut state: MutexGuard<'_, State>) {
         let done = state.on_dropped.take();
         let releases = std::mem::take(&mut state.waiting);
+        let until_stopped = std::mem::take(&mut state.until_stopped);
         if self.kind == MachineKind::OnDisk && self.has_open_request.load(Ordering::Relaxed) {
             state.is_abandoned = true;
             unanswered::insert(self.state_id);
         }
         drop(state);
+        until_stopped.iter().filter_map(Weak::upgrade).for_each(|held| held.discard());
         releases.into_iter().for_each(|release| drop_quietly(self.group_id, release));
         let machine = self.machine.lock().take();
         drop_quietly(self.group_id, machine);

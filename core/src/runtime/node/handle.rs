@@ -234,8 +234,9 @@ impl NodeHandle {
     ) -> Result<Arc<GroupHandle>> {
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = Arc::new(GroupHandle::new(key, options, self.options.tick_ms));
-        self.groups.add(&group)?;
+        // This runs the program's code. If that panics, the group id must remain free.
         let machine = NewMachine::new(machine);
+        self.groups.add(&group)?;
         if let Err(error) = self.command(Command::StartGroup { group: group.clone(), machine }) {
             // Another thread may have found the group meanwhile, and be waiting for it to stop.
             self.remove_group(&group);
@@ -297,7 +298,7 @@ impl NodeHandle {
     pub(in crate::runtime) fn group_ended(&self, group: &GroupHandle) {
         self.remove_group(group);
         let call = |done: Done| Delivered::Run(Box::new(move || done(Ok(()))));
-        self.completions.push_all(&mut group.set_gone().into_iter().map(call).collect());
+        self.completions.push_all(&mut group.set_ended().into_iter().map(call).collect());
     }
 
     /// Deletes the data of a group that never formed, and calls `done` when that is durable.
@@ -520,7 +521,7 @@ fn peer_info(identity: &Identity, advertised_address: &str) -> PeerInfo {
 fn end_group(group: &GroupHandle, error: Error) {
     group.put_out_of_service(error);
     group.subscriptions.end();
-    for done in group.set_gone() {
+    for done in group.set_ended() {
         Delivered::Run(Box::new(move || done(Ok(())))).call();
     }
 }

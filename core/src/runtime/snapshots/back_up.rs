@@ -74,10 +74,12 @@ impl Backups {
         point: SnapshotPoint,
     ) {
         let (block_sizes, queue_of_reply) = (self.store.block_sizes(), queue.clone());
+        let call = queue.until_stopped(call);
         let reply = Reply::new(move |prepared: MachineResult<Box<dyn SnapshotSaver>>| {
             let queue = queue_of_reply;
             let prepared = prepared.map(|prepared| queue.prepared(prepared));
             queue.answered(None);
+            let Some(call) = call.take() else { return };
             self.finish_on_thread(call, move |backups, call| {
                 let prepared =
                     prepared.map_err(|error| save_failed("prepare_snapshot", &queue, &error))?;

@@ -464,6 +464,14 @@ pub const TABLE: &[Row] = &[
         )],
     ),
     row(
+        Bug::AcceptACancelledSave,
+        &[By::Test {
+            suite: Suite::Nodes,
+            module: "pending",
+            name: "a_save_that_returns_early_when_it_is_cancelled_is_no_snapshot",
+        }],
+    ),
+    row(
         Bug::LetABlockedMachineStopTheOthers,
         &[By::Test {
             suite: Suite::Nodes,

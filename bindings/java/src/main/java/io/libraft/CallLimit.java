@@ -19,6 +19,15 @@ final class CallLimit {
     }
 
     void enter(int count) {
+        if (count > callsMax) {
+            throw LibraftException.rejected(
+                    ErrorCode.TOO_LARGE,
+                    "a batch of "
+                            + count
+                            + " entries exceeds the limit of "
+                            + callsMax
+                            + " (`pendingCountMax`): split it");
+        }
         if (calls.addAndGet(count) > callsMax) {
             calls.addAndGet(-count);
             throw LibraftException.rejected(

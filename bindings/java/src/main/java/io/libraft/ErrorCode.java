@@ -17,7 +17,9 @@ public enum ErrorCode {
     INVALID_UTF8(104),
     /** A proposal is empty. It needs at least one byte. */
     EMPTY_PROPOSAL(105),
-    /** A proposal, or the result that the state machine returned for it, is larger than allowed. */
+    /**
+     * A proposal, a batch, or the result that the state machine returned, is larger than allowed.
+     */
     TOO_LARGE(106),
     /**
      * A blocking call was made in a callback, or on another thread of the library, where it would

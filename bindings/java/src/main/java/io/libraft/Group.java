@@ -86,7 +86,7 @@ public final class Group {
      *
      * @param timeout the longest time to wait, in whole milliseconds
      * @return completes when there is room; fails with {@link ErrorCode#TIMEOUT}, with the error
-     *     that stopped the group, or with {@link ErrorCode#BUSY} if 1,024 calls are waiting for
+     *     that stopped the group, or with {@link ErrorCode#BUSY} if too many calls are waiting for
      *     room already
      */
     public CompletableFuture<Void> waitForRoom(Duration timeout) {
