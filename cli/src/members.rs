@@ -201,8 +201,8 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     })?;
     // The node may be replacing itself after its directory was emptied, so its id is ambiguous.
     let incarnation = text(&leaving["incarnation"]);
-    let steps =
-        [step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)];
+    let kind = if leaving["role"] == "learner" { "add_learner" } else { "add_voter" };
+    let steps = [step(kind, new, address, "", false), step("remove", old, "", incarnation, false)];
     change(group, &steps, &format!("node {new} has taken the place of node {old}"))
 }
 

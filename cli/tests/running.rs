@@ -527,6 +527,24 @@ fn what_a_member_says_of_itself_cannot_command_the_terminal() {
 }
 
 #[test]
+fn a_learner_is_replaced_by_a_learner() {
+    let mut cluster = Cluster::start("learner");
+    let [four, five] = [4, 5].map(|node_id| {
+        let node = cluster.open(node_id);
+        let address = node.status().expect("it is open").address;
+        cluster.join(node, &[]);
+        address
+    });
+    cluster.raftctl(1, &["add", "4", &four, "--learner"]);
+    cluster.members[0].1.read_index().wait().expect("it has applied the change");
+    cluster.raftctl(1, &["replace", "4", "5", &five]);
+    cluster.members[0].1.read_index().wait().expect("it has applied the change");
+    let members = cluster.members[0].1.members().expect("it runs");
+    let others = members.iter().skip(3).map(|member| (member.node_id, member.role));
+    assert_eq!(Vec::from_iter(others), [(5, libraft::MemberRole::Learner)]);
+}
+
+#[test]
 fn verify_names_a_damaged_file() {
     let mut cluster = Cluster::start("damage");
     cluster.raftctl(1, &["snapshot"]);
