@@ -91,8 +91,9 @@ pub unsafe extern "C" fn libraft_backup_init_sized(
 /// **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
 /// LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the error that stopped the group,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
-/// LIBRAFT_ERR_FORKED. The completion may carry LIBRAFT_ERR_FORMING, LIBRAFT_ERR_BUSY if the log of
-/// this replica ends before the newest backup, LIBRAFT_ERR_SAVE_FAILED, and what the callbacks of
+/// LIBRAFT_ERR_FORKED. The completion may carry the errors of libraft_group_read_index, because the
+/// backup includes every entry that was committed before the call; LIBRAFT_ERR_BUSY if the log of
+/// this replica ends before the newest backup; LIBRAFT_ERR_SAVE_FAILED; and what the callbacks of
 /// the archive return.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_backup(

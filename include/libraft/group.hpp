@@ -258,8 +258,8 @@ class Group {
   /// lacks are written. If nothing was applied since the last backup, the value is that one. An
   /// archive may hold backups of many groups. See find_backup.
   ///
-  /// Errors: Code::busy, Code::forming, Code::save_failed, what stopped the group, or those of the
-  /// archive.
+  /// Errors: those of read_index, if this replica lags or has no leader; Code::busy,
+  /// Code::save_failed, what stopped the group, or those of the archive.
   std::future<Result<Backup>> backup(const SharedStorage &archive) {
     return detail::promised<detail::ToBackup>(detail::backing_up(handle(), archive));
   }

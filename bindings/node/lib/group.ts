@@ -171,8 +171,8 @@ export class Group {
    *
    * Resolves when the backup is durable. If nothing was applied since the last backup, resolves to
    * that one. A failed backup does not affect the group, and the next one resumes from what the
-   * archive already holds. Rejects with `SAVE_FAILED`, with `FORMING` if this replica has no state
-   * yet, and with the errors of the archive.
+   * archive already holds. Rejects with `SAVE_FAILED`, as `readIndex` does if this replica lags or
+   * has no leader, and with the errors of the archive.
    */
   async backup(archive: Storage): Promise<Backup> {
     const storage = new StorageHost(checkStorage('the archive', archive));

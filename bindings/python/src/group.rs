@@ -187,7 +187,7 @@ impl Group {
     ///
     /// Raises:
     ///     StateMachineError: `save_snapshot` or `prepare_snapshot` failed.
-    ///     UnavailableError: This node has no state of the group yet.
+    ///     UnavailableError: This node lags or has no leader, so the backup could lack entries.
     ///     Error: The archive failed.
     fn backup(&self, py: Python<'_>, archive: &Bound<'_, PyAny>) -> PyResult<Future> {
         interpreter::check_process().or_raise(py)?;

@@ -222,19 +222,21 @@ impl Group {
     }
 
     /// Backs up the state of this replica to `archive` while the group runs, and completes when the
-    /// backup is durable. Any replica will do. Only data that the archive lacks is written; if
+    /// backup is durable. Any replica will do: like a linearizable read, the backup includes every
+    /// entry that was committed before the call. Only data that the archive lacks is written; if
     /// nothing was applied since the last backup, the call returns that one. An archive may hold
     /// backups of many groups. See [`crate::backup`].
     ///
-    /// **Errors**: `Forming` if this replica has no state yet; `Busy` if its log ends before the
-    /// newest backup; `SaveFailed`; those of the archive. A failed backup does not harm the group,
-    /// and the next one resumes from what the archive has.
+    /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader; `Busy` if
+    /// its log ends before the newest backup; `SaveFailed`; those of the archive. A failed backup
+    /// does not harm the group, and the next one resumes from what the archive has.
     pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
-        Pending::new(move |callback| {
-            self.check_in_service()?;
-            self.handle.reserve(1, 0)?;
-            self.node.back_up(self.handle.clone(), archive, callback.deliver);
-            Ok(())
+        Pending::new(move |Callback { deliver, .. }| {
+            let (node, handle) = (self.node.clone(), self.handle.clone());
+            let timeout = Duration::from_millis(handle.options.proposal_timeout_ms);
+            let back_up =
+                move |read: Result<_>| node.back_up(handle, archive, read.map(drop), deliver);
+            self.submit_read(timeout, Callback::quick(back_up))
         })
     }
 

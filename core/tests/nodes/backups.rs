@@ -511,6 +511,14 @@ fn again(folder: &Folder, node_id: u64) -> Member {
     reopen(folder, node_id, group_options(&[]), Behaviour::default())
 }
 
+/// Reopens a member that will find no leader, so that its calls time out soon.
+fn isolated(folder: &Folder, node_id: u64) -> Member {
+    let options = GroupOptions { proposal_timeout_ms: 200, ..group_options(&[]) };
+    let member = reopen(folder, node_id, options, Behaviour::default());
+    eventually("its state", || (!member.probe.texts().is_empty()).then_some(()));
+    member
+}
+
 /// Three members apply "old" and close. Then the group is recovered on node 3.
 fn recover_node_3(folder: &Folder) {
     let members = cluster(folder, 3, |_| Behaviour::default());
@@ -579,9 +587,10 @@ fn the_backup_of_a_deposed_leader_does_not_displace_a_newer_one() {
     others.iter().for_each(|member| member.node.close().wait().unwrap());
 
     // The hourly backup on node 1, which is still isolated.
-    let first = again(&folder, 1);
-    eventually("its state", || (!first.probe.texts().is_empty()).then_some(()));
-    assert_eq!(back_up(&first.group, &archive).unwrap_err().code, Code::Busy);
+    let first = isolated(&folder, 1);
+    assert!(back_up(&first.group, &archive).unwrap_err().retriable());
+    let empty = open_archive(&folder.node(8));
+    assert!(back_up(&first.group, &empty).is_err(), "it would lack an acknowledged entry");
     first.node.close().wait().unwrap();
     assert_eq!(newest_texts(&archive), ["old", "acknowledged and backed up"]);
 }
@@ -596,9 +605,8 @@ fn the_backup_of_a_former_formation_does_not_displace_those_of_the_recovered_gro
     let archive = open_archive(&folder.node(9));
     back_up(&recovered.group, &archive).unwrap();
     recovered.node.close().wait().unwrap();
-    let lost = again(&folder, 2);
-    eventually("its state", || (!lost.probe.texts().is_empty()).then_some(()));
-    assert_eq!(back_up(&lost.group, &archive).unwrap_err().code, Code::Busy);
+    let lost = isolated(&folder, 2);
+    assert!(back_up(&lost.group, &archive).unwrap_err().retriable());
     lost.node.close().wait().unwrap();
     assert_eq!(newest_texts(&archive), ["old", "acknowledged and backed up"]);
 }
@@ -624,19 +632,14 @@ fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
 }
 
 #[test]
-fn a_backup_that_examined_the_archive_before_the_group_had_formed_is_refused() {
+fn a_backup_waits_until_the_group_has_formed() {
     let folder = Folder::new();
     let nodes = [1, 2].map(|node_id| Node::open(node_options(&folder, node_id)).unwrap());
     let options = group_options(&members_of(&nodes));
     let first = start(nodes[0].clone(), options.clone(), Behaviour::default());
-    let (second, group) = (Mutex::new(None), first.group.clone());
-    let hook = Box::new(move || {
-        let start_second = || start(nodes[1].clone(), options.clone(), Behaviour::default());
-        second.lock().unwrap().get_or_insert_with(start_second);
-        propose(&group, "formed").unwrap();
-    });
     let archive = open_archive(&folder.node(9));
-    let archive: Arc<dyn Storage> = Arc::new(Interrupted { archive, before: Step::List, hook });
-    assert_eq!(back_up(&first.group, &archive).unwrap_err().code, Code::Forming);
-    back_up(&first.group, &archive).unwrap();
+    let backup = first.group.backup(archive.clone()).submit().unwrap();
+    let _second = start(nodes[1].clone(), options, Behaviour::default());
+    backup.wait().unwrap();
+    assert!(newest_texts(&archive).is_empty());
 }

@@ -625,7 +625,7 @@ class Group:
 
         Raises:
             StateMachineError: `save_snapshot` or `prepare_snapshot` failed.
-            UnavailableError: This node has no state of the group yet.
+            UnavailableError: This node lags or has no leader, so the backup could lack entries.
             Error: The archive failed.
         """
 

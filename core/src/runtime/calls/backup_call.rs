@@ -95,23 +95,13 @@ impl BackupCall {
         self.id = id;
     }
 
-    /// Refuses to let a leaderless formation supersede the backups of another one, which may be its
-    /// successor.
+    /// Refuses to continue if the backups of another formation were examined.
     pub(in crate::runtime) fn check_formation(&self, status: &ReplicaStatus) -> Result<()> {
-        if status.formation != self.formation {
-            return Err(Error::rejected(
-                Code::Forming,
-                "this replica was still starting: wait until the group is ready",
-            ));
-        }
-        if status.leader.is_some()
-            || self.last_formation.is_none_or(|last| last == status.formation)
-        {
+        if status.formation == self.formation {
             return Ok(());
         }
-        let message = "this replica has no leader, and the newest backup in the archive is of another formation of the group: \
-                       wait for a leader, or use another archive";
-        Err(Error::rejected(Code::Busy, message))
+        let message = "this replica was still starting: wait until the group is ready";
+        Err(Error::rejected(Code::Forming, message))
     }
 
     /// Returns the newest backup if nothing was applied since. `point` describes the current state.

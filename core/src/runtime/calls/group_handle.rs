@@ -186,6 +186,11 @@ impl GroupHandle {
         ))
     }
 
+    /// Counts the next step of a call that was accepted already, and so cannot be refused.
+    pub(crate) fn reserve_continuation(&self) {
+        self.pending_count.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// Counts a call that waits for room. It has a limit of its own, because it must not use the
     /// room that it waits for. Returns the size of the last call that was refused.
     pub(crate) fn reserve_waiter(&self) -> Result<Wanted> {

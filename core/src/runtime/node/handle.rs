@@ -246,20 +246,22 @@ impl NodeHandle {
         Ok(group)
     }
 
-    /// Begins a backup. The group must have reserved room for a call.
+    /// Continues a backup after its linearizable `read`, without which a member that is cut off
+    /// would report backups of an old state as successful.
     pub(crate) fn back_up(
         &self,
         group: Arc<GroupHandle>,
         archive: Arc<dyn Storage>,
+        read: Result<()>,
         done: BackupDone,
     ) {
+        group.reserve_continuation();
         let archive = self.program_storages.add(archive, String::new());
-        self.backups.begin(Box::new(BackupCall::new(
-            group,
-            self.completions.clone(),
-            archive,
-            done,
-        )));
+        let call = Box::new(BackupCall::new(group, self.completions.clone(), archive, done));
+        match read {
+            Ok(()) => self.backups.begin(call),
+            Err(error) => call.finish(Err(error)),
+        }
     }
 
     /// Limits the rates of all snapshot transfers together; 0 means no limit.

@@ -1,6 +1,6 @@
 //! Backs up the state of a group while it runs.
 //!
-//! 1. A backup thread lists the group's backups in the archive.
+//! 1. After a linearizable read, a backup thread lists the group's backups in the archive.
 //! 2. The event loop asks the replica for its current state. If the archive already has it, the
 //!    backup ends here.
 //! 3. An in-memory state machine takes a snapshot, unless the newest one is current. A backup

@@ -277,8 +277,8 @@ public final class Group {
      * already holds. {@link Backup#find} finds and verifies backups.
      *
      * @param archive where to write; may hold backups of many groups
-     * @return completes with the backup when it is durable; fails with {@link ErrorCode#FORMING} if
-     *     this replica has no state yet, with {@link ErrorCode#SAVE_FAILED}, or with the error of
+     * @return completes with the backup when it is durable; fails like {@code readIndex} if this
+     *     replica lags or has no leader, with {@link ErrorCode#SAVE_FAILED}, or with the error of
      *     the archive
      */
     public CompletableFuture<Backup> backup(Storage archive) {
