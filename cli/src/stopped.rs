@@ -155,7 +155,7 @@ pub fn verify(target: &StoppedTarget) -> Outcome<()> {
     match damage.len() {
         0 if target.json => Ok(()),
         0 => {
-            let what = if warnings.is_empty() { "nothing" } else { "nothing else" };
+            let what = if warnings.is_empty() { "nothing" } else { "none of that" };
             println!("{} of entries and snapshots were read, and {what} is damaged", size(bytes));
             Ok(())
         }

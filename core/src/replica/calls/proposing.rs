@@ -227,7 +227,11 @@ impl<C> CallHandler<'_, C> {
                 // It is retried once the next leader has settled the proposals before it.
                 proposals.mark_dead(sequence);
             } else {
-                let message = "the leader refused the proposal; it was not made";
+                let message = match code {
+                    Code::NoSpace => "the leader refused the proposal, because its disk is full",
+                    Code::Busy => "the leader refused the proposal, because it is overloaded",
+                    _ => "the leader refused the proposal; it was not made",
+                };
                 let error = Error::rejected(code, message).with_leader(leader.clone());
                 proposals.complete(sequence, self.cx.outbox.completions(), Err(error));
             }

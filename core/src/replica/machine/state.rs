@@ -309,8 +309,8 @@ impl Machine {
 
 const WAITS: &str = "the replica waits for a snapshot of another member";
 const ALONE: &str = "this node has lost its state, and no other member has the state. Put its \
-                     files back, unless the group has since been recovered or restored on another \
-                     node. See \"When a member is lost\" in docs/operations.md";
+                     files back and restart it, unless the group has since been recovered or \
+                     restored on another node. See \"When a member is lost\" in docs/operations.md";
 
 fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {
     if applied <= last_index {
@@ -322,7 +322,7 @@ fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Res
             "the state machine has applied up to index {applied}, but this node had no log of \
              group {group}. If its data directory is not mounted, mount it. If the group has a \
              leader on another node, or is being restored from a backup, move the files of the \
-             state machine away and start again. Otherwise keep them: they may be the only copy"
+             state machine away and start again. Do not delete them: they may be the only copy"
         ),
         false => format!(
             "the state machine has applied up to index {applied} and the log of group {group} ends \
