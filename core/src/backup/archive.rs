@@ -218,6 +218,7 @@ impl<'a> Archive<'a> {
     /// Reads a block into `content` and verifies its hash.
     pub(crate) fn read_block(&self, block: &Block, content: &mut Vec<u8>) -> Result<()> {
         let name = block_name(&block.hash);
+        content.clear();
         let what = match self.storage.get(&name, content)? {
             true if Block::of(content) == *block => return Ok(()),
             true => "is damaged: its content does not match the hash in its name. Delete it, then",
@@ -231,7 +232,7 @@ impl<'a> Archive<'a> {
     }
 
     /// The hashes of all blocks in the archive.
-    pub(super) fn blocks(&self) -> Result<BTreeSet<BlockHash>> {
+    pub(crate) fn blocks(&self) -> Result<BTreeSet<BlockHash>> {
         let names = self.storage.list(BLOCKS)?;
         let hash = |name: &String| BlockHash::parse(name.strip_prefix(BLOCKS)?);
         Ok(names.iter().filter_map(hash).collect())

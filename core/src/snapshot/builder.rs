@@ -21,6 +21,8 @@ pub struct SnapshotBuilder {
     keeps_blocks: bool,
     blocks: Vec<Block>,
     stream_bytes: u64,
+    /// Whether it relies on blocks that were stored earlier.
+    reuses_blocks: bool,
     /// The number of failed syncs when the snapshot began.
     failed_syncs: u64,
     is_finished: bool,
@@ -44,6 +46,7 @@ impl SnapshotBuilder {
             keeps_blocks: is_received && !is_on(Bug::DeleteWhatHasArrived),
             blocks,
             stream_bytes,
+            reuses_blocks: false,
             failed_syncs,
             is_finished,
         };
@@ -68,7 +71,7 @@ impl SnapshotBuilder {
         }
         self.blocks.push(block);
         self.stream_bytes += u64::from(block.bytes);
-        self.store.use_block(&block)
+        self.store.use_block(&block).inspect(|is_stored| self.reuses_blocks |= is_stored)
     }
 
     /// Stores the content of a block that was added.
@@ -87,6 +90,9 @@ impl SnapshotBuilder {
     /// **Errors**: any error from the storage; `Stopped` if the snapshot was removed in
     /// the meantime.
     pub(crate) fn finish(mut self) -> Result<Arc<Manifest>> {
+        if self.reuses_blocks {
+            self.store.find_lost_blocks(&self.blocks)?;
+        }
         self.sync()?;
         let manifest = Arc::new(Manifest {
             point: self.point.clone(),
@@ -116,7 +122,7 @@ impl SnapshotBuilder {
         let message = if catalog.blocks.failed_syncs() != self.failed_syncs {
             "a sync of the snapshots failed while this one was written; it is not known to be durable"
         } else if !self.blocks.iter().all(|block| catalog.blocks.is_stored(&block.hash)) {
-            "a block that the snapshot has in common with an older one is damaged; the next snapshot writes it again"
+            "a block that the snapshot has in common with an older one is damaged or missing; the next snapshot writes it again"
         } else {
             return Ok(());
         };

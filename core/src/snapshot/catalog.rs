@@ -33,6 +33,8 @@ pub(super) enum Found {
     Incomplete { blocks: Arc<[BlockHash]>, error: Error },
     /// Its manifest cannot be read, so it is not known which blocks it has.
     Unreadable(Error),
+    /// The log needs a snapshot that the storage has not listed.
+    Unlisted,
 }
 
 struct Slot {
@@ -55,6 +57,8 @@ enum State {
     Ready(Arc<Manifest>),
     /// In the storage, but unreadable.
     Damaged(Error),
+    /// Stands for a snapshot whose manifest is missing, and keeps its blocks in case it returns.
+    Unlisted,
     /// No longer needed; it is deleted as soon as nothing pins it.
     Obsolete,
     /// Being deleted.
@@ -154,6 +158,7 @@ impl Catalog {
             }
             Found::Incomplete { blocks, error } => (State::Damaged(error), blocks),
             Found::Unreadable(error) => (State::Damaged(error), Arc::from([])),
+            Found::Unlisted => (State::Unlisted, Arc::from([])),
         };
         blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
         let slot = Slot { state, blocks, pins: 0, has_manifest: true };
@@ -300,7 +305,7 @@ impl Catalog {
             self.forget_partial(group_id);
         }
         for slot in self.groups.get_mut(&group_id).into_iter().flat_map(BTreeMap::values_mut) {
-            if matches!(slot.state, State::Damaged(_)) {
+            if matches!(slot.state, State::Damaged(_) | State::Unlisted) {
                 slot.state = State::Obsolete;
             }
         }
@@ -315,7 +320,7 @@ impl Catalog {
         }
         for slot in self.groups.get_mut(&group_id).into_iter().flat_map(BTreeMap::values_mut) {
             let is_outdated = match &slot.state {
-                State::Damaged(_) => true,
+                State::Damaged(_) | State::Unlisted => true,
                 State::Ready(manifest) => manifest.point.index <= index,
                 // A snapshot at the same index may be about to restore a state machine that
                 // lost its state.

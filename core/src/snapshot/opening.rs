@@ -11,7 +11,7 @@ use super::store::{
     PARTIAL,
 };
 use crate::log::RecoveredGroup;
-use crate::replica::{has_forgotten, is_tombstone, may_hold_skipped};
+use crate::replica::{has_forgotten, is_tombstone, may_hold_skipped, HeldGroup};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
@@ -116,7 +116,8 @@ impl SnapshotStore {
         of_group.all(RecoveredGroup::has_whole_log)
     }
 
-    /// Adds the snapshots to the catalog. Returns those whose manifests cannot be read.
+    /// Adds the snapshots to the catalog. Returns those whose manifests are missing, or cannot be
+    /// read.
     fn find_manifests(&self, recovered: &[RecoveredGroup]) -> Result<Vec<(GroupId, Uuid)>> {
         let (mut groups, mut unreadable) = (BTreeSet::new(), Vec::new());
         for name in self.storage().list(MANIFESTS).inspect_err(|_| self.set_failed_reads(0))? {
@@ -149,6 +150,13 @@ impl SnapshotStore {
             groups.insert(group_id);
         }
         groups.iter().for_each(|group_id| self.catalog().mark_older_obsolete(*group_id, None));
+        for held in recovered.iter().filter(|held| needs_snapshot(held)) {
+            let mut catalog = self.catalog();
+            if catalog.newest(held.group_id).is_ok_and(|newest| newest.is_none()) {
+                catalog.found(held.group_id, Uuid::NIL, Found::Unlisted);
+                unreadable.push((held.group_id, Uuid::NIL));
+            }
+        }
         // Make the removal of manifests durable before their blocks are removed.
         self.sync()?;
         Ok(unreadable)
@@ -226,6 +234,12 @@ impl SnapshotStore {
         let error = Error::rejected(Code::Corrupted, message);
         Found::Incomplete { blocks: present.into(), error }
     }
+}
+
+/// Whether the group's state machine can only start from a snapshot.
+fn needs_snapshot(held: &RecoveredGroup) -> bool {
+    held.unrestored.is_some_and(|(snapshot, _)| !snapshot.is_nil())
+        || HeldGroup::of(held).is_ok_and(|held| held.snapshot_index_min.is_some())
 }
 
 /// Whether the group is absent from the log, or has only a tombstone: a later formation may have an

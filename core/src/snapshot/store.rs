@@ -8,6 +8,7 @@
 //! this replica's state. After a crash before that point, the log still continues from the older
 //! snapshot, so that one must not be deleted earlier.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -313,6 +314,20 @@ impl SnapshotStore {
         self.catalog().blocks.failed(block.hash);
         let message = format!("{} {what}", self.storage().display(&name));
         Err(Error::rejected(Code::Corrupted, message))
+    }
+
+    /// Records which of these blocks the storage has lost, for example to the expiry rule of a
+    /// bucket. Unchanged blocks would otherwise be trusted until the next start.
+    pub(super) fn find_lost_blocks(&self, blocks: &[Block]) -> Result<()> {
+        let listed = BTreeSet::from_iter(self.storage().list(BLOCKS)?);
+        // A listing may be outdated, so only a read proves the loss.
+        for block in blocks.iter().filter(|block| !listed.contains(&block_name(&block.hash))) {
+            match self.read_block(block, &mut Vec::new()) {
+                Err(error) if error.code != Code::Corrupted => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Makes earlier puts and removals durable.

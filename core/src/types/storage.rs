@@ -18,8 +18,10 @@ pub const OBJECT_BYTES_MAX: usize = 16 << 20;
 /// waits for a call for 30 s, and for `list` for 10 minutes. After that the call may keep running,
 /// but its result is ignored: see `docs/snapshots.md`.
 /// **Durability**: puts and removals must be durable when a later `sync` returns.
-/// **Errors**: a storage that fails, blocks, or loses objects affects only snapshots: the library
-/// checks every object that it reads, and tries again later or asks another member.
+/// **Errors**: a storage that fails or blocks only delays snapshots. The library checks every
+/// object that it reads, and tries again later or asks another member. But a snapshot is the only
+/// durable copy of an in-memory state: if a shared storage loses objects, for example to an expiry
+/// rule, all members lose it.
 pub trait Storage: Send + Sync + 'static {
     /// Stores an object atomically: even after a crash, it is either complete or absent. The same
     /// object may be put again.
@@ -31,7 +33,8 @@ pub trait Storage: Send + Sync + 'static {
     /// Removes an object. It is not an error if there is none.
     fn remove(&self, name: &str) -> Result<()>;
 
-    /// The names that begin with `prefix`, which ends with a `/`.
+    /// All names that begin with `prefix`, which ends with a `/`. Fetch every page, and fail rather
+    /// than return a part: the library deletes blocks that no listed manifest uses.
     fn list(&self, prefix: &str) -> Result<Vec<String>>;
 
     /// Makes all earlier puts and removals durable. Omit it if they are already durable when `put`

@@ -119,7 +119,6 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     std::fs::remove_file(&block).unwrap();
     let error = backup::find(&*archive, 1, 0, true).unwrap_err();
     assert!(error.message.contains("is missing: back up the group again"), "{error}");
-    propose(group, "one more").unwrap();
     back_up(group, &archive).unwrap();
     backup::find(&*archive, 1, 0, true).unwrap();
 }

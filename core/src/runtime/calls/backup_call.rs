@@ -28,6 +28,8 @@ pub(crate) struct BackupCall {
     /// The group's newest backup in the archive and, for an on-disk state machine, the last entry
     /// that it had seen.
     previous: Option<(Backup, Option<Index>)>,
+    /// Whether the archive lacks a block of that backup, which must then be written again.
+    is_previous_incomplete: bool,
     /// The formation whose backups were examined; nil if the replica had not started yet.
     formation: Uuid,
     /// The formation that was backed up last, which a restore treats as the newest.
@@ -51,6 +53,7 @@ impl BackupCall {
             done: Some(done),
             id: Uuid::default(),
             previous: None,
+            is_previous_incomplete: false,
             formation: Uuid::NIL,
             last_formation: None,
             number: 0,
@@ -77,6 +80,8 @@ impl BackupCall {
             Ok(manifest) => {
                 let membership = Membership::from_bytes(&manifest.snapshot.point.membership)?;
                 let backup = Backup { written_bytes: 0, ..manifest.backup() };
+                let (present, mut blocks) = (archive.blocks()?, manifest.snapshot.blocks.iter());
+                self.is_previous_incomplete = blocks.any(|block| !present.contains(&block.hash));
                 self.previous = Some((backup, membership.last_user_index));
             }
             Err(error) if error.code == Code::Corrupted => {
@@ -137,7 +142,7 @@ impl BackupCall {
         let seen = || Membership::from_bytes(&point.membership).ok()?.last_user_index;
         let is_unchanged =
             backup.index >= point.index || last_user_index.is_some() && *last_user_index == seen();
-        Ok(is_unchanged.then(|| backup.clone()))
+        Ok((is_unchanged && !self.is_previous_incomplete).then(|| backup.clone()))
     }
 
     /// Begins to write the state of `point` to the archive.

@@ -462,6 +462,38 @@ fn a_manifest_that_is_unreadable_for_one_run_keeps_the_blocks_that_it_shares() {
 }
 
 #[test]
+fn a_manifest_that_is_missing_for_one_run_keeps_its_blocks_until_there_is_a_new_snapshot() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    put(&store, 1, 10, &content(2000)).unwrap();
+    let (name, mut intact) = (manifest_name(GROUP, uuid(1)), Vec::new());
+    store.storage().get(&name, &mut intact).unwrap();
+    store.storage().remove(&name).unwrap();
+
+    let logs = [RecoveredGroup { unrestored: Some((uuid(1), 10)), ..log_up_to(1000) }];
+    let store = try_open(disk.clone(), &logs).unwrap();
+    assert_eq!(newest_index(&store), None);
+    store.storage().put(&name, &intact).unwrap();
+    assert_eq!(read(&try_open(disk.clone(), &logs).unwrap(), 1).unwrap(), content(2000));
+
+    store.storage().remove(&name).unwrap();
+    let store = try_open(disk.clone(), &logs).unwrap();
+    put(&store, 2, 20, b"new").unwrap();
+    assert_no_leftovers(&disk, &store, "after a new snapshot");
+}
+
+#[test]
+fn a_snapshot_does_not_rely_on_blocks_that_the_storage_has_lost() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    put(&store, 1, 10, &content(5000)).unwrap();
+    blocks(&disk).iter().for_each(|block| disk.delete(block).unwrap());
+    put(&store, 2, 20, &content(5000)).unwrap_err();
+    put(&store, 3, 20, &content(5000)).unwrap();
+    assert_eq!(read(&open(&disk), 3).unwrap(), content(5000));
+}
+
+#[test]
 fn an_incomplete_snapshot_keeps_its_own_blocks_and_no_others() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
