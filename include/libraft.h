@@ -1315,7 +1315,8 @@ typedef int32_t (*libraft_save_snapshot_callback)(void *user_data,
 /**
  * Replaces the state by the one that libraft_snapshot_reader_read yields. After a crash, the
  * library may call this again with the same snapshot. An on-disk state machine must make the new
- * state durable before it answers, because the library may then delete its own copy.
+ * state durable before it answers, because the library may then delete its own copy. A crash or a
+ * stop can interrupt the restore, and `open` must succeed afterwards: switch states atomically.
  */
 typedef int32_t (*libraft_restore_snapshot_callback)(void *user_data,
                                                      libraft_request *request,
@@ -1825,8 +1826,9 @@ typedef int32_t (*libraft_storage_sync_callback)(void *user_data, libraft_reques
  * The callbacks cannot answer later: LIBRAFT_PENDING is a failure. libraft_backup_find and
  * libraft_backup_remove call them on the thread of their caller, and wait without limit.
  *
- * A storage that fails, blocks or loses objects affects only snapshots. The library checks every
- * object that it reads, and tries again later or asks another member.
+ * A storage that fails or blocks only delays snapshots. The library checks every object that it
+ * reads, and tries again later or asks another member. But a snapshot is the only durable copy of
+ * an in-memory state, so a storage that members share must not lose or expire objects.
  */
 typedef struct {
   /**

@@ -92,7 +92,9 @@ impl RequestHandler for Bulky {
             }
             Request::Sync(reply) => reply.send(Ok(())),
             Request::PrepareSnapshot(reply) => reply.send(Ok(View.into_saver())),
-            Request::SaveSnapshot(mut writer, reply) => reply.send(write_state(&mut *writer)),
+            Request::SaveSnapshot(mut writer, reply) => {
+                reply.send(write_state(&mut *writer).map(|()| writer.finish()))
+            }
             Request::RestoreSnapshot(mut reader, reply) => {
                 let checked = check_state(&mut reader);
                 reply.send(checked.map(|bytes| self.restored_bytes.store(bytes, Ordering::SeqCst)));

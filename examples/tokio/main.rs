@@ -55,7 +55,10 @@ async fn count(mut requests: mpsc::UnboundedReceiver<Request>, counter: watch::S
             // The streams of snapshots block, so they are used on tokio's blocking threads.
             Request::SaveSnapshot(mut writer, reply) => {
                 let bytes = counter.borrow().to_le_bytes();
-                spawn_blocking(move || reply.send(writer.write_all(&bytes).map_err(Into::into)));
+                spawn_blocking(move || {
+                    let written = writer.write_all(&bytes).map_err(Into::into);
+                    reply.send(written.map(|()| writer.finish()));
+                });
             }
             Request::RestoreSnapshot(reader, reply) => {
                 spawn_blocking(move || reply.send(restore(reader, &counter)));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use libraft::ids::GroupId;
 use libraft::machine::{
-    MachineKind, Reply, Request, RequestHandler, SnapshotSaver, SnapshotWriter,
+    MachineKind, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter,
 };
 use libraft::Result;
 
@@ -87,7 +87,8 @@ pub type libraft_save_snapshot_callback = Option<
 
 /// Replaces the state by the one that libraft_snapshot_reader_read yields. After a crash, the
 /// library may call this again with the same snapshot. An on-disk state machine must make the new
-/// state durable before it answers, because the library may then delete its own copy.
+/// state durable before it answers, because the library may then delete its own copy. A crash or a
+/// stop can interrupt the restore, and `open` must succeed afterwards: switch states atomically.
 pub type libraft_restore_snapshot_callback = Option<
     unsafe extern "C" fn(
         user_data: *mut c_void,
@@ -357,7 +358,7 @@ impl Prepared {
 }
 
 impl SnapshotSaver for Prepared {
-    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         self.machine.ask(Request::SaveSnapshot(writer, reply), self.snapshot);
     }
 }

@@ -86,8 +86,9 @@ pub type libraft_storage_sync_callback =
 /// The callbacks cannot answer later: LIBRAFT_PENDING is a failure. libraft_backup_find and
 /// libraft_backup_remove call them on the thread of their caller, and wait without limit.
 ///
-/// A storage that fails, blocks or loses objects affects only snapshots. The library checks every
-/// object that it reads, and tries again later or asks another member.
+/// A storage that fails or blocks only delays snapshots. The library checks every object that it
+/// reads, and tries again later or asks another member. But a snapshot is the only durable copy of
+/// an in-memory state, so a storage that members share must not lose or expire objects.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_storage_callbacks {

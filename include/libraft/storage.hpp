@@ -44,8 +44,8 @@ class StorageCall {
 ///
 /// Every function may fail: it returns an Error, or throws in a program with exceptions.
 /// Code::no_space lets the library remove expendable objects, and put the object again. A storage
-/// that fails, blocks or loses objects affects only snapshots: the library checks every object that
-/// it reads, and tries again later or asks another member.
+/// that fails or blocks only delays snapshots. But a snapshot is the only durable copy of an
+/// in-memory state, so a storage that members share must not lose or expire objects.
 ///
 /// Threads: the functions run on several threads at once, and may block. A node waits for a call
 /// for 30 s, and for `list` for 10 minutes. After that the call may keep running, but its result is

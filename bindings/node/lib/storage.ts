@@ -12,9 +12,9 @@ import { kindOf } from './results';
  * characters: lower-case letters, digits, `-` and `/`.
  *
  * Any method may be `async`. The library calls them on the thread that opened the node, and makes
- * the next calls without waiting for the last one. If a method throws or rejects, loses an object,
- * or never ends, this affects only snapshots: the library checks every object that it reads, and
- * tries again later or asks another member.
+ * the next calls without waiting for the last one. If a method throws, rejects or never ends, this
+ * only delays snapshots. But a snapshot is the only durable copy of an in-memory state, so a
+ * storage that members share must not lose or expire objects.
  *
  * The library passes a `signal` to each call, and aborts it when the call times out or the node
  * closes. Pass it on to `fetch`, or to your database.

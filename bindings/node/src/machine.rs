@@ -4,7 +4,7 @@
 use std::sync::{mpsc, Arc};
 
 use libraft::machine::{
-    MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, SnapshotSaver,
+    MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved, SnapshotSaver,
     SnapshotWriter,
 };
 
@@ -34,7 +34,7 @@ impl RequestHandler for JsMachine {
         let request = match request {
             Request::SaveSnapshot(writer, reply) => {
                 let is_comparison = writer.is_comparison();
-                stream::save(self.mailbox.clone(), writer, reply).map(|commands| {
+                stream::save(self.mailbox.clone(), writer, reply.without_proof()).map(|commands| {
                     MachineRequest::Save { is_comparison, prepared: None, commands }
                 })
             }
@@ -65,12 +65,13 @@ pub struct Prepared {
 }
 
 impl SnapshotSaver for Prepared {
-    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         let (commands, receiver) = mpsc::channel();
         let (is_comparison, prepared) = (writer.is_comparison(), Some(self.number));
         let request = MachineRequest::Save { is_comparison, prepared, commands };
         self.mailbox.post(Item::Requested(self.host, request));
-        reply.send(stream::write_all(&self.mailbox, &receiver, &mut *writer));
+        let saved = stream::write_all(&self.mailbox, &receiver, &mut *writer);
+        reply.send(saved.map(|()| writer.finish()));
     }
 }
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use libraft::cancellation::Cancellation;
 use libraft::machine::{
-    Argument, MachineKind, Opened, Reply, Request, RequestHandler, SnapshotSaver, SnapshotWriter,
+    Argument, MachineKind, Opened, Reply, Request, RequestHandler, Saved, SnapshotSaver,
+    SnapshotWriter,
 };
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -200,7 +201,7 @@ pub struct Prepared {
 }
 
 impl SnapshotSaver for Prepared {
-    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         self.program.ask(Request::SaveSnapshot(writer, reply), self.snapshot.as_ref());
     }
 }

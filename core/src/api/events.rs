@@ -13,8 +13,9 @@ use crate::types::event::GroupEvent;
 
 /// The events of a group, in order: see [`Group::events`](crate::Group::events).
 ///
-/// `next` blocks until there is an event, and returns `None` once the group has stopped. On a
-/// thread of the library, where blocking would deadlock, it returns `None` instead of blocking.
+/// `next` blocks until there is an event, and returns `None` after `stop` or `close`. A failure of
+/// the group is the event [`GroupEvent::Failed`], and does not end the iterator. On a thread of the
+/// library, where blocking would deadlock, `next` returns `None` instead of blocking.
 pub struct Events(pub(super) Arc<Subscription>);
 
 impl Events {

@@ -140,7 +140,8 @@ impl Group {
     /// A follower does not know when a leader that refused its proposals accepts them again. So it
     /// waits longer after each refusal, up to an election timeout.
     ///
-    /// **Errors**: `Timeout`; `Busy` if `pending_count_max` calls, or at least 1,024, already wait.
+    /// **Errors**: `Timeout`; `Busy` if too many calls already wait: the limit is
+    /// `pending_count_max` or 1,024, whichever is larger.
     pub fn wait_for_room(&self, timeout: Duration) -> Pending<'_, Completion> {
         Pending::new(move |callback| {
             self.check_in_service()?;
@@ -160,7 +161,7 @@ impl Group {
     ///
     /// The leader makes the change only when it is safe: the new voters must have caught up, and a
     /// majority of the future voters must respond. The timeout is paused while a new voter makes
-    /// progress.
+    /// progress. A new learner is not waited for: it gets the state afterwards.
     ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`; `NotLeader`; `InitialMembersConflict` if a
     /// node is added and the leader was started with a list of only itself; `Timeout`, whose

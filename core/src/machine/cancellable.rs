@@ -6,8 +6,14 @@ use super::{SnapshotWriter, CANCELLED};
 use crate::types::cancellation::Cancellation;
 use crate::types::error::{Code, Error};
 
+/// How much is written between two checks for cancellation.
+const PIECE_BYTES: usize = 1 << 20;
+
 /// A reader or writer that ends a long callback when its group stops. It also keeps a request that
 /// is answered late from writing to a directory that the node has released.
+///
+/// It also takes and fills whole buffers. A program that makes a single call would otherwise work
+/// until its state outgrows one block, and then lose the rest.
 pub(crate) struct Cancellable<S> {
     stream: S,
     cancellation: Cancellation,
@@ -29,13 +35,22 @@ impl<S> Cancellable<S> {
 
 impl<R: Read> Read for Cancellable<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.stream()?.read(buffer)
+        let mut filled = 0;
+        loop {
+            match self.stream()?.read(&mut buffer[filled..])? {
+                0 => return Ok(filled),
+                count => filled += count,
+            }
+        }
     }
 }
 
 impl<W: Write> Write for Cancellable<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.stream()?.write(bytes)
+        for piece in bytes.chunks(PIECE_BYTES) {
+            self.stream()?.write_all(piece)?;
+        }
+        Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -46,5 +61,31 @@ impl<W: Write> Write for Cancellable<W> {
 impl SnapshotWriter for Cancellable<Box<dyn SnapshotWriter>> {
     fn is_comparison(&self) -> bool {
         self.stream.is_comparison()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_call_transfers_a_whole_buffer() {
+        let cancellation = Cancellation::default();
+        let (mut reader, mut buffer) =
+            (Cancellable::new(b"ab".chain(&b"cd"[..]), &cancellation), [0; 5]);
+        assert_eq!(reader.read(&mut buffer).unwrap(), 4);
+
+        struct ByteByByte(usize);
+        impl Write for ByteByByte {
+            fn write(&mut self, _: &[u8]) -> io::Result<usize> {
+                self.0 += 1;
+                Ok(1)
+            }
+            fn flush(&mut self) -> io::Result<()> {
+                Ok(())
+            }
+        }
+        let mut writer = Cancellable::new(ByteByByte(0), &cancellation);
+        assert_eq!((writer.write(b"abcd").unwrap(), writer.stream.0), (4, 4));
     }
 }

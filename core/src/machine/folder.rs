@@ -102,6 +102,9 @@ fn write_content(
 /// must be empty, or not exist yet. After an error, delete what is in it and start again. Only the
 /// user may read what is created.
 ///
+/// A restore can be interrupted. So an on-disk state machine reads into a temporary folder, and
+/// then renames it.
+///
 /// **Errors**: those of the disk and of `reader`; `InvalidData` if these are not the bytes of a
 /// folder, or if a name would escape it.
 pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Result<()> {

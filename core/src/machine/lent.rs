@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write};
 use std::sync::{mpsc, Arc};
 
-use super::{MachineError, MachineResult, Reply, SnapshotSaver, SnapshotWriter};
+use super::{MachineError, MachineResult, Reply, Saved, SnapshotSaver, SnapshotWriter};
 use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
 
@@ -41,6 +41,10 @@ impl<T> Lent<T> {
 impl<W: Write> Write for Lent<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let late = "save_snapshot has already been answered: write everything before answering";
+        // The error usually reaches only the destructor of a buffer, which discards it.
+        if !bytes.is_empty() && self.0.lock().is_none() {
+            tracing::error!("{late}. If the save reported success, its snapshot is incomplete");
+        }
         self.with(late, |writer| writer.write(bytes))
     }
 
@@ -70,7 +74,10 @@ pub(crate) fn save_to<W: SnapshotWriter + 'static>(
 ) -> Result<(W, MachineResult<()>)> {
     let lent = Lent::new(writer);
     let (sender, answer) = mpsc::sync_channel(1);
-    snapshot.save(lent.share(), Reply::new(move |saved| drop(sender.send(saved))));
+    snapshot.save(
+        lent.share(),
+        Reply::new(move |saved: MachineResult<Saved>| drop(sender.send(saved.map(drop)))),
+    );
     let saved = answer.recv().unwrap_or_else(|_| Err(MachineError::new("it was not answered")));
     Ok((lent.take_back()?, saved))
 }
@@ -93,10 +100,10 @@ mod tests {
     fn a_snapshot_is_saved_when_it_is_answered_and_not_before() {
         struct Later;
         impl SnapshotSaver for Later {
-            fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+            fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
                 std::thread::spawn(move || {
                     writer.write_all(b"state").unwrap();
-                    reply.send(Ok(()));
+                    reply.send(Ok(writer.finish()));
                 });
             }
         }

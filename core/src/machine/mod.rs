@@ -133,6 +133,16 @@ impl<T> Reply<T> {
     }
 }
 
+impl Reply<Saved> {
+    /// For bindings, whose programs cannot hand the writer back.
+    #[doc(hidden)]
+    pub fn without_proof(self) -> Reply<()> {
+        let cancellation = self.cancellation.clone();
+        let send = move |saved: MachineResult<()>| self.send(saved.map(|()| Saved));
+        Reply::new(send).cancelled_by(&cancellation)
+    }
+}
+
 impl<T> fmt::Debug for Reply<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reply").field("is_cancelled", &self.is_cancelled()).finish_non_exhaustive()
@@ -186,6 +196,37 @@ pub trait SnapshotWriter: Write + Send {
         false
     }
 }
+
+impl dyn SnapshotWriter {
+    /// Ends the state, and returns the answer to the request to save it.
+    pub fn finish(self: Box<Self>) -> Saved {
+        Saved
+    }
+}
+
+impl fmt::Debug for dyn SnapshotWriter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SnapshotWriter")
+    }
+}
+
+/// The answer of a deferred save. Only `finish` of the [`SnapshotWriter`] makes one, so a buffer
+/// around the writer cannot hold back the end of the state.
+///
+/// ```
+/// # use std::io::{BufWriter, Write};
+/// # use libraft::machine::*;
+/// fn save(rows: &[String], writer: Box<dyn SnapshotWriter>) -> MachineResult<Saved> {
+///     let mut out = BufWriter::new(writer);
+///     for row in rows {
+///         writeln!(out, "{row}")?;
+///     }
+///     Ok(out.into_inner()?.finish())
+/// }
+/// ```
+#[derive(Debug)]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
+pub struct Saved;
 
 /// For tests of a state machine.
 impl SnapshotWriter for Vec<u8> {}

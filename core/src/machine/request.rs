@@ -8,7 +8,8 @@ use bytes::Bytes;
 
 use super::cancellable::Cancellable;
 use super::{
-    AppliedEntry, Apply, MachineError, MachineKind, Opened, Reply, SnapshotReader, SnapshotWriter,
+    AppliedEntry, Apply, MachineError, MachineKind, Opened, Reply, Saved, SnapshotReader,
+    SnapshotWriter,
 };
 use crate::types::cancellation::Cancellation;
 
@@ -26,8 +27,8 @@ pub enum Request {
     Sync(Reply<()>),
     /// For concurrent and on-disk state machines.
     PrepareSnapshot(Reply<Box<dyn SnapshotSaver>>),
-    /// For in-memory state machines. The writer fails once the request is answered.
-    SaveSnapshot(Box<dyn SnapshotWriter>, Reply<()>),
+    /// For in-memory state machines. Write the state, and answer with `writer.finish()`.
+    SaveSnapshot(Box<dyn SnapshotWriter>, Reply<Saved>),
     /// For every kind. The reader fails once the request is answered.
     RestoreSnapshot(SnapshotReader, Reply<()>),
 }
@@ -64,16 +65,17 @@ pub trait RequestHandler: Send + 'static {
 
     /// Takes a request. The next one is sent only after this one was answered. A group stops
     /// without waiting for the answer, but if it starts again in this process, an on-disk state
-    /// machine is opened only after that answer. The other kinds do not wait: each start needs a
-    /// new, empty state, which the previous state machine's requests cannot reach.
+    /// machine is opened only after that answer. The other kinds start at once, so give each start
+    /// a new, empty state: an old request must not be able to change it.
     fn handle(&mut self, request: Request);
 }
 
 /// A [`PreparedSnapshot`](super::PreparedSnapshot) that may answer later, from any thread. It is
 /// dropped after it has answered. Neither `stop` nor `close` waits for an answer that comes later.
+/// It is then dropped inside [`Reply::send`], so do not hold a lock that its destructor takes.
 pub trait SnapshotSaver: Send {
-    /// Writes the snapshot to `writer`, which fails once `reply` is sent. Called at most once.
-    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>);
+    /// Writes the snapshot, and answers with `writer.finish()`. Called at most once.
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>);
 }
 
 /// The kinds of requests. Their numbers are those of `LIBRAFT_REQUEST_...` in C.
@@ -154,9 +156,11 @@ impl Request {
             Request::PrepareSnapshot(reply) => {
                 (RequestKind::PrepareSnapshot, Argument::None, AnyReply::Prepared(reply))
             }
-            Request::SaveSnapshot(writer, reply) => {
-                (RequestKind::SaveSnapshot, Argument::Writer(writer), AnyReply::Done(reply))
-            }
+            Request::SaveSnapshot(writer, reply) => (
+                RequestKind::SaveSnapshot,
+                Argument::Writer(writer),
+                AnyReply::Done(reply.without_proof()),
+            ),
             Request::RestoreSnapshot(reader, reply) => {
                 (RequestKind::RestoreSnapshot, Argument::Reader(reader), AnyReply::Done(reply))
             }

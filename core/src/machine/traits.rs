@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::{
     AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, Reply, Request,
-    RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter,
+    RequestHandler, Saved, SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
 use crate::types::ids::Index;
 
@@ -37,7 +37,7 @@ pub trait StateMachine: Send + 'static {
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()>;
 
     /// Replaces the state with the saved one that `reader` yields. An error stops the group on
-    /// this node.
+    /// this node, unless the snapshot storage caused it: the restore is then repeated.
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
 
     /// Whether `apply` takes microseconds and never blocks. The node's event loop then calls it
@@ -117,6 +117,10 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// Replaces the state and its applied index with those that `reader` yields. They must be
     /// durable on return, because the library may then delete its own copy. After a crash, the
     /// library may restore the same snapshot again. An error stops the group on this node.
+    ///
+    /// A crash, or a stop of the group, can interrupt it at any point. `open` must succeed
+    /// afterwards, and the restore is then repeated. So build the new state beside the old one,
+    /// and switch with a rename or a transaction.
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()>;
 
     /// See [`StateMachine::quick`].
@@ -231,7 +235,9 @@ impl<M: StateMachine> RequestHandler for InMemory<M> {
                 reply.send(machine.call(|m| m.apply(&entries)))
             }
             Request::SaveSnapshot(mut writer, reply) => {
-                reply.send(machine.call(|m| m.save_snapshot(&mut *writer)));
+                reply.send(
+                    machine.call(|m| m.save_snapshot(&mut *writer)).map(|()| writer.finish()),
+                );
             }
             Request::RestoreSnapshot(mut reader, reply) => {
                 reply.send(machine.call(|m| m.restore_snapshot(&mut reader)));
@@ -312,9 +318,10 @@ fn refuse(request: Request) {
 struct Saver<P>(Option<P>);
 
 impl<P: PreparedSnapshot> SnapshotSaver for Saver<P> {
-    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         if let Some(prepared) = self.0.take() {
-            reply.send(catch_panic(|| prepared.save(&mut *writer)).and_then(|saved| saved));
+            let saved = catch_panic(|| prepared.save(&mut *writer)).and_then(|saved| saved);
+            reply.send(saved.map(|()| writer.finish()));
         }
     }
 }

@@ -31,7 +31,7 @@ impl RequestHandler for Dreamer {
             Request::Apply(Apply { entries, reply }) => {
                 reply.send(Ok(vec![Bytes::new(); entries.len()]))
             }
-            Request::SaveSnapshot(_, reply) => reply.send(Ok(())),
+            Request::SaveSnapshot(writer, reply) => reply.send(Ok(writer.finish())),
             Request::RestoreSnapshot(_, reply) => self.asked.push(reply),
             _ => {}
         }

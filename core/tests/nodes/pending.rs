@@ -12,7 +12,7 @@ use crate::support::{
 use bytes::Bytes;
 use libraft::machine::{
     AppliedEntry, Apply, Machine, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    Request, RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter, StateMachine,
+    Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver, SnapshotWriter, StateMachine,
 };
 use libraft::{Code, DirectoryStorage, Group, GroupOptions, InitialMember, Node, Outcome};
 
@@ -93,7 +93,9 @@ fn answer(request: Request, state: &mut Vec<Bytes>, applied_index: u64) {
         }
         Request::Sync(reply) => reply.send(Ok(())),
         Request::PrepareSnapshot(reply) => reply.send(Ok(View(state.clone()).into_saver())),
-        Request::SaveSnapshot(mut writer, reply) => reply.send(write(state, &mut *writer)),
+        Request::SaveSnapshot(mut writer, reply) => {
+            reply.send(write(state, &mut *writer).map(|()| writer.finish()))
+        }
         Request::RestoreSnapshot(mut reader, reply) => {
             let mut bytes = String::new();
             let read = reader.read_to_string(&mut bytes);
@@ -275,7 +277,7 @@ struct DeferredView {
 }
 
 impl SnapshotSaver for DeferredView {
-    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         self.requests.send(Request::SaveSnapshot(writer, reply)).unwrap();
     }
 }
@@ -302,7 +304,7 @@ fn start_with_entries(
 fn next_save(
     requests: &mpsc::Receiver<Request>,
     token: &Arc<()>,
-) -> (Box<dyn SnapshotWriter>, Reply<()>) {
+) -> (Box<dyn SnapshotWriter>, Reply<Saved>) {
     match requests.recv_timeout(TIMEOUT).unwrap() {
         Request::SaveSnapshot(writer, reply) => (writer, reply),
         Request::PrepareSnapshot(reply) => {
@@ -326,7 +328,7 @@ fn a_save_that_returns_early_when_it_is_cancelled_is_no_snapshot() {
         group.stop().wait().unwrap();
         assert!(reply.is_cancelled());
         assert!(writer.write_all(b"second\n").is_err(), "its stream has failed");
-        reply.send(Ok(()));
+        reply.send(Ok(writer.finish()));
         // A snapshot of another group is saved after that one would have been.
         let (other, other_requests) = start(&node, &members, 2, kind);
         let _program = Program::start(other_requests, Vec::new(), 0);

@@ -15,7 +15,7 @@ use crate::support::{
     status, take_snapshot, Behaviour, Folder, Hook, Member, TIMEOUT,
 };
 use libraft::machine::{
-    Apply, MachineError, MachineKind, Opened, Reply, Request, RequestHandler, SnapshotSaver,
+    Apply, MachineError, MachineKind, Opened, Reply, Request, RequestHandler, Saved, SnapshotSaver,
     SnapshotWriter,
 };
 use libraft::{Code, GroupEvent, GroupOptions, InitialMember, Node};
@@ -418,10 +418,10 @@ struct View(Arc<Overlap>);
 
 impl SnapshotSaver for View {
     /// Finishes while an entry is being applied.
-    fn save(&mut self, _: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         let is_applying = self.0.is_applying.lock().unwrap();
         drop(self.0.changed.wait_while(is_applying, |is_applying| !*is_applying).unwrap());
-        reply.send(Ok(()));
+        reply.send(Ok(writer.finish()));
     }
 }
 

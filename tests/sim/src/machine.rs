@@ -8,7 +8,7 @@ use bytes::Bytes;
 use libraft::ids::{GroupId, Index};
 use libraft::machine::{
     AppliedEntry, Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    Request, RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter,
+    Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
 
 use crate::behaviour::{Behaviour, MachineShape};
@@ -247,18 +247,18 @@ impl RegisterMachine {
         self.answer(reply, Ok(Prepared { filler_mib, bytes, run, behaviour }.into_saver()));
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         self.maybe_block();
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
         if reply.is_cancelled() {
             // As a careless program does: it returns early, and reports success.
-            return self.answer(reply, Ok(()));
+            return self.answer(reply, Ok(writer.finish()));
         }
         let bytes = self.save();
         let written = writer.write_all(wanted(&bytes, &*writer)).map_err(MachineError::from);
-        self.answer(reply, written);
+        self.answer(reply, written.map(|()| writer.finish()));
     }
 
     fn restore_snapshot(&mut self, mut reader: SnapshotReader, reply: Reply<()>) {

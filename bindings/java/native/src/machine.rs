@@ -13,7 +13,7 @@ use jni::sys::jvalue;
 use jni::{jni_sig, Env};
 use libraft::machine::{
     AppliedEntry, Argument, MachineError, MachineKind, MachineResult, Opened, Reply, Request,
-    RequestHandler, RequestKind, SnapshotSaver, SnapshotWriter,
+    RequestHandler, RequestKind, Saved, SnapshotSaver, SnapshotWriter,
 };
 use libraft::{Code, Error};
 
@@ -185,7 +185,7 @@ impl Prepared {
 }
 
 impl SnapshotSaver for Prepared {
-    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         self.bridge.ask(Request::SaveSnapshot(writer, reply), Some(self.view));
     }
 }

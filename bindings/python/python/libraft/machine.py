@@ -79,7 +79,8 @@ class OnDiskStateMachine(ConcurrentStateMachine[Prepared]):
       another member needs it.
     - A power failure may lose the entries applied since the last `sync`. The library then reapplies
       them.
-    - `restore_snapshot` must make the new state durable before it returns.
+    - `restore_snapshot` must make the new state durable before it returns. A crash or a stop can
+      interrupt it, and `open` must succeed afterwards: switch states atomically.
     """
 
     @abc.abstractmethod

@@ -21,8 +21,8 @@ class Storage(abc.ABC):
     - An exception fails the snapshot that needed the object, whose error has the text of the
       exception. Raise an OSError with `errno.ENOSPC` if there is no space: the library then removes
       expendable objects, and tries again.
-    - A storage that fails, blocks or loses objects affects only snapshots: the library checks every
-      object that it gets.
+    - A storage that fails or blocks only delays snapshots. But a snapshot is the only durable copy
+      of an in-memory state, so a storage that members share must not lose or expire objects.
     """
 
     @abc.abstractmethod

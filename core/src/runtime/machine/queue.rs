@@ -20,8 +20,8 @@ use super::unanswered::{self, StateId};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
 use crate::machine::{
-    Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, SnapshotSaver,
-    SnapshotWriter,
+    Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved,
+    SnapshotSaver, SnapshotWriter,
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::cancellation::Cancellation;
@@ -63,7 +63,7 @@ struct View {
 }
 
 impl SnapshotSaver for Prepared {
-    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         // A snapshot thread waits for this reply. The stop of the group fails it, and so frees the
         // thread even if the program never answers.
         let (reply, view) = (self.queue.until_stopped(reply), self.view.clone());

@@ -135,6 +135,9 @@ impl Backups {
         let backups = self.clone();
         self.jobs.run(move || {
             let result = catch_panic("the backup", || work(&backups, &call));
+            // A stop fails the state machine's request, which is not its fault.
+            let cause = |error| call.group().check_in_service().err().unwrap_or(error);
+            let result = result.map_err(cause);
             call.finish(result);
         });
     }

@@ -8,7 +8,7 @@ use super::super::machine::queue::MachineQueue;
 use super::take::save;
 use super::{prepare, save_failed, MachineSnapshots};
 use crate::machine::lent::Lent;
-use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotWriter};
+use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved, SnapshotWriter};
 use crate::replica::StateHash;
 use crate::types::error::Result;
 
@@ -59,10 +59,10 @@ impl MachineSnapshots {
 fn hash_exclusively(queue: &Arc<MachineQueue>) {
     let hasher = Lent::new(StateHasher::default());
     let (for_program, queue_of_reply) = (hasher.share(), queue.clone());
-    let reply = Reply::new(move |saved: MachineResult<()>| {
+    let reply = Reply::new(move |saved: MachineResult<Saved>| {
         let queue = queue_of_reply;
         let hasher = hasher.take_back();
-        let saved = saved.map_err(|error| save_failed("save_snapshot", &queue, &error));
+        let saved = saved.map(drop).map_err(|error| save_failed("save_snapshot", &queue, &error));
         let result: Result<StateHash> = saved.and(hasher).map(|hasher| hasher.finish());
         queue.answered(Some(MachineAnswer::StateHashed(result)));
     });

@@ -8,7 +8,7 @@ use super::super::machine::queue::{describe, MachineQueue};
 use super::{prepare, save_failed, MachineSnapshots};
 use crate::machine::lent::{save_to, Lent};
 use crate::machine::{
-    MachineError, MachineKind, MachineResult, Reply, Request, SnapshotSaver, SnapshotWriter,
+    MachineError, MachineKind, MachineResult, Reply, Request, Saved, SnapshotSaver, SnapshotWriter,
 };
 use crate::replica::SnapshotTaken;
 use crate::snapshot::{Manifest, SnapshotPoint};
@@ -34,12 +34,13 @@ impl MachineSnapshots {
         };
         let for_program = writer.share();
         let (jobs, queue_of_reply) = (self.saves.clone(), queue.clone());
-        let reply = Reply::new(move |saved: MachineResult<()>| {
+        let reply = Reply::new(move |saved: MachineResult<Saved>| {
             let queue = queue_of_reply;
             let writer = writer.take_back();
             queue.answered(None);
             jobs.run(move || {
-                let saved = saved.map_err(|error| save_failed("save_snapshot", &queue, &error));
+                let saved =
+                    saved.map(drop).map_err(|error| save_failed("save_snapshot", &queue, &error));
                 let result = writer.and_then(|writer| writer.finish(saved));
                 queue.notify_event_loop(taken(result));
             });

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use libraft::machine::{
     Apply, MachineError, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply, Request,
-    RequestHandler, SnapshotReader, SnapshotSaver, SnapshotWriter,
+    RequestHandler, Saved, SnapshotReader, SnapshotSaver, SnapshotWriter,
 };
 use libraft::Node;
 use libraft_conformance::ledger::Ledger;
@@ -247,13 +247,13 @@ impl LedgerMachine {
         reply.send(prepared);
     }
 
-    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<()>) {
+    fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         self.run(move |shared| {
             let saved = shared.behave("save").and_then(|()| {
                 let bytes = lock(&shared.ledger).to_bytes();
                 write(&bytes, &mut *writer)
             });
-            reply.send(saved);
+            reply.send(saved.map(|()| writer.finish()));
         });
     }
 
