@@ -137,7 +137,7 @@ pub enum Command {
         #[arg(long)]
         force: bool,
     },
-    /// Replace a node by another one in a single step; the new one gets its role
+    /// Replace a voter by another node in a single step
     ///
     /// The old node keeps its vote until the new one has caught up. So the group never has fewer
     /// working voters than before.

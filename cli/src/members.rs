@@ -199,10 +199,20 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
         true => "this node knows no leader of the group: `raftctl health` says why. Run the command on a healthy member".to_string(),
         false => format!("node {old} is not a member of the group"),
     })?;
+    if leaving["role"] == "learner" {
+        let add = format!("`raftctl add {new} {address} --learner`");
+        let steps = match old == new {
+            true => format!("`raftctl remove {old}`, and then {add}"),
+            false => format!("{add}, wait until `raftctl health` passes on node {new}, and then run `raftctl remove {old}`"),
+        };
+        return Err(
+            format!("node {old} is a learner, and has no vote to hand over: run {steps}").into()
+        );
+    }
     // The node may be replacing itself after its directory was emptied, so its id is ambiguous.
     let incarnation = text(&leaving["incarnation"]);
-    let kind = if leaving["role"] == "learner" { "add_learner" } else { "add_voter" };
-    let steps = [step(kind, new, address, "", false), step("remove", old, "", incarnation, false)];
+    let steps =
+        [step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)];
     change(group, &steps, &format!("node {new} has taken the place of node {old}"))
 }
 

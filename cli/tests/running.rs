@@ -527,7 +527,7 @@ fn what_a_member_says_of_itself_cannot_command_the_terminal() {
 }
 
 #[test]
-fn a_learner_is_replaced_by_a_learner() {
+fn replacing_a_learner_adds_no_voter() {
     let mut cluster = Cluster::start("learner");
     let [four, five] = [4, 5].map(|node_id| {
         let node = cluster.open(node_id);
@@ -536,12 +536,8 @@ fn a_learner_is_replaced_by_a_learner() {
         address
     });
     cluster.raftctl(1, &["add", "4", &four, "--learner"]);
-    cluster.members[0].1.read_index().wait().expect("it has applied the change");
-    cluster.raftctl(1, &["replace", "4", "5", &five]);
-    cluster.members[0].1.read_index().wait().expect("it has applied the change");
-    let members = cluster.members[0].1.members().expect("it runs");
-    let others = members.iter().skip(3).map(|member| (member.node_id, member.role));
-    assert_eq!(Vec::from_iter(others), [(5, libraft::MemberRole::Learner)]);
+    let said = cluster.refused(1, &["replace", "4", "5", &five]);
+    assert!(said.contains(&format!("`raftctl add 5 {five} --learner`")), "{said}");
 }
 
 #[test]

@@ -611,6 +611,27 @@ fn the_backup_of_a_former_formation_does_not_displace_those_of_the_recovered_gro
 }
 
 #[test]
+fn a_formation_that_loses_its_leader_while_the_archive_is_listed_displaces_no_other_one() {
+    let (folder, other_folder) = (Folder::new(), Folder::new());
+    let archive = open_archive(&folder.node(9));
+    let successor = cluster(&other_folder, 1, |_| Behaviour::default());
+    propose(&successor[0].group, "acknowledged and backed up").unwrap();
+    back_up(&successor[0].group, &archive).unwrap();
+
+    folder.expect_elections();
+    let members = cluster(&folder, 2, |_| Behaviour::default());
+    let (group, second) = (members[0].group.clone(), members[1].node.clone());
+    let hook = Box::new(move || {
+        second.close().wait().unwrap();
+        eventually("no leader", || status(&group).leader.is_none().then_some(()));
+    });
+    let slow: Arc<dyn Storage> =
+        Arc::new(Interrupted { archive: archive.clone(), before: Step::List, hook });
+    assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);
+    assert_eq!(newest_texts(&archive), ["acknowledged and backed up"]);
+}
+
+#[test]
 fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
     let folder = Folder::new();
     recover_node_3(&folder);

@@ -100,13 +100,20 @@ impl BackupCall {
         self.id = id;
     }
 
-    /// Refuses to continue if the backups of another formation were examined.
+    /// Refuses to let a leaderless formation supersede the backups of another one, which may be its
+    /// successor. The linearizable read does not rule that out: listing the archive may take long.
     pub(in crate::runtime) fn check_formation(&self, status: &ReplicaStatus) -> Result<()> {
-        if status.formation == self.formation {
+        if status.formation != self.formation {
+            let message = "this replica was still starting: wait until the group is ready";
+            return Err(Error::rejected(Code::Forming, message));
+        }
+        let is_newest = self.last_formation.is_none_or(|last| last == status.formation);
+        if is_newest || status.leader.is_some() {
             return Ok(());
         }
-        let message = "this replica was still starting: wait until the group is ready";
-        Err(Error::rejected(Code::Forming, message))
+        let message = "this replica has no leader, and the newest backup in the archive is of \
+                       another formation of the group: wait for a leader, or use another archive";
+        Err(Error::rejected(Code::Busy, message))
     }
 
     /// Returns the newest backup if nothing was applied since. `point` describes the current state.
