@@ -37,9 +37,11 @@ impl<R: Read> Read for Cancellable<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut filled = 0;
         loop {
-            match self.stream()?.read(&mut buffer[filled..])? {
-                0 => return Ok(filled),
-                count => filled += count,
+            match self.stream().and_then(|stream| stream.read(&mut buffer[filled..])) {
+                Err(error) if filled == 0 => return Err(error),
+                // A failed read consumes nothing, so the next call tries that block again.
+                Ok(0) | Err(_) => return Ok(filled),
+                Ok(count) => filled += count,
             }
         }
     }

@@ -210,7 +210,7 @@ impl fmt::Debug for dyn SnapshotWriter {
     }
 }
 
-/// The answer of a deferred save. Only `finish` of the [`SnapshotWriter`] makes one, so a buffer
+/// The answer of a deferred save. It comes from `finish`, which consumes the writer, so a buffer
 /// around the writer cannot hold back the end of the state.
 ///
 /// ```

@@ -72,7 +72,7 @@ pub trait RequestHandler: Send + 'static {
 
 /// A [`PreparedSnapshot`](super::PreparedSnapshot) that may answer later, from any thread. It is
 /// dropped after it has answered. Neither `stop` nor `close` waits for an answer that comes later.
-/// It is then dropped inside [`Reply::send`], so do not hold a lock that its destructor takes.
+/// [`Reply::send`] then drops the saver, so do not hold a lock that its destructor takes.
 pub trait SnapshotSaver: Send {
     /// Writes the snapshot, and answers with `writer.finish()`. Called at most once.
     fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>);

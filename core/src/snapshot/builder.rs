@@ -119,14 +119,18 @@ impl SnapshotBuilder {
             self.store.sync()?;
         }
         let catalog = self.store.catalog();
-        let message = if catalog.blocks.failed_syncs() != self.failed_syncs {
-            "a sync of the snapshots failed while this one was written; it is not known to be durable"
-        } else if !self.blocks.iter().all(|block| catalog.blocks.is_stored(&block.hash)) {
-            "a block that the snapshot has in common with an older one is damaged or missing; the next snapshot writes it again"
-        } else {
-            return Ok(());
-        };
-        Err(Error::rejected(Code::Io, message))
+        if catalog.blocks.failed_syncs() != self.failed_syncs {
+            let message = "a sync of the snapshots failed while this one was written; it is not \
+                           known to be durable";
+            return Err(Error::rejected(Code::Io, message));
+        }
+        if !self.blocks.iter().all(|block| catalog.blocks.is_stored(&block.hash)) {
+            let message =
+                "a block that the snapshot has in common with an older one is damaged or \
+                           missing; the next snapshot writes it again";
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        Ok(())
     }
 }
 

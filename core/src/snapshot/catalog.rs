@@ -33,8 +33,6 @@ pub(super) enum Found {
     Incomplete { blocks: Arc<[BlockHash]>, error: Error },
     /// Its manifest cannot be read, so it is not known which blocks it has.
     Unreadable(Error),
-    /// The log needs a snapshot that the storage has not listed.
-    Unlisted,
 }
 
 struct Slot {
@@ -158,7 +156,6 @@ impl Catalog {
             }
             Found::Incomplete { blocks, error } => (State::Damaged(error), blocks),
             Found::Unreadable(error) => (State::Damaged(error), Arc::from([])),
-            Found::Unlisted => (State::Unlisted, Arc::from([])),
         };
         blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
         let slot = Slot { state, blocks, pins: 0, has_manifest: true };
@@ -168,10 +165,12 @@ impl Catalog {
     /// Called at startup, after all snapshots were found. `marks` are the groups that were
     /// receiving a snapshot: unreferenced blocks may belong to one of those transfers. Any block
     /// may belong to one of the `unreadable` snapshots, which may be readable at the next start.
-    /// All other blocks are garbage.
+    /// `needing` are the groups that can start only from a snapshot: if one has none, unreferenced
+    /// blocks may belong to a manifest that is missing. All other blocks are garbage.
     pub(super) fn keep_unidentified_blocks(
         &mut self,
         unreadable: &[(GroupId, Uuid)],
+        needing: &[GroupId],
         marks: Vec<(GroupId, Index)>,
     ) {
         let (blocks, all) = (self.blocks.unused(), self.blocks.all());
@@ -179,6 +178,14 @@ impl Catalog {
             all.iter().for_each(|hash| self.blocks.add_use(*hash));
             if let Some(slot) = self.slot(*group_id, *snapshot) {
                 slot.blocks = all.clone();
+            }
+        }
+        for group_id in needing {
+            if !blocks.is_empty() && self.newest_index(*group_id).is_none() {
+                blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
+                let (state, blocks) = (State::Unlisted, blocks.clone());
+                let slot = Slot { state, blocks, pins: 0, has_manifest: true };
+                self.groups.entry(*group_id).or_default().insert(Uuid::NIL, slot);
             }
         }
         for (group_id, index) in marks {

@@ -91,7 +91,9 @@ impl SnapshotStore {
         }
         let unreadable = self.find_manifests(&recovered)?;
         let marks = self.find_marks(&recovered)?;
-        self.catalog().keep_unidentified_blocks(&unreadable, marks);
+        let needing = recovered.iter().filter(|held| needs_snapshot(held));
+        let needing: Vec<GroupId> = needing.map(|held| held.group_id).collect();
+        self.catalog().keep_unidentified_blocks(&unreadable, &needing, marks);
         *self.unread() = None;
         Ok(())
     }
@@ -116,8 +118,7 @@ impl SnapshotStore {
         of_group.all(RecoveredGroup::has_whole_log)
     }
 
-    /// Adds the snapshots to the catalog. Returns those whose manifests are missing, or cannot be
-    /// read.
+    /// Adds the snapshots to the catalog. Returns those whose manifests cannot be read.
     fn find_manifests(&self, recovered: &[RecoveredGroup]) -> Result<Vec<(GroupId, Uuid)>> {
         let (mut groups, mut unreadable) = (BTreeSet::new(), Vec::new());
         for name in self.storage().list(MANIFESTS).inspect_err(|_| self.set_failed_reads(0))? {
@@ -150,13 +151,6 @@ impl SnapshotStore {
             groups.insert(group_id);
         }
         groups.iter().for_each(|group_id| self.catalog().mark_older_obsolete(*group_id, None));
-        for held in recovered.iter().filter(|held| needs_snapshot(held)) {
-            let mut catalog = self.catalog();
-            if catalog.newest(held.group_id).is_ok_and(|newest| newest.is_none()) {
-                catalog.found(held.group_id, Uuid::NIL, Found::Unlisted);
-                unreadable.push((held.group_id, Uuid::NIL));
-            }
-        }
         // Make the removal of manifests durable before their blocks are removed.
         self.sync()?;
         Ok(unreadable)

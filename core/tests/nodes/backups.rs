@@ -622,7 +622,9 @@ fn a_formation_that_loses_its_leader_while_the_archive_is_listed_displaces_no_ot
     let members = cluster(&folder, 2, |_| Behaviour::default());
     let (group, second) = (members[0].group.clone(), members[1].node.clone());
     let hook = Box::new(move || {
-        second.close().wait().unwrap();
+        let (done, closed) = mpsc::channel();
+        second.close().on_complete(move |result| drop(done.send(result))).unwrap();
+        closed.recv_timeout(TIMEOUT).unwrap().unwrap();
         eventually("no leader", || status(&group).leader.is_none().then_some(()));
     });
     let slow: Arc<dyn Storage> =

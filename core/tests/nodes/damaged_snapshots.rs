@@ -92,6 +92,23 @@ fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_continu
 }
 
 #[test]
+fn a_member_that_finds_a_block_missing_replaces_its_snapshot_by_itself() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let members = with_snapshots(&folder, 1);
+    let lost = &files(&folder, 1, "blocks")[0];
+    fs::remove_file(lost).unwrap();
+    assert!(take_snapshot(&members[0].group).unwrap_err().retriable());
+    eventually("the block is written again", || lost.exists().then_some(()));
+    // This one begins only when that one is durable.
+    take_snapshot(&members[0].group).unwrap();
+    members[0].node.close().wait().unwrap();
+    let again = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
+    assert_eq!(again.probe.texts().len(), 20);
+}
+
+#[test]
 fn a_single_member_builds_its_state_from_the_log_if_that_has_all_entries() {
     let folder = Folder::new();
     let members = cluster_with(&folder, 1, |_| Behaviour::default(), |options| options);

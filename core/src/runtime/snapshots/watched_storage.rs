@@ -62,9 +62,8 @@ impl Storage for WatchedStorage {
         self.storage.remove(name)
     }
 
-    /// Not tracked, since it may take minutes. Health reports separately that the store is not open
-    /// until it returns.
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        let _running = self.begin("list");
         self.storage.list(prefix)
     }
 

@@ -483,6 +483,33 @@ fn a_manifest_that_is_missing_for_one_run_keeps_its_blocks_until_there_is_a_new_
 }
 
 #[test]
+fn an_older_manifest_in_place_of_the_right_one_costs_no_blocks() {
+    let disk = MemoryDisk::new();
+    let (store, mut older) = (open(&disk), Vec::new());
+    put(&store, 1, 10, b"older").unwrap();
+    store.storage().get(&manifest_name(GROUP, uuid(1)), &mut older).unwrap();
+    put(&store, 2, 20, &content(2000)).unwrap();
+    let before = blocks(&disk);
+    store.storage().remove(&manifest_name(GROUP, uuid(2))).unwrap();
+    store.storage().put(&manifest_name(GROUP, uuid(1)), &older).unwrap();
+    let logs = [RecoveredGroup { unrestored: Some((uuid(2), 20)), ..log_up_to(1000) }];
+    try_open(disk.clone(), &logs).unwrap();
+    assert_eq!(blocks(&disk), before);
+}
+
+#[test]
+fn a_group_without_its_snapshot_keeps_no_blocks_of_other_groups() {
+    let disk = MemoryDisk::new();
+    let lost = RecoveredGroup { group_id: 4, unrestored: Some((uuid(9), 10)), ..log_up_to(1000) };
+    let logs = [log_up_to(1000), lost];
+    for number in 1..=3 {
+        let store = try_open(disk.clone(), &logs).unwrap();
+        put(&store, number, number.into(), &[number]).unwrap();
+        assert_no_leftovers(&disk, &store, "after a restart");
+    }
+}
+
+#[test]
 fn a_snapshot_does_not_rely_on_blocks_that_the_storage_has_lost() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
