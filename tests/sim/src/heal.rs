@@ -82,8 +82,10 @@ impl World {
         if self.random.once_in(4) && !self.is_broken() {
             self.run_beside(node, judge);
         }
+        let checked: Vec<usize> =
+            self.nodes.iter().filter(|node| !keeps_blocks(node)).map(|node| node.index).collect();
         self.wait_for(&|world| world.not_closed(), judge);
-        let unnamed = self.nodes.iter().find_map(unnamed_block);
+        let unnamed = checked.into_iter().find_map(|node| unnamed_block(&self.nodes[node]));
         if let Some(what) = unnamed.filter(|_| !self.is_broken()) {
             self.hub.break_rule(Violation { rule: "space", what });
         }
@@ -364,7 +366,7 @@ impl World {
                 node.index + 1
             ));
         }
-        self.nodes.iter().find_map(unnamed_block)
+        self.nodes.iter().filter(|node| !keeps_blocks(node)).find_map(unnamed_block)
     }
 
     /// Reports a node that has not closed.
@@ -396,4 +398,16 @@ fn unnamed_block(node: &Node) -> Option<String> {
     }
     let unnamed = below("blocks/").find(|name| !named.contains(*name))?;
     Some(format!("node {} keeps block {unnamed}, which no snapshot has", node.index + 1))
+}
+
+/// Whether a replica lacks its snapshot, so that the node keeps unreferenced blocks in case the
+/// manifest returns. In a healed world, only a removed replica may.
+fn keeps_blocks(node: &Node) -> bool {
+    let Some(running) = &node.running else { return false };
+    let mut statuses =
+        running.groups.keys().filter_map(|id| running.node.group(*id)?.status().ok());
+    statuses.any(|status| {
+        status.failure.is_some_and(|failure| failure.code == libraft::Code::Removed)
+            && status.applied_index + 1 < status.first_index
+    })
 }
