@@ -203,7 +203,7 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
         let add = format!("`raftctl add {new} {address} --learner`");
         let steps = match old == new {
             true => format!("`raftctl remove {old}`, and then {add}"),
-            false => format!("{add}, wait until `raftctl health` passes on node {new}, and then run `raftctl remove {old}`"),
+            false => format!("{add}, and wait until `raftctl health` passes on node {new}. Then run `raftctl remove {old}` if `raftctl members` still lists it as a learner, or this command again if it has become a voter"),
         };
         return Err(
             format!("node {old} is a learner, and has no vote to hand over: run {steps}").into()

@@ -115,11 +115,27 @@ impl BackupWriter {
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
         // manifest, or the mark is gone.
-        if let Err(error) = self.mark.check(&*self.archive) {
+        if let Err(error) =
+            self.mark.check(&*self.archive).and_then(|()| self.check_not_overtaken())
+        {
             self.archive.remove(&name)?;
             return Err(error);
         }
         Ok(manifest.backup())
+    }
+
+    /// Fails if another formation was backed up since the archive was listed. That one may be the
+    /// successor of this one, and a restore could not tell which of the two backups is newer.
+    fn check_not_overtaken(&self) -> Result<()> {
+        let places = Archive::new(&*self.archive).places(self.point.group_id)?;
+        let is_rival =
+            |place: &Place| place.number >= self.number && place.formation != self.origin.formation;
+        if !places.iter().any(is_rival) {
+            return Ok(());
+        }
+        let message = "another formation of the group was backed up into this archive in the \
+                       meantime: try again, or use another archive";
+        Err(Error::rejected(Code::Busy, message))
     }
 
     fn put_object(&self, name: &str, content: &[u8]) -> Result<()> {

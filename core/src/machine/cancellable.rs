@@ -17,11 +17,14 @@ const PIECE_BYTES: usize = 1 << 20;
 pub(crate) struct Cancellable<S> {
     stream: S,
     cancellation: Cancellation,
+    /// A read has failed, possibly after it consumed data. Later reads fail too, or they would
+    /// skip that data.
+    failure: Option<(io::ErrorKind, String)>,
 }
 
 impl<S> Cancellable<S> {
     pub(crate) fn new(stream: S, cancellation: &Cancellation) -> Cancellable<S> {
-        Cancellable { stream, cancellation: cancellation.clone() }
+        Cancellable { stream, cancellation: cancellation.clone(), failure: None }
     }
 
     fn stream(&mut self) -> io::Result<&mut S> {
@@ -35,13 +38,19 @@ impl<S> Cancellable<S> {
 
 impl<R: Read> Read for Cancellable<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if let Some((kind, message)) = &self.failure {
+            return Err(io::Error::new(*kind, message.clone()));
+        }
         let mut filled = 0;
         loop {
             match self.stream().and_then(|stream| stream.read(&mut buffer[filled..])) {
-                Err(error) if filled == 0 => return Err(error),
-                // A failed read consumes nothing, so the next call tries that block again.
-                Ok(0) | Err(_) => return Ok(filled),
+                Ok(0) => return Ok(filled),
                 Ok(count) => filled += count,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => {
+                    self.failure = Some((error.kind(), error.to_string()));
+                    return Err(error);
+                }
             }
         }
     }
@@ -69,6 +78,24 @@ impl SnapshotWriter for Cancellable<Box<dyn SnapshotWriter>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failure_is_neither_a_short_read_nor_skipped() {
+        struct FailsOnce(bool);
+        impl Read for FailsOnce {
+            fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+                match std::mem::take(&mut self.0) {
+                    true => Err(io::Error::other("a block is missing")),
+                    false => Ok(0),
+                }
+            }
+        }
+        let stream = b"ab".chain(FailsOnce(true)).chain(&b"cd"[..]);
+        let mut reader = Cancellable::new(stream, &Cancellation::default());
+        for _ in 0..2 {
+            assert_eq!(reader.read(&mut [0; 5]).unwrap_err().to_string(), "a block is missing");
+        }
+    }
 
     #[test]
     fn one_call_transfers_a_whole_buffer() {

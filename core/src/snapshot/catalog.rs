@@ -94,6 +94,17 @@ impl Catalog {
         slots.filter_map(|slot| slot.state.manifest()).map(|manifest| manifest.stream_bytes).sum()
     }
 
+    /// The ready snapshots with a block that could not be stored, synced or read.
+    pub(super) fn with_failed_blocks(&self) -> Vec<(GroupId, Uuid)> {
+        let slots = self.groups.values().flat_map(BTreeMap::values);
+        let failed = |slot: &&Slot| slot.blocks.iter().any(|hash| self.blocks.has_failed(hash));
+        let point = |slot: &Slot| match &slot.state {
+            State::Ready(manifest) => Some((manifest.point.group_id, manifest.point.snapshot)),
+            _ => None,
+        };
+        slots.filter(failed).filter_map(point).collect()
+    }
+
     /// Registers a new snapshot. Its writer pins it until it is done.
     pub(super) fn begin(&mut self, group_id: GroupId, snapshot: Uuid) -> Result<()> {
         match self.groups.entry(group_id).or_default().entry(snapshot) {
@@ -165,8 +176,8 @@ impl Catalog {
     /// Called at startup, after all snapshots were found. `marks` are the groups that were
     /// receiving a snapshot: unreferenced blocks may belong to one of those transfers. Any block
     /// may belong to one of the `unreadable` snapshots, which may be readable at the next start.
-    /// `needing` are the groups that can start only from a snapshot: if one has none, unreferenced
-    /// blocks may belong to a manifest that is missing. All other blocks are garbage.
+    /// `needing` are the groups that can start only from a snapshot: if one has none, any block may
+    /// belong to its missing manifest, because groups share blocks. All other blocks are garbage.
     pub(super) fn keep_unidentified_blocks(
         &mut self,
         unreadable: &[(GroupId, Uuid)],
@@ -181,9 +192,9 @@ impl Catalog {
             }
         }
         for group_id in needing {
-            if !blocks.is_empty() && self.newest_index(*group_id).is_none() {
-                blocks.iter().for_each(|hash| self.blocks.add_use(*hash));
-                let (state, blocks) = (State::Unlisted, blocks.clone());
+            if self.newest_index(*group_id).is_none() {
+                all.iter().for_each(|hash| self.blocks.add_use(*hash));
+                let (state, blocks) = (State::Unlisted, all.clone());
                 let slot = Slot { state, blocks, pins: 0, has_manifest: true };
                 self.groups.entry(*group_id).or_default().insert(Uuid::NIL, slot);
             }

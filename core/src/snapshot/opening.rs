@@ -11,7 +11,7 @@ use super::store::{
     PARTIAL,
 };
 use crate::log::RecoveredGroup;
-use crate::replica::{has_forgotten, is_tombstone, may_hold_skipped, HeldGroup};
+use crate::replica::{has_forgotten, has_released_log, is_tombstone, may_hold_skipped, HeldGroup};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
@@ -230,10 +230,11 @@ impl SnapshotStore {
     }
 }
 
-/// Whether the group's state machine can only start from a snapshot.
+/// Whether the group's state machine can only start from a snapshot that this node once had.
 fn needs_snapshot(held: &RecoveredGroup) -> bool {
     held.unrestored.is_some_and(|(snapshot, _)| !snapshot.is_nil())
         || HeldGroup::of(held).is_ok_and(|held| held.snapshot_index_min.is_some())
+            && !has_released_log(held)
 }
 
 /// Whether the group is absent from the log, or has only a tombstone: a later formation may have an

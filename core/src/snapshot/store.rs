@@ -214,6 +214,11 @@ impl SnapshotStore {
         held.blocks.iter().any(|block| catalog.blocks.has_failed(&block.hash))
     }
 
+    /// The complete snapshots of all groups that have such a block.
+    pub fn with_damaged_blocks(&self) -> Vec<(GroupId, Uuid)> {
+        self.catalog().with_failed_blocks()
+    }
+
     /// Whether this node has the complete snapshot.
     pub fn holds(&self, group_id: GroupId, snapshot: Uuid) -> bool {
         self.list(group_id).iter().any(|held| held.point.snapshot == snapshot)

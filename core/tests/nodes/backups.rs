@@ -634,6 +634,22 @@ fn a_formation_that_loses_its_leader_while_the_archive_is_listed_displaces_no_ot
 }
 
 #[test]
+fn a_backup_that_another_formation_overtakes_is_withdrawn() {
+    let (folder, other_folder) = (Folder::new(), Folder::new());
+    let archive = open_archive(&folder.node(9));
+    let successor = cluster(&other_folder, 1, |_| Behaviour::default());
+    propose(&successor[0].group, "acknowledged and backed up").unwrap();
+    let members = cluster(&folder, 1, |_| Behaviour::default());
+    propose_many(&members[0].group, "old", 20);
+    let (group, shared) = (successor[0].group.clone(), archive.clone());
+    let hook = Box::new(move || drop(back_up(&group, &shared).unwrap()));
+    let slow: Arc<dyn Storage> =
+        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
+    assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);
+    assert_eq!(newest_texts(&archive), ["acknowledged and backed up"]);
+}
+
+#[test]
 fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
     let folder = Folder::new();
     recover_node_3(&folder);

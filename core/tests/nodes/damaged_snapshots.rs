@@ -6,10 +6,11 @@ use std::path::PathBuf;
 
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
-    cluster_with, eventually, group_options, keeping_nothing, propose, propose_many, read, reopen,
-    same_texts, status, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
+    cluster_with, eventually, form_alone, group_options, keeping_nothing, listen, propose,
+    propose_many, read, reopen, same_texts, start, status, take_snapshot, Behaviour, Folder,
+    Member, TIMEOUT,
 };
-use libraft::Code;
+use libraft::{Code, GroupEvent, GroupOptions};
 
 /// Three members, each of which starts from a snapshot.
 fn with_snapshots(folder: &Folder, count: u64) -> Vec<Member> {
@@ -94,7 +95,6 @@ fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_continu
 #[test]
 fn a_member_that_finds_a_block_missing_replaces_its_snapshot_by_itself() {
     let folder = Folder::new();
-    folder.expect_elections();
     let members = with_snapshots(&folder, 1);
     let lost = &files(&folder, 1, "blocks")[0];
     fs::remove_file(lost).unwrap();
@@ -106,6 +106,27 @@ fn a_member_that_finds_a_block_missing_replaces_its_snapshot_by_itself() {
     let again = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
     again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.texts().len(), 20);
+}
+
+#[test]
+fn a_block_that_one_group_finds_missing_is_written_again_by_another_that_shares_it() {
+    let folder = Folder::new();
+    let members = with_snapshots(&folder, 1);
+    let options = GroupOptions { group_id: 2, ..keeping_nothing(group_options(&[])) };
+    let options = form_alone(&members[0].node, options);
+    let sibling = start(members[0].node.clone(), options, Behaviour::default());
+    sibling.group.wait_ready(TIMEOUT).wait().unwrap();
+    propose_many(&sibling.group, "entry", 20);
+    let events = listen(&sibling.group);
+    take_snapshot(&sibling.group).unwrap();
+    let [shared] = &files(&folder, 1, "blocks")[..] else { panic!("the states differ") };
+    fs::remove_file(shared).unwrap();
+    assert!(take_snapshot(&members[0].group).unwrap_err().retriable());
+    // The listener also hears of the first snapshot.
+    for _ in 0..2 {
+        while !matches!(events.recv_timeout(TIMEOUT).unwrap(), GroupEvent::SnapshotTaken { .. }) {}
+    }
+    assert!(shared.exists());
 }
 
 #[test]

@@ -49,6 +49,8 @@ struct MetaRecord {
     is_contested: bool,
     #[prost(bool, tag = "16")]
     expects_empty_machine: bool,
+    #[prost(uint64, tag = "17")]
+    released_index: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -112,6 +114,9 @@ pub struct Meta {
     /// No on-disk state machine has been opened with this log yet, so any existing state belongs to
     /// a different history.
     pub expects_empty_machine: bool,
+    /// The index up to which the log was last dropped without a snapshot, until a state is
+    /// restored: see `machine/released_log.rs`.
+    pub released_index: Index,
 }
 
 impl Meta {
@@ -177,6 +182,7 @@ impl Meta {
             stop_reason: self.stop_reason.clone(),
             is_contested: self.is_contested,
             expects_empty_machine: self.expects_empty_machine,
+            released_index: self.released_index,
         };
         record.encode_to_vec().into()
     }
@@ -225,6 +231,7 @@ impl Meta {
             stop_reason: record.stop_reason,
             is_contested: record.is_contested,
             expects_empty_machine: record.expects_empty_machine,
+            released_index: record.released_index,
         })
     }
 }
@@ -346,6 +353,7 @@ mod tests {
             stop_reason: "why".to_string(),
             is_contested: true,
             expects_empty_machine: true,
+            released_index: 7,
         };
         assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);
         let formed = Meta { formation: Uuid([9; 16]), ..meta };

@@ -9,11 +9,18 @@
 //! at the entry to build the state without it. So the member first withdraws that offer, and the
 //! leader releases nothing until it has seen the withdrawal, nor while a skip may be pending.
 
+use crate::log::RecoveredGroup;
 use crate::replica::data::membership::Member;
 use crate::replica::data::meta::Meta;
 use crate::replica::data::report::Impairment;
 use crate::replica::members::Reports;
 use crate::types::ids::{Index, RaftId};
+
+/// Whether the log begins where it was dropped without a snapshot, so that this node never had one
+/// that fits.
+pub fn has_released_log(group: &RecoveredGroup) -> bool {
+    Meta::from_bytes(&group.meta).is_ok_and(|meta| meta.released_index >= group.compacted_index)
+}
 
 /// Whether a majority has applied and compacted entries that a member's failed state machine lacks.
 pub fn is_left_behind(meta: &Meta, reports: &Reports<'_>, member: RaftId) -> bool {

@@ -93,6 +93,9 @@ impl<C> SnapshotHandler<'_, C> {
 
     /// The state machine was restored from a received snapshot.
     pub fn on_restored(&mut self, meta: &SnapshotMeta) {
+        if std::mem::take(&mut self.cx.meta.released_index) != 0 {
+            self.cx.record_meta();
+        }
         match self.cx.has_on_disk_machine() {
             true => self.snapshots.schedule.replace_stored_state(),
             false => self.consensus.log_mut().set_snapshot(meta),
@@ -104,7 +107,7 @@ impl<C> SnapshotHandler<'_, C> {
     pub fn on_damaged(&mut self, snapshot: Uuid) {
         if self.consensus.log().snapshot().is_some_and(|newest| newest.snapshot == snapshot) {
             self.consensus.log_mut().drop_snapshot();
-            self.snapshots.want(Some(1));
+            self.snapshots.schedule.replace_damaged();
         }
     }
 
@@ -163,7 +166,8 @@ impl<C> SnapshotHandler<'_, C> {
         if is_in_log && self.machine.release_log(index) {
             self.consensus.log_mut().drop_snapshot();
             // An on-disk state machine must no longer be assumed to be up to date.
-            self.cx.record_last_user_index(None);
+            (self.cx.meta.last_user_index, self.cx.meta.released_index) = (None, index);
+            self.cx.record_meta();
             self.compact_to(index);
         }
     }

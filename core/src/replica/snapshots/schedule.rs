@@ -46,6 +46,8 @@ struct Taking<C> {
     bytes: u64,
     /// It was due, and not only requested.
     was_due: bool,
+    /// The need that it is to satisfy, which remains if it fails.
+    wanted: Option<Index>,
 }
 
 pub enum Taken {
@@ -123,6 +125,12 @@ impl<C> Schedule<C> {
         self.wanted.take_if(|wanted| *wanted <= index);
     }
 
+    /// The state may exist only in memory now, so the next snapshot does not wait for the backoff.
+    pub fn replace_damaged(&mut self) {
+        self.want(Some(1));
+        self.retry_at = 0;
+    }
+
     pub fn replace_stored_state(&mut self) {
         self.has_redundant_state = true;
     }
@@ -174,13 +182,13 @@ impl<C> Schedule<C> {
         cx.outbox.submit(MachineWork::TakeSnapshot { snapshot, index, term, membership });
         let (calls, bytes) =
             (std::mem::take(&mut self.calls), std::mem::take(&mut self.bytes_since));
-        self.wanted = None;
-        self.taking = Some(Taking { meta, calls, begun_at: cx.now(), bytes, was_due });
+        let wanted = self.wanted.take();
+        self.taking = Some(Taking { meta, calls, begun_at: cx.now(), bytes, was_due, wanted });
     }
 
     /// Completes the calls for the snapshot that was being taken.
     pub fn finish(&mut self, cx: &mut Context<C>, result: Result<SnapshotTaken>) -> Option<Taken> {
-        let Taking { meta, calls, begun_at, bytes, was_due } = self.taking.take()?;
+        let Taking { meta, calls, begun_at, bytes, was_due, wanted } = self.taking.take()?;
         let (group, now, duration_ticks) = (cx.group_id(), cx.now(), cx.clock.since(begun_at));
         self.last_at = now;
         if cx.options.machine_kind == MachineKind::InMemory {
@@ -203,7 +211,8 @@ impl<C> Schedule<C> {
             tracing::warn!(group, "a snapshot could not be taken: {error}");
         }
         self.bytes_since += bytes;
-        if was_due {
+        self.want(wanted);
+        if was_due || wanted.is_some() {
             let message = format!("snapshots fail, so the log is not compacted: {}", error.message);
             self.failure = Some(Error::rejected(error.code, message));
         }

@@ -3,7 +3,7 @@
 use super::handover::{live, machine_fails};
 use super::world::{options_with, World};
 use crate::machine::MachineKind;
-use crate::replica::{Event, ReplicaOptions};
+use crate::replica::{has_released_log, Event, ReplicaOptions};
 use crate::types::ids::NodeId;
 
 /// The state machines of the `failed` nodes fail at the first of 200 entries. Returns its index.
@@ -38,6 +38,9 @@ fn a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_
         let (mut world, _) = group_with_failed(&[3], kind);
         let kept = world.node(3).durable.entries.len();
         assert!(kept <= 40, "{kept} entries are kept");
+        // Otherwise the node would keep all blocks for a manifest that never existed.
+        assert!(has_released_log(&world.node(3).durable.recovered()));
+        assert!(!has_released_log(&world.node(1).durable.recovered()));
         world.crash(3);
         world.restart(3).unwrap();
         live(&mut world, 40, &[], &[]);

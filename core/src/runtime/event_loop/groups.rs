@@ -133,6 +133,29 @@ impl EventLoop {
     }
 
     pub(super) fn machine_answered(&mut self, key: GroupKey, answer: MachineAnswer) {
+        let may_have_found_damage = matches!(
+            answer,
+            MachineAnswer::SnapshotTaken(Err(_))
+                | MachineAnswer::SnapshotDamaged { .. }
+                | MachineAnswer::StateLost { .. }
+        );
+        self.pass_on_answer(key, answer);
+        if may_have_found_damage {
+            self.report_damaged_snapshots();
+        }
+    }
+
+    /// Tells every replica whose snapshot has a damaged block. Groups share blocks, so the group
+    /// that found the damage may not be the only one.
+    fn report_damaged_snapshots(&mut self) {
+        for (group_id, snapshot) in self.node.snapshots.with_damaged_blocks() {
+            if let Some(key) = self.keys.get(&group_id).copied() {
+                self.step(key, Event::SnapshotDamaged { snapshot });
+            }
+        }
+    }
+
+    fn pass_on_answer(&mut self, key: GroupKey, answer: MachineAnswer) {
         let event = match answer {
             MachineAnswer::Opened(result) => return self.machine_opened(key, result),
             MachineAnswer::RestoredNewest(result) => {

@@ -11,7 +11,7 @@ use crate::machine::{
     MachineError, MachineKind, MachineResult, Reply, Request, Saved, SnapshotSaver, SnapshotWriter,
 };
 use crate::replica::SnapshotTaken;
-use crate::snapshot::{Manifest, SnapshotPoint, SnapshotStore};
+use crate::snapshot::{Manifest, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 
 impl MachineSnapshots {
@@ -33,7 +33,7 @@ impl MachineSnapshots {
             }
         };
         let for_program = writer.share();
-        let (store, jobs, queue_of_reply) = (self.store.clone(), self.saves.clone(), queue.clone());
+        let (jobs, queue_of_reply) = (self.saves.clone(), queue.clone());
         let reply = Reply::new(move |saved: MachineResult<Saved>| {
             let queue = queue_of_reply;
             let writer = writer.take_back();
@@ -42,7 +42,7 @@ impl MachineSnapshots {
                 let saved =
                     saved.map(drop).map_err(|error| save_failed("save_snapshot", &queue, &error));
                 let result = writer.and_then(|writer| writer.finish(saved));
-                report(&store, &queue, result);
+                queue.notify_event_loop(taken(result));
             });
         });
         queue.call(Request::SaveSnapshot(for_program, reply));
@@ -56,7 +56,7 @@ impl MachineSnapshots {
             let result = prepared
                 .and_then(|prepared| save(store.begin(point)?, queue, prepared))
                 .and_then(|(writer, saved)| writer.finish(saved));
-            report(&store, queue, result);
+            queue.notify_event_loop(taken(result));
         });
     }
 
@@ -96,19 +96,10 @@ pub(super) fn save<W: SnapshotWriter + 'static>(
     Ok((writer, saved.map_err(failed)))
 }
 
-/// Passes the result to the replica. A failed snapshot may have found that the previous one has
-/// lost a block. The state then exists only in memory, so the replica must try again by itself.
-fn report(store: &SnapshotStore, queue: &MachineQueue, result: Result<Arc<Manifest>>) {
-    let has_failed = result.is_err();
-    queue.notify_event_loop(MachineAnswer::SnapshotTaken(result.map(|manifest| SnapshotTaken {
+fn taken(result: Result<Arc<Manifest>>) -> MachineAnswer {
+    MachineAnswer::SnapshotTaken(result.map(|manifest| SnapshotTaken {
         snapshot: manifest.point.snapshot,
         index: manifest.point.index,
         bytes: manifest.stream_bytes,
-    })));
-    let previous = store.newest(queue.group_id).ok().flatten().map(|newest| newest.point.snapshot);
-    let is_damaged =
-        |snapshot: &_| has_failed && store.has_damaged_block(queue.group_id, *snapshot);
-    if let Some(snapshot) = previous.filter(is_damaged) {
-        queue.notify_event_loop(MachineAnswer::SnapshotDamaged { snapshot });
-    }
+    }))
 }

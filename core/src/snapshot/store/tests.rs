@@ -498,15 +498,16 @@ fn an_older_manifest_in_place_of_the_right_one_costs_no_blocks() {
 }
 
 #[test]
-fn a_group_without_its_snapshot_keeps_no_blocks_of_other_groups() {
+fn a_missing_manifest_keeps_the_blocks_that_it_shares_with_another_group() {
     let disk = MemoryDisk::new();
+    put(&open(&disk), 1, 10, &content(2000)).unwrap();
+    let shared = blocks(&disk);
     let lost = RecoveredGroup { group_id: 4, unrestored: Some((uuid(9), 10)), ..log_up_to(1000) };
-    let logs = [log_up_to(1000), lost];
-    for number in 1..=3 {
-        let store = try_open(disk.clone(), &logs).unwrap();
-        put(&store, number, number.into(), &[number]).unwrap();
-        assert_no_leftovers(&disk, &store, "after a restart");
-    }
+    let store = try_open(disk.clone(), &[log_up_to(1000), lost]).unwrap();
+    put(&store, 2, 20, b"another state").unwrap();
+    store.collect().unwrap();
+    let kept = blocks(&disk);
+    assert!(shared.iter().all(|block| kept.contains(block)), "{shared:?} {kept:?}");
 }
 
 #[test]
