@@ -1,14 +1,12 @@
 //! The store that the journal is checkpointed into: an ordered key-value store with atomic batches.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::codec::{put_entries, take_entries, Fields};
 use super::record::LogId;
 use super::Lsn;
-use crate::os::lock::RwLock;
 use crate::types::chain::Chain;
 use crate::types::error::{Error, Result};
 use crate::types::ids::Index;
@@ -17,15 +15,17 @@ use raft::eraftpb::Entry;
 /// Limit on the size of a value, so that sled never stores one in a separate file.
 const VALUE_BYTES_MAX: usize = 64 << 10;
 
-/// An ordered store of small values. **Threads**: all methods from any thread; `apply` and `sync`
-/// from one at a time.
+/// An ordered key-value store. The required methods are those of any such store; the provided
+/// ones have defaults that suit a store that manages its own space.
+///
+/// **Threads**: all methods from any thread; those that write from one at a time.
 pub(super) trait CheckpointStore: Send + Sync {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>>;
     /// Calls `visit` with the keys from `low` to `high` inclusive, in ascending order, until it
-    /// returns `false` or fails.
+    /// returns `false` or fails. `visit` does not call this store.
     fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()>;
-    /// Applies the changes atomically. A power cut before `sync` may lose them, but
-    /// only as a whole.
+    /// Applies the changes atomically, and later reads see them. A power cut before `sync` may
+    /// lose the latest batches, but each only as a whole.
     fn apply(&self, changes: Changes) -> Result<()>;
     /// Makes everything applied durable.
     fn sync(&self) -> Result<()>;
@@ -36,28 +36,48 @@ pub(super) trait CheckpointStore: Send + Sync {
     fn close(&self) -> Result<()>;
     /// For messages.
     fn display(&self) -> String;
+
+    /// The first key from `low` to `high` inclusive.
+    fn first_key(&self, low: &[u8], high: &[u8]) -> Result<Option<Vec<u8>>> {
+        let mut first = None;
+        self.scan(low, high, &mut |key, _| {
+            first = Some(key.to_vec());
+            Ok(false)
+        })?;
+        Ok(first)
+    }
+
+    /// Bytes that must be free on the log's disk, in addition to the data, before anything is
+    /// written to the store.
+    fn spare_bytes(&self) -> u64 {
+        0
+    }
+
+    /// Counts the renewals. The journal records it, for messages.
+    fn generation(&self) -> u64 {
+        0
+    }
+
+    /// Bytes on disk that only a renewal frees, beyond those that are normal for this store.
+    fn excess_bytes(&self) -> Result<u64> {
+        Ok(0)
+    }
+
+    /// Rebuilds the store, after an error or to free `excess_bytes`. Returns `false`, without
+    /// starting, if that needs more than `available_bytes` on the log's disk.
+    fn renew(&self, _available_bytes: u64) -> Result<bool> {
+        Ok(true)
+    }
 }
 
 pub(super) type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool> + 'a;
 
-/// Holds the checkpoint stores, each identified by its generation.
-pub(super) trait CheckpointFolder: Send + Sync {
-    /// The generations that exist, in ascending order.
-    fn generations(&self) -> Result<Vec<u64>>;
-    /// Opens a generation, or creates it.
-    fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>>;
-    fn delete(&self, generation: u64) -> Result<()>;
-    /// Bytes that must be free on the disk, in addition to the data, before anything is
-    /// written to a store.
-    fn spare_bytes(&self) -> u64;
-    /// For messages.
-    fn display(&self) -> String;
-}
-
-/// A batch of changes to a store: a value to put, or `None` to delete. The last change
-/// to a key wins.
+/// A batch of changes to a store, which applies `deleted_ranges` first and then `values`.
 #[derive(Default)]
 pub(super) struct Changes {
+    /// The lowest and the highest key of each range, both inclusive. Ranges may overlap.
+    pub deleted_ranges: Vec<(Vec<u8>, Vec<u8>)>,
+    /// A value to put, or `None` to delete.
     pub values: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     pub bytes: usize,
 }
@@ -72,25 +92,25 @@ impl Changes {
         self.bytes += key.len();
         self.values.insert(key, None);
     }
+
+    /// Deletes the keys from `low` to `high` inclusive, also those put earlier in this batch.
+    pub fn delete_range(&mut self, low: Vec<u8>, high: Vec<u8>) {
+        let earlier = self.values.range::<Vec<u8>, _>(&low..=&high);
+        for key in earlier.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.values.remove(&key);
+        }
+        self.bytes += low.len() + high.len();
+        self.deleted_ranges.push((low, high));
+    }
 }
 
-/// The store in use. It is replaced when a new generation is created.
-pub(super) struct Checkpoint {
-    store: RwLock<Arc<dyn CheckpointStore>>,
-}
-
-impl Checkpoint {
-    pub fn new(store: Arc<dyn CheckpointStore>) -> Checkpoint {
-        Checkpoint { store: RwLock::new(store) }
-    }
-
-    pub fn store(&self) -> Arc<dyn CheckpointStore> {
-        Arc::clone(&self.store.read())
-    }
-
-    pub fn replace(&self, store: Arc<dyn CheckpointStore>) -> Arc<dyn CheckpointStore> {
-        let mut current = self.store.write();
-        std::mem::replace(&mut current, store)
+/// The free space needed to write `bytes` into a store. Without entries little is written, so half
+/// of the spare space is enough. Requiring all of it could keep a small disk full forever: its
+/// segments would hold no live entries, and still could not be recycled.
+pub(super) fn space_for(bytes: u64, spare_bytes: u64) -> u64 {
+    match bytes {
+        0 => spare_bytes / 2,
+        _ => 2 * bytes + spare_bytes,
     }
 }
 
@@ -107,8 +127,6 @@ pub(super) struct CheckpointState {
     /// The store holds all live data from the records up to this position.
     pub checkpointed_lsn: Lsn,
     pub next_log_id: LogId,
-    /// The approximate size in bytes of all keys and values, excluding this row.
-    pub live_bytes: u64,
     /// The number of group rows, and the XOR of their checksums. They detect a lost or stale row.
     pub rows: u64,
     pub rows_crc: u64,
@@ -117,8 +135,8 @@ pub(super) struct CheckpointState {
 impl CheckpointState {
     pub fn encode(&self) -> Vec<u8> {
         let mut row = Vec::with_capacity(STATE_BYTES + 4);
-        let numbers =
-            [self.checkpointed_lsn, self.next_log_id, self.live_bytes, self.rows, self.rows_crc];
+        // The third number is reserved.
+        let numbers = [self.checkpointed_lsn, self.next_log_id, 0, self.rows, self.rows_crc];
         for number in numbers {
             row.extend_from_slice(&number.to_le_bytes());
         }
@@ -130,13 +148,9 @@ impl CheckpointState {
     pub fn decode(row: &[u8]) -> Option<CheckpointState> {
         let (numbers, crc) = row.split_at_checked(STATE_BYTES)?;
         let mut fields = Fields(numbers);
-        let state = CheckpointState {
-            checkpointed_lsn: fields.u64()?,
-            next_log_id: fields.u64()?,
-            live_bytes: fields.u64()?,
-            rows: fields.u64()?,
-            rows_crc: fields.u64()?,
-        };
+        let (checkpointed_lsn, next_log_id) = (fields.u64()?, fields.u64()?);
+        let (_reserved, rows, rows_crc) = (fields.u64()?, fields.u64()?, fields.u64()?);
+        let state = CheckpointState { checkpointed_lsn, next_log_id, rows, rows_crc };
         (crc == crc32c::crc32c(numbers).to_le_bytes()).then_some(state)
     }
 
@@ -226,56 +240,45 @@ pub(super) fn chunk_at(
     }
 }
 
-/// Deletes the chunks of a group whose first index is in `low..high`. Returns the bytes freed.
-pub(super) fn delete_chunks(
-    store: &dyn CheckpointStore,
-    changes: &mut Changes,
-    log_id: LogId,
-    low: Index,
-    high: Index,
-) -> Result<u64> {
-    if low >= high {
-        return Ok(0);
+/// Deletes the chunks of a group whose first index is in `low..high`, without reading them.
+pub(super) fn delete_chunks(changes: &mut Changes, log_id: LogId, low: Index, high: Index) {
+    if low < high {
+        changes.delete_range(chunk_key(log_id, high - 1, 0), chunk_key(log_id, low, u32::MAX));
     }
-    let mut bytes = 0;
-    let (low, high) = (chunk_key(log_id, high - 1, 0), chunk_key(log_id, low, u32::MAX));
-    store.scan(&low, &high, &mut |key, value| {
-        bytes += (key.len() + value.len()) as u64;
-        changes.delete(key.to_vec());
-        Ok(true)
-    })?;
-    Ok(bytes)
 }
 
-/// Deletes the chunks of a group whose entries are all compacted, and returns the bytes freed. A
-/// chunk that also holds later entries is kept.
+/// The first index of the last chunk that begins at or before `index`.
+fn chunk_start(store: &dyn CheckpointStore, log_id: LogId, index: Index) -> Result<Option<Index>> {
+    let key = store.first_key(&chunk_key(log_id, index, 0), &chunk_key(log_id, 0, u32::MAX))?;
+    Ok(key.and_then(|key| first_in(&key)))
+}
+
+/// Deletes the chunks of a group whose entries are all compacted, if there are any. A chunk that
+/// also holds later entries is kept. The store holds no entry after `last`.
 pub(super) fn compact_chunks(
     store: &dyn CheckpointStore,
     changes: &mut Changes,
     log_id: LogId,
     compacted: Index,
     last: Index,
-) -> Result<u64> {
-    let (low, high) = (chunk_key(log_id, compacted + 1, 0), chunk_key(log_id, 0, u32::MAX));
-    let mut border = None;
-    store.scan(&low, &high, &mut |key, _| {
-        border = first_in(key);
-        Ok(false)
-    })?;
-    let Some(border) = border else { return Ok(0) };
-    let is_empty = compacted >= last;
-    delete_chunks(store, changes, log_id, 0, if is_empty { border + 1 } else { border })
+) -> Result<()> {
+    let mut newest = chunk_start(store, log_id, compacted.saturating_add(1))?;
+    if let Some(kept) = newest.filter(|_| compacted < last) {
+        newest = chunk_start(store, log_id, kept.saturating_sub(1))?;
+    }
+    if let Some(newest) = newest {
+        delete_chunks(changes, log_id, 0, newest.saturating_add(1));
+    }
+    Ok(())
 }
 
-/// Deletes the entries of a group starting at `from`, even in the middle of a chunk. Returns
-/// the bytes freed.
+/// Deletes the entries of a group starting at `from`, even in the middle of a chunk.
 pub(super) fn truncate_chunks(
     store: &dyn CheckpointStore,
     changes: &mut Changes,
     log_id: LogId,
     from: Index,
-) -> Result<u64> {
-    let mut freed = 0;
+) -> Result<()> {
     if let Some((first, payload)) = chunk_at(store, log_id, from.saturating_sub(1))? {
         let mut kept = Vec::new();
         let mut is_cut = false;
@@ -288,13 +291,12 @@ pub(super) fn truncate_chunks(
         })
         .ok_or_else(|| damaged(store, &format!("the entries at index {first} of log {log_id}")))?;
         if is_cut {
-            freed += delete_chunks(store, changes, log_id, first, first + 1)?;
-            let before = changes.bytes;
+            delete_chunks(changes, log_id, first, first + 1);
             put_chunk(changes, log_id, &kept);
-            freed = freed.saturating_sub((changes.bytes - before) as u64);
         }
     }
-    Ok(freed + delete_chunks(store, changes, log_id, from, Index::MAX)?)
+    delete_chunks(changes, log_id, from, Index::MAX);
+    Ok(())
 }
 
 pub(super) fn damaged(store: &dyn CheckpointStore, what: &str) -> Error {

@@ -142,7 +142,6 @@ struct CheckpointedGroup {
     state: Option<RecoveredGroup>,
     /// The stored row's contribution to `rows_crc`; `None` if the group has no row.
     stored_crc: Option<u64>,
-    stored_bytes: u64,
     is_changed: bool,
     /// The pending changes delete the stored entries starting at this index.
     cut: Index,
@@ -150,13 +149,7 @@ struct CheckpointedGroup {
 
 impl CheckpointedGroup {
     fn new() -> CheckpointedGroup {
-        CheckpointedGroup {
-            state: None,
-            stored_crc: None,
-            stored_bytes: 0,
-            is_changed: false,
-            cut: Index::MAX,
-        }
+        CheckpointedGroup { state: None, stored_crc: None, is_changed: false, cut: Index::MAX }
     }
 }
 
@@ -183,7 +176,7 @@ impl Checkpointer<'_> {
             }
             Change::Removed => {
                 self.group(log_id).state = None;
-                self.delete_all(log_id)?;
+                self.delete_all(log_id);
             }
             _ => {
                 let state = self.group(log_id).state.as_mut().ok_or_else(unknown)?;
@@ -194,7 +187,7 @@ impl Checkpointer<'_> {
                         self.take_entries(&record, *header, last_before)
                             .ok_or_else(unreadable)??;
                     }
-                    Change::Reset { .. } => self.delete_all(log_id)?,
+                    Change::Reset { .. } => self.delete_all(log_id),
                     _ => {}
                 }
             }
@@ -220,9 +213,9 @@ impl Checkpointer<'_> {
         let overwrites = header.first <= last_before && header.first < self.group(log_id).cut;
         if overwrites && !is_on(Bug::KeepTruncatedInTheCheckpoint) {
             self.group(log_id).cut = header.first;
-            match truncate_chunks(&*self.store, &mut self.changes, log_id, header.first) {
-                Ok(freed) => self.freed(freed),
-                Err(error) => return Some(Err(error)),
+            let truncated = truncate_chunks(&*self.store, &mut self.changes, log_id, header.first);
+            if truncated.is_err() {
+                return Some(truncated);
             }
         }
         let needed = self.plan.needed.get(&log_id).map_or(&[][..], |runs| runs);
@@ -256,9 +249,7 @@ impl Checkpointer<'_> {
     }
 
     fn put(&mut self, log_id: LogId, chunk: Chunk) {
-        let before = self.changes.bytes;
         put_chunk(&mut self.changes, log_id, &chunk.entries);
-        self.state.live_bytes += (self.changes.bytes - before) as u64;
         self.chunk_bytes -= chunk.bytes;
     }
 
@@ -273,10 +264,10 @@ impl Checkpointer<'_> {
                 continue;
             }
             let key = group_key(*log_id);
-            self.state.rows_crc ^= group.stored_crc.take().unwrap_or(0);
-            self.state.rows -= u64::from(group.stored_bytes > 0);
-            self.state.live_bytes = self.state.live_bytes.saturating_sub(group.stored_bytes);
-            group.stored_bytes = 0;
+            if let Some(crc) = group.stored_crc.take() {
+                self.state.rows_crc ^= crc;
+                self.state.rows -= 1;
+            }
             let Some(state) = &group.state else {
                 self.changes.delete(key);
                 continue;
@@ -284,14 +275,11 @@ impl Checkpointer<'_> {
             let row = state.encode();
             let crc = row_crc(*log_id, &row);
             group.stored_crc = Some(crc);
-            group.stored_bytes = (key.len() + row.len()) as u64;
             self.state.rows_crc ^= crc;
             self.state.rows += 1;
-            self.state.live_bytes += group.stored_bytes;
             let (compacted, last) = (state.compacted_index, state.last_index);
             self.changes.put(key, row);
-            let freed = compact_chunks(&*self.store, &mut self.changes, *log_id, compacted, last)?;
-            self.state.live_bytes = self.state.live_bytes.saturating_sub(freed);
+            compact_chunks(&*self.store, &mut self.changes, *log_id, compacted, last)?;
         }
         self.state.checkpointed_lsn = lsn;
         let mut changes = std::mem::take(&mut self.changes);
@@ -299,15 +287,9 @@ impl Checkpointer<'_> {
         self.store.apply(changes)
     }
 
-    fn delete_all(&mut self, log_id: LogId) -> Result<()> {
-        let freed = delete_chunks(&*self.store, &mut self.changes, log_id, 0, Index::MAX)?;
+    fn delete_all(&mut self, log_id: LogId) {
+        delete_chunks(&mut self.changes, log_id, 0, Index::MAX);
         self.group(log_id).cut = 0;
-        self.freed(freed);
-        Ok(())
-    }
-
-    fn freed(&mut self, bytes: u64) {
-        self.state.live_bytes = self.state.live_bytes.saturating_sub(bytes);
     }
 
     fn load(&mut self, log_id: LogId) -> Result<()> {
@@ -320,7 +302,6 @@ impl Checkpointer<'_> {
             let damaged = || damaged(&*self.store, &format!("the row of log {log_id}"));
             group.state = Some(RecoveredGroup::decode(log_id, &row).ok_or_else(damaged)?);
             group.stored_crc = Some(row_crc(log_id, &row));
-            group.stored_bytes = (key.len() + row.len()) as u64;
         }
         self.groups.insert(log_id, group);
         Ok(())
@@ -329,31 +310,4 @@ impl Checkpointer<'_> {
     fn group(&mut self, log_id: LogId) -> &mut CheckpointedGroup {
         self.groups.entry(log_id).or_insert_with(CheckpointedGroup::new)
     }
-}
-
-/// Copies a store into a new one, which is complete and durable when this returns.
-pub(super) fn copy(
-    old: &dyn CheckpointStore,
-    new: &dyn CheckpointStore,
-) -> Result<CheckpointState> {
-    let mut state =
-        CheckpointState::read(old)?.ok_or_else(|| damaged(old, "its progress row is missing"))?;
-    let mut changes = Changes::default();
-    state.live_bytes = 0;
-    old.scan(&[1], &[u8::MAX], &mut |key, value| {
-        state.live_bytes += (key.len() + value.len()) as u64;
-        changes.put(key.to_vec(), value.to_vec());
-        if changes.bytes >= CHANGES_BYTES {
-            new.apply(std::mem::take(&mut changes))?;
-        }
-        Ok(true)
-    })?;
-    new.apply(changes)?;
-    new.sync()?;
-    // Write this row last: a store without it is treated as incomplete.
-    let mut changes = Changes::default();
-    changes.put(STATE_KEY.to_vec(), state.encode());
-    new.apply(changes)?;
-    new.sync()?;
-    Ok(state)
 }

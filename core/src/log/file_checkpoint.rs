@@ -7,8 +7,9 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::checkpoint::{Changes, CheckpointFolder, CheckpointStore, Visit};
+use super::checkpoint::{Changes, CheckpointStore, Visit};
 use super::codec::Fields;
+use super::generation::CheckpointFolder;
 use crate::disk::{Disk, OpenMode};
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::error::{Code, Error, Result};
@@ -124,6 +125,9 @@ impl CheckpointStore for FileCheckpoint {
     fn apply(&self, changes: Changes) -> Result<()> {
         let mut values = self.lock();
         let values = values.as_mut().ok_or_else(|| self.closed())?;
+        for (low, high) in &changes.deleted_ranges {
+            values.retain(|key, _| key < low || key > high);
+        }
         for (key, value) in changes.values {
             match value {
                 Some(value) => values.insert(key, value),

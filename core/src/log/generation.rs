@@ -1,11 +1,28 @@
-//! Chooses the generation of the checkpoint to use when a log is opened.
+//! The generations of the built-in checkpoint store: the choice of one when a log is opened, and
+//! the copy that creates the next.
 
 use std::sync::Arc;
 
-use super::checkpoint::{Changes, CheckpointFolder, CheckpointState, CheckpointStore, STATE_KEY};
+use super::checkpoint::{damaged, Changes, CheckpointState, CheckpointStore, STATE_KEY};
 use super::segment::CheckpointMark;
 use super::Lsn;
 use crate::types::error::{Code, Error, Result};
+
+/// A copy is applied in batches of about this size.
+const COPY_BYTES: usize = 512 << 10;
+
+/// Holds stores, each identified by its generation.
+pub(super) trait CheckpointFolder: Send + Sync {
+    /// The generations that exist, in ascending order.
+    fn generations(&self) -> Result<Vec<u64>>;
+    /// Opens a generation, or creates it.
+    fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>>;
+    fn delete(&self, generation: u64) -> Result<()>;
+    /// See [`CheckpointStore::spare_bytes`].
+    fn spare_bytes(&self) -> u64;
+    /// For messages.
+    fn display(&self) -> String;
+}
 
 /// Opens the newest generation that holds everything the journal no longer has, and
 /// deletes the others.
@@ -55,6 +72,45 @@ pub(super) fn open(
         folder.delete(other)?;
     }
     Ok((generation, store, state))
+}
+
+/// Copies a store into a new generation, which is complete and durable when this returns.
+pub(super) fn create(
+    folder: &dyn CheckpointFolder,
+    generation: u64,
+    old: &dyn CheckpointStore,
+) -> Result<Arc<dyn CheckpointStore>> {
+    if folder.generations()?.contains(&generation) {
+        // An earlier attempt left this behind.
+        folder.delete(generation)?;
+    }
+    let new = folder.open(generation)?;
+    if let Err(error) = copy(old, &*new) {
+        // Free the space. If this fails too, the next attempt or the next recovery does it.
+        let _ = new.close().and_then(|()| folder.delete(generation));
+        return Err(error);
+    }
+    Ok(new)
+}
+
+fn copy(old: &dyn CheckpointStore, new: &dyn CheckpointStore) -> Result<()> {
+    let state =
+        CheckpointState::read(old)?.ok_or_else(|| damaged(old, "its progress row is missing"))?;
+    let mut changes = Changes::default();
+    old.scan(&[1], &[u8::MAX], &mut |key, value| {
+        changes.put(key.to_vec(), value.to_vec());
+        if changes.bytes >= COPY_BYTES {
+            new.apply(std::mem::take(&mut changes))?;
+        }
+        Ok(true)
+    })?;
+    new.apply(changes)?;
+    new.sync()?;
+    // Write this row last: a store without it is treated as incomplete.
+    let mut changes = Changes::default();
+    changes.put(STATE_KEY.to_vec(), state.encode());
+    new.apply(changes)?;
+    new.sync()
 }
 
 /// The error if no generation holds everything that the journal no longer has.

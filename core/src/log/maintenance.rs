@@ -16,9 +16,7 @@ use crate::types::error::{Code, Error, Result};
 const READY_SEGMENTS: usize = 2;
 /// Prepared segments beyond this number are deleted.
 pub(super) const READY_SEGMENTS_MAX: usize = 3;
-/// The checkpoint is renewed when its size on disk exceeds `CHECKPOINT_FACTOR` times its live bytes
-/// plus `CHECKPOINT_BYTES_MIN`.
-const CHECKPOINT_FACTOR: u64 = 3;
+/// The checkpoint is renewed when its excess bytes exceed this.
 const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
 /// The maintenance state of a log's files.
@@ -48,10 +46,7 @@ pub(super) struct Maintenance {
     was_measured: bool,
     /// The free space is to be measured, even if no other job is due.
     is_measure_due: bool,
-    /// The checkpoint is not renewed up to this size, which is twice its size after the
-    /// last renewal.
-    disk_bytes_max: u64,
-    /// The checkpoint's size allowance in bytes, on top of a multiple of its live bytes.
+    /// The checkpoint's allowance of excess bytes.
     disk_bytes_min: u64,
     /// Failed checkpoints and renewals since the last successful checkpoint.
     failures: u32,
@@ -79,7 +74,6 @@ impl Maintenance {
             starved_at: None,
             was_measured: false,
             is_measure_due: false,
-            disk_bytes_max: 0,
             disk_bytes_min: CHECKPOINT_BYTES_MIN.min(capacity_bytes / 2),
             failures: 0,
         }
@@ -109,8 +103,8 @@ impl Maintenance {
     fn set_checkpoint(&mut self, checkpointed: Checkpointed) {
         self.state = checkpointed.state;
         self.disk_bytes = checkpointed.disk_bytes;
-        let allowed = checkpointed.state.live_bytes * CHECKPOINT_FACTOR + self.disk_bytes_min;
-        self.is_renewal_due = checkpointed.disk_bytes > allowed.max(self.disk_bytes_max);
+        self.generation = checkpointed.generation;
+        self.is_renewal_due = checkpointed.excess_bytes > self.disk_bytes_min;
     }
 }
 
@@ -139,7 +133,6 @@ impl Log {
             work,
             files: Arc::clone(&self.files),
             checkpoint: Arc::clone(&self.checkpoint),
-            folder: Arc::clone(&self.folder),
             garbage: std::mem::take(&mut self.maintenance.garbage),
         })
     }
@@ -172,7 +165,7 @@ impl Log {
             return Some(Work::Prepare { bytes: segment_bytes });
         }
         if self.maintenance.is_renewal_due {
-            return Some(Work::Renew { generation: self.maintenance.generation + 1 });
+            return Some(Work::Renew);
         }
         if let Some((plan, bytes)) = self.planned_checkpoint() {
             return Some(Work::Checkpoint(plan, bytes));
@@ -260,13 +253,9 @@ impl Log {
                 self.maintenance.is_checkpoint_next = false;
                 self.recycle(plan);
             }
-            Done::Renewed(generation, Ok(checkpointed)) => {
-                self.maintenance.generation = generation;
-                self.maintenance.disk_bytes_max = 2 * checkpointed.disk_bytes;
-                self.maintenance.set_checkpoint(checkpointed);
-            }
+            Done::Renewed(Ok(checkpointed)) => self.maintenance.set_checkpoint(checkpointed),
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
-            Done::Renewed(_, Err(error)) => return self.retry_checkpoint(error),
+            Done::Renewed(Err(error)) => return self.retry_checkpoint(error),
             // Delete a prepared file to make room, then retry the checkpoint.
             Done::NoRoom => {
                 self.maintenance.is_checkpoint_next = self.release_one_segment();

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::checkpoint::{Checkpoint, CheckpointFolder, CheckpointState};
-use super::checkpointer::{copy, CheckpointPlan};
+use super::checkpoint::{damaged, space_for, CheckpointState, CheckpointStore};
+use super::checkpointer::CheckpointPlan;
 use super::segment::{SegmentFile, SegmentFiles};
 use crate::types::error::Result;
 
@@ -12,8 +12,7 @@ use crate::types::error::Result;
 pub struct MaintenanceJob {
     pub(super) work: Work,
     pub(super) files: Arc<SegmentFiles>,
-    pub(super) checkpoint: Arc<Checkpoint>,
-    pub(super) folder: Arc<dyn CheckpointFolder>,
+    pub(super) checkpoint: Arc<dyn CheckpointStore>,
     /// Large buffers. They are freed here, because freeing can be slow.
     pub(super) garbage: Vec<Vec<u8>>,
 }
@@ -29,8 +28,8 @@ pub(super) enum Work {
     Prepare { bytes: u64 },
     /// Move the oldest segment into the checkpoint, where its entries may need this many bytes.
     Checkpoint(CheckpointPlan, u64),
-    /// Copy the checkpoint into a new generation, and switch to it.
-    Renew { generation: u64 },
+    /// Rebuild the checkpoint store.
+    Renew,
     /// Delete files that are not needed.
     Delete(Vec<SegmentFile>),
     /// Only measure the free space.
@@ -40,7 +39,7 @@ pub(super) enum Work {
 pub(super) enum Done {
     Prepared(Result<SegmentFile>),
     Checkpointed(CheckpointPlan, Result<Checkpointed>),
-    Renewed(u64, Result<Checkpointed>),
+    Renewed(Result<Checkpointed>),
     /// The disk has no room for the job, so it was not started.
     NoRoom,
     /// The files were deleted, on a best-effort basis.
@@ -53,31 +52,32 @@ pub(super) struct Checkpointed {
     pub state: CheckpointState,
     /// The size of the checkpoint on disk in bytes.
     pub disk_bytes: u64,
+    /// See [`CheckpointStore::excess_bytes`].
+    pub excess_bytes: u64,
+    pub generation: u64,
 }
 
 impl MaintenanceJob {
     pub fn run(self) -> FinishedMaintenance {
-        let MaintenanceJob { work, files, checkpoint, folder, garbage } = self;
+        let MaintenanceJob { work, files, checkpoint, garbage } = self;
         drop(garbage);
         let done = match work {
             Work::Prepare { bytes } => Done::Prepared(files.create(bytes, bytes)),
-            Work::Checkpoint(plan, bytes) => match has_space(&files, &*folder, bytes) {
+            Work::Checkpoint(plan, bytes) => match has_space(&files, &*checkpoint, bytes) {
                 Ok(false) => Done::NoRoom,
                 Ok(true) => {
-                    let state = plan.run(checkpoint.store());
+                    let state = plan.run(Arc::clone(&checkpoint));
                     Done::Checkpointed(
                         plan,
-                        state.and_then(|state| checkpointed(&checkpoint, state)),
+                        state.and_then(|state| checkpointed(&*checkpoint, state)),
                     )
                 }
                 Err(error) => Done::Checkpointed(plan, Err(error)),
             },
-            Work::Renew { generation } => {
-                match renew(&checkpoint, &files, &*folder, generation).transpose() {
-                    None => Done::NoRoom,
-                    Some(renewed) => Done::Renewed(generation, renewed),
-                }
-            }
+            Work::Renew => match renew(&*checkpoint, &files).transpose() {
+                None => Done::NoRoom,
+                Some(renewed) => Done::Renewed(renewed),
+            },
             Work::Delete(surplus) => {
                 // A file that cannot be deleted is found again when the log is next opened.
                 let _ = surplus.iter().try_for_each(|file| files.delete(file));
@@ -89,59 +89,22 @@ impl MaintenanceJob {
     }
 }
 
-fn checkpointed(checkpoint: &Checkpoint, state: CheckpointState) -> Result<Checkpointed> {
-    Ok(Checkpointed { state, disk_bytes: checkpoint.store().disk_bytes()? })
+fn checkpointed(store: &dyn CheckpointStore, state: CheckpointState) -> Result<Checkpointed> {
+    let (disk_bytes, excess_bytes) = (store.disk_bytes()?, store.excess_bytes()?);
+    Ok(Checkpointed { state, disk_bytes, excess_bytes, generation: store.generation() })
 }
 
 /// Whether there is room to write `bytes` into the checkpoint. Check before sled writes, because
 /// sled can hang forever on a full disk.
-fn has_space(files: &SegmentFiles, folder: &dyn CheckpointFolder, bytes: u64) -> Result<bool> {
-    Ok(space_for(bytes, folder.spare_bytes()) <= files.available_bytes()?)
+fn has_space(files: &SegmentFiles, store: &dyn CheckpointStore, bytes: u64) -> Result<bool> {
+    Ok(space_for(bytes, store.spare_bytes()) <= files.available_bytes()?)
 }
 
-/// The free space needed to checkpoint `bytes` of entries. Without entries little is written, so
-/// half of the spare space is enough. Requiring all of it could keep a small disk full forever: its
-/// segments would hold no live entries, and still could not be recycled.
-fn space_for(bytes: u64, spare_bytes: u64) -> u64 {
-    match bytes {
-        0 => spare_bytes / 2,
-        _ => 2 * bytes + spare_bytes,
-    }
-}
-
-/// Copies the checkpoint's keys and values into a new generation, and switches to it. `None` if
-/// there is no room for it.
-fn renew(
-    checkpoint: &Checkpoint,
-    files: &SegmentFiles,
-    folder: &dyn CheckpointFolder,
-    generation: u64,
-) -> Result<Option<Checkpointed>> {
-    let old = checkpoint.store();
-    let live_bytes = CheckpointState::read(&*old)?.map_or(0, |state| state.live_bytes);
-    if !has_space(files, folder, live_bytes)? {
+/// `None` if there is no room for the renewal.
+fn renew(store: &dyn CheckpointStore, files: &SegmentFiles) -> Result<Option<Checkpointed>> {
+    if !store.renew(files.available_bytes()?)? {
         return Ok(None);
     }
-    if folder.generations()?.contains(&generation) {
-        // An earlier attempt left this behind.
-        folder.delete(generation)?;
-    }
-    let new = folder.open(generation)?;
-    let copied = copy(&*old, &*new)
-        .and_then(|state| Ok(Checkpointed { state, disk_bytes: new.disk_bytes()? }));
-    let checkpointed = match copied {
-        Ok(checkpointed) => checkpointed,
-        Err(error) => {
-            // Free the space. If this fails too, the next attempt or the next recovery does it.
-            let _ = new.close().and_then(|()| folder.delete(generation));
-            return Err(error);
-        }
-    };
-    // A reader that still uses the old generation gets an error, and its next attempt reads
-    // from the new one.
-    checkpoint.replace(new);
-    // The new generation is complete and in use. If the old one cannot be closed or deleted now,
-    // the next recovery deletes it.
-    let _ = old.close().and_then(|()| folder.delete(generation - 1));
-    Ok(Some(checkpointed))
+    let missing = || damaged(store, "its progress row is missing");
+    checkpointed(store, CheckpointState::read(store)?.ok_or_else(missing)?).map(Some)
 }

@@ -22,6 +22,7 @@ use crate::types::ids::{GroupId, Index};
 mod admission;
 mod assembly;
 mod batch;
+mod builtin_store;
 mod checkpoint;
 mod checkpointer;
 mod codec;
@@ -46,9 +47,11 @@ pub use maintenance_job::{FinishedMaintenance, MaintenanceJob};
 pub use record::{HardState, LogId, Record, RecoveredGroup};
 
 use batch::{Batch, BLOCK_BYTES};
-use checkpoint::{Checkpoint, CheckpointFolder};
+use builtin_store::BuiltinStore;
+use checkpoint::CheckpointStore;
 use codec::{EntriesHeader, Kind, Part};
 use file_checkpoint::FileCheckpoints;
+use generation::CheckpointFolder;
 use index::{GroupIndex, Location};
 use journal::{LiveSegment, Pending, PendingRun, Writer};
 use maintenance::Maintenance;
@@ -154,8 +157,7 @@ pub struct Log {
     /// was opened, the previously active one.
     live: VecDeque<LiveSegment>,
     files: Arc<SegmentFiles>,
-    folder: Arc<dyn CheckpointFolder>,
-    checkpoint: Arc<Checkpoint>,
+    checkpoint: Arc<dyn CheckpointStore>,
     maintenance: Maintenance,
     is_sealed: bool,
     /// The last barrier found the disk full. No other barrier starts until space is freed.
@@ -196,7 +198,7 @@ impl Log {
             Some(path) => Arc::new(SledCheckpoints::new(path.clone())),
             None => Arc::new(FileCheckpoints::new(Arc::clone(&disk))),
         };
-        let recovered = recovery::recover(disk, &*folder)?;
+        let recovered = recovery::recover(disk, |mark| BuiltinStore::open(folder, mark))?;
         let newest = recovered.newest();
         let newest_file = recovered.files.open_newest(newest)?;
         let files = Arc::new(recovered.files);
@@ -208,7 +210,7 @@ impl Log {
         if own_bytes == 0 && options.checkpoint_directory.is_some() && all_bytes < DISK_BYTES_MIN {
             return Err(too_small(&files, all_bytes));
         }
-        let options = options.fitted(all_bytes, folder.spare_bytes());
+        let options = options.fitted(all_bytes, recovered.store.spare_bytes());
         let capacity_bytes = all_bytes.saturating_sub(disk_bytes + options.free_bytes_min);
         let first_bytes = options.segment_bytes.min(FIRST_BYTES);
         let usable = |file: &SegmentFile| file.bytes >= first_bytes;
@@ -219,7 +221,7 @@ impl Log {
         }
         let maintenance = Maintenance::new(
             recovered.state,
-            recovered.generation,
+            recovered.store.generation(),
             disk_bytes,
             surplus,
             capacity_bytes,
@@ -254,8 +256,7 @@ impl Log {
             ready_bytes: ready.iter().map(|file| file.bytes).sum(),
             ready,
             live: recovered.live,
-            folder,
-            checkpoint: Arc::new(Checkpoint::new(recovered.store)),
+            checkpoint: recovered.store,
             maintenance,
             is_sealed: recovered.is_sealed,
             is_deferred: false,
@@ -561,7 +562,7 @@ impl Log {
             Some(barrier) => self.finish_barrier(barrier.run()),
             None => self.check(),
         };
-        self.checkpoint.store().close()?;
+        self.checkpoint.close()?;
         if sealed? < appended_lsn {
             let message = "the disk is full, so the last records of the log were not written. None of them had been acknowledged: \
                            free space, and open the node again";

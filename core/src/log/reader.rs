@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use super::checkpoint::{chunk_at, damaged, Checkpoint};
+use super::checkpoint::{chunk_at, damaged, CheckpointStore};
 use super::codec::{check_frame, take_entries, Kind, FRAME_HEADER_BYTES};
 use super::index::{FrameAt, GroupIndex, Location, Place, Run};
 use super::EntryReader;
@@ -20,7 +20,7 @@ const ATTEMPTS_MAX: usize = 4;
 
 pub(super) struct Reader {
     pub group: Arc<GroupIndex>,
-    pub checkpoint: Arc<Checkpoint>,
+    pub checkpoint: Arc<dyn CheckpointStore>,
 }
 
 /// The entries that were read so far.
@@ -82,11 +82,11 @@ impl Reader {
     }
 
     fn read_checkpoint(&self, next: Index, last: Index, collected: &mut Collected) -> Result<()> {
-        let store = self.checkpoint.store();
+        let store = &*self.checkpoint;
         let missing =
-            || damaged(&*store, &format!("entry {next} of log {} is missing", self.group.log_id));
+            || damaged(store, &format!("entry {next} of log {} is missing", self.group.log_id));
         let before = collected.entries.len();
-        let (_, payload) = chunk_at(&*store, self.group.log_id, next)?.ok_or_else(missing)?;
+        let (_, payload) = chunk_at(store, self.group.log_id, next)?.ok_or_else(missing)?;
         take_entries(&payload, next, last, |entry| collected.take(entry)).ok_or_else(missing)?;
         if collected.entries.len() == before && !collected.is_full {
             return Err(missing());

@@ -6,11 +6,9 @@ use std::sync::Arc;
 use super::assembly::{Assembled, Assembly, RawRecord};
 use super::batch::{BATCH_HEADER_BYTES, BLOCK_BYTES};
 use super::checkpoint::{
-    chunk_at, damaged, group_key, log_id_in, row_crc, CheckpointFolder, CheckpointState,
-    CheckpointStore,
+    chunk_at, damaged, group_key, log_id_in, row_crc, CheckpointState, CheckpointStore,
 };
 use super::codec::{self, decode_change, entries_header, frames, Change, Frame, Kind};
-use super::generation;
 use super::index::{FrameAt, GroupIndex, Location};
 use super::journal::LiveSegment;
 use super::newest::Newest;
@@ -39,13 +37,15 @@ pub(super) struct Recovered {
     pub next_log_id: LogId,
     pub is_sealed: bool,
     pub store: Arc<dyn CheckpointStore>,
-    pub generation: u64,
     pub state: CheckpointState,
 }
 
 /// Recovers a log. This completes or rolls back a change that a crash interrupted, and makes the
-/// recovered state durable.
-pub(super) fn recover(disk: Arc<dyn Disk>, folder: &dyn CheckpointFolder) -> Result<Recovered> {
+/// recovered state durable. `open_store` is told what the checkpoint must hold at least.
+pub(super) fn recover(
+    disk: Arc<dyn Disk>,
+    open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn CheckpointStore>, CheckpointState)>,
+) -> Result<Recovered> {
     let (files, found) = SegmentFiles::open(disk)?;
     let numbers: BTreeSet<u64> = found.iter().map(|file| file.number).collect();
     let (mut segments, mut fresh, mut unreadable) = (Vec::new(), Vec::new(), Vec::new());
@@ -62,7 +62,7 @@ pub(super) fn recover(disk: Arc<dyn Disk>, folder: &dyn CheckpointFolder) -> Res
     segments.sort_by_key(|segment| segment.header.sequence);
     require_newest(&files, &segments, &numbers)?;
     let mark = segments.last().map_or(CheckpointMark::default(), |newest| newest.header.checkpoint);
-    let (generation, store, state) = generation::open(folder, mark)?;
+    let (store, state) = open_store(mark)?;
     let mut recovered = Recovered {
         files,
         numbers,
@@ -76,7 +76,6 @@ pub(super) fn recover(disk: Arc<dyn Disk>, folder: &dyn CheckpointFolder) -> Res
         next_log_id: state.next_log_id.max(1),
         is_sealed: true,
         store,
-        generation,
         state,
     };
     recovered.load_groups()?;

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
-use super::checkpoint::{Changes, CheckpointFolder, CheckpointStore, Visit};
+use super::checkpoint::{Changes, CheckpointStore, Visit};
+use super::generation::CheckpointFolder;
 use crate::disk::{Disk, FileSystem, OpenMode};
 use crate::os::lock::{RwLock, RwLockReadGuard};
 use crate::types::error::{Code, Error, Result};
@@ -356,6 +357,13 @@ impl CheckpointStore for SledCheckpoint {
 
     fn apply(&self, changes: Changes) -> Result<()> {
         let mut batch = sled::Batch::default();
+        // sled cannot delete a range.
+        for (low, high) in &changes.deleted_ranges {
+            self.scan(low, high, &mut |key, _| {
+                batch.remove(key);
+                Ok(true)
+            })?;
+        }
         for (key, value) in changes.values {
             match value {
                 Some(value) => batch.insert(key, value),

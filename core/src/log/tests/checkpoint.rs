@@ -338,7 +338,7 @@ fn a_group_that_the_checkpoint_lost_or_has_an_old_row_of_is_noticed() {
     let hard_state = |term| Record::HardState(HardState { term, vote: RaftId::new(1), commit: 0 });
     log.append(quiet, hard_state(1), true);
     fill(&mut log, busy, 1, 40);
-    let old = log.checkpoint.store().get(&group_key(quiet)).unwrap().unwrap();
+    let old = log.checkpoint.get(&group_key(quiet)).unwrap().unwrap();
     log.append(quiet, hard_state(2), true);
     fill(&mut log, busy, 321, 60);
     log.close().unwrap();
@@ -350,7 +350,7 @@ fn a_group_that_the_checkpoint_lost_or_has_an_old_row_of_is_noticed() {
             Some(row) => changes.put(group_key(quiet), row),
             None => changes.delete(group_key(quiet)),
         }
-        let store = log.checkpoint.store();
+        let store = &log.checkpoint;
         store.apply(changes).unwrap();
         store.sync().unwrap();
         assert_eq!(open(&disk, 3).err().unwrap().code, Code::Corrupted);
