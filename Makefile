@@ -28,7 +28,7 @@ SYSTEM_LIBS := -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
 .PHONY: help help-all bench-chart setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
-        conformance-accept exit-matrix fuzz bench bench-snapshots bench-languages sim sim-long soak soak-bindings power-cuts package-python \
+        conformance-accept exit-matrix fuzz bench bench-compare bench-snapshots bench-languages sim sim-long soak soak-bindings power-cuts package-python \
         package-node package-java generate header abi-accept third-party install clean
 
 # What `make help` shows, in this order.
@@ -156,14 +156,20 @@ bench: bench-chart ## measure throughput, latency, snapshots and each language, 
 	@echo
 	@$(MAKE) --no-print-directory bench-languages
 
-# For example BENCH="--seconds 1 --sizes 16". Only a full run of a release build replaces
+# For example BENCH="--sizes 16 --rounds 3". Only a full run of a release build replaces
 # the README's chart.
 BENCH ?=
 CHART ?= $(if $(BENCH)$(filter-out release,$(PROFILE)),target,docs/images)/performance.svg
 bench-chart: raftctl ## the first part of bench: throughput, latency and CPU time of three replicas, and their chart
 	@.ci/setup chart
-	@bash -o pipefail -c '$(BUILD)/raftctl bench $(BENCH) | tee target/bench.txt'
-	@target/venv/bin/python docs/chart/draw target/bench.txt $(CHART)
+	@$(BUILD)/raftctl bench --json $(BENCH) >target/bench.json
+	@target/venv/bin/python docs/chart/draw target/bench.json $(CHART)
+
+BASE ?=
+bench-compare: ## compare the working tree with a commit, in alternating turns: BASE=commit BENCH="--rows sustained"
+	@CARGO="$(CARGO)" cli/build-commit "$(BASE)" $(PROFILE) target/bench-base/raftctl
+	@$(MAKE) --no-print-directory raftctl
+	@$(BUILD)/raftctl bench --base target/bench-base/raftctl --json $(BENCH) >target/bench-compare.json
 
 # For example BENCH_SNAPSHOTS="--state-mib 256".
 BENCH_SNAPSHOTS ?=

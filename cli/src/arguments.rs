@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 /// Inspects and repairs libraft nodes, and benchmarks a host.
@@ -275,6 +275,10 @@ pub enum Command {
     /// Generate a new secret for the nodes of a cluster, for the option `cluster_key`
     ClusterKey,
     /// Benchmark three replicas on this host, and compare with its disk and network without Raft
+    #[command(after_help = "Examples:
+  raftctl bench --sizes 16 --in-flight 1 --modes callback    one row
+  raftctl bench --rows sustained --rounds 1                  the sustained rows, once
+  raftctl bench --base old/raftctl --json > results.json     all rows, beside another build")]
     Bench(BenchOptions),
     /// Measure how quickly a state reaches a new member, and what a backup costs
     BenchSnapshots {
@@ -338,15 +342,65 @@ pub struct BenchOptions {
     /// Where to put the data
     #[arg(long, default_value = "target/bench", value_name = "DIR")]
     pub directory: PathBuf,
-    /// How long each row is measured in each round
+    /// Which kinds of rows to measure
+    ///
+    /// The default is all kinds, or only `steady` if --sizes, --in-flight or --modes is given.
+    #[arg(long, value_delimiter = ',', value_name = "KINDS")]
+    pub rows: Vec<BenchRows>,
+    /// The proposal sizes in bytes, in place of those of each kind of rows
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..=8 << 20))]
+    pub sizes: Vec<u64>,
+    /// How many proposals are in flight, in place of the numbers of each kind of rows
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+    pub in_flight: Vec<u64>,
+    /// How proposals are made
+    ///
+    /// The default is all modes for the steady rows, and `callback` for the others.
+    #[arg(long, value_delimiter = ',')]
+    pub modes: Vec<BenchMode>,
+    /// How often each row is measured. A comparison needs at least 3 rounds to mark a difference
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=1000))]
+    pub rounds: u64,
+    /// How long a steady or TLS row is measured in each round
     #[arg(long, default_value_t = 1.0, value_parser = seconds)]
     pub seconds: f64,
-    /// The proposal sizes in bytes
-    #[arg(long, value_delimiter = ',', default_values_t = [16, 128, 1024, 16384], value_parser = clap::value_parser!(u64).range(1..=8 << 20))]
-    pub sizes: Vec<u64>,
-    /// How many proposals are in flight
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 64, 1024, 8192], value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
-    pub in_flight: Vec<u64>,
+    /// How much payload a sustained row proposes in each round. The default is three journals
+    #[arg(long, default_value_t = three_journals_mib(), value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+    pub sustained_mib: u64,
+    /// Compare with the raftctl of another build, in alternating turns
+    ///
+    /// A difference is marked if it exceeds the spread of the turns of both builds. Figures that an
+    /// older build cannot report are shown as `-`. Differences do not affect the exit code.
+    #[arg(long, value_name = "RAFTCTL")]
+    pub base: Option<PathBuf>,
+    /// Print machine-readable JSON at the end. The tables then go to standard error
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub enum BenchRows {
+    /// Short turns on a warm cluster: 16 bytes to 16 KiB, with 1 to 8,192 in flight
+    Steady,
+    /// A fresh cluster writes large entries through its whole journal, beside the disk's own rate
+    Sustained,
+    /// Connections with TLS, beside plain ones
+    Tls,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub enum BenchMode {
+    /// Each completion makes the next call
+    Callback,
+    /// One thread waits for each call. Only with 1 in flight
+    Thread,
+    /// Each call has 64 proposals. Only with at least 64 in flight
+    Batch,
+}
+
+fn three_journals_mib() -> u64 {
+    let options = libraft::NodeOptions::default();
+    (3 * options.segment_bytes * options.segments_max) >> 20
 }
 
 fn seconds(text: &str) -> Result<f64, String> {

@@ -1,56 +1,143 @@
-//! Starts the three member processes of the benchmark, and sends them commands.
+//! Starts the three member processes of the benchmark, and sends them commands. The members may be
+//! of an older build: `member.rs` lists what each version of the protocol has.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use libraft_rig::bench::Members;
-pub use libraft_rig::bench::Row;
+use libraft_rig::bench::{Answer, Members, Row};
 use libraft_rig::{poll, Process, TIMEOUT};
 
 use super::driver::Load;
-use super::Outcome;
+use super::folder::Folder;
+use super::usage::Usage;
+use super::{Bench, Outcome};
 
-const MEMBERS: usize = 3;
+pub const MEMBERS: usize = 3;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// The length of a `run` that stands in for `begin`. It ends when the members are killed.
+const ENDLESS_SECONDS: f64 = 1e6;
 
-pub struct Cluster(Members);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Transport {
+    Plain,
+    Tls,
+}
+
+/// Dropping it kills the members, and then deletes their data.
+pub struct Cluster {
+    members: Members,
+    folder: Folder,
+}
+
+pub struct Measured {
+    pub row: Row,
+    /// What the whole turn used, including its warm-up.
+    pub usage: Usage,
+    /// The payload that the members together applied in the whole turn.
+    pub payload_bytes: f64,
+}
 
 impl Cluster {
-    /// With `cluster_key`, the members use TLS.
-    pub fn start(directory: &Path, cluster_key: Option<&str>) -> Outcome<Cluster> {
-        let program = std::env::current_exe()?;
+    /// Starts members of `bench.programs[build]` on empty directories.
+    pub fn start(bench: &Bench, build: usize, transport: Transport) -> Outcome<Cluster> {
+        let folder = Folder::create(&bench.directory.join(format!("{transport:?}-{build}")))?;
+        let cluster_key = (transport == Transport::Tls).then(libraft::generate_cluster_key);
+        let cluster_key = cluster_key.transpose()?;
         let commands = (1..=MEMBERS).map(|node_id| {
-            let mut command = Command::new(&program);
+            let mut command = Command::new(&bench.programs[build]);
             command.args(["bench-member", &node_id.to_string()]);
-            command.arg(directory.join(format!("member-{node_id}"))).args(cluster_key);
+            command.arg(folder.path().join(format!("member-{node_id}"))).args(&cluster_key);
             command
         });
-        Ok(Cluster(Members::start(commands)?))
+        Ok(Cluster { members: Members::start(commands)?, folder })
     }
 
-    pub fn measure(&mut self, load: &Load) -> Outcome<Row> {
-        let Load { bytes, in_flight, mode, seconds } = load;
-        self.0.measure(&format!("{bytes} {in_flight} {mode} {seconds}"), wait_for_all)
+    /// Measures a load for `seconds`, once it is steady.
+    pub fn measure(&mut self, load: &Load, seconds: f64) -> Outcome<Measured> {
+        let leader = self.leader()?;
+        let first_index = self.wait_for_all(leader)?;
+        let before = self.usage()?;
+        let mut last_index = first_index;
+        let row = self.members.measure(&format!("{load} {seconds}"), |members, leader| {
+            last_index = wait_for_all(members, leader)?;
+            Ok(())
+        })?;
+        let payload_bytes = (last_index - first_index) as f64 * (MEMBERS * load.bytes) as f64;
+        Ok(Measured { row, usage: self.usage()?.since(&before), payload_bytes })
+    }
+
+    /// Starts a load that runs until `end`. Meanwhile the leader must not be sent any command.
+    pub fn begin(&mut self, leader: usize, load: &Load) -> Outcome<()> {
+        let process = &mut self.members.processes[leader];
+        match self.members.version {
+            1 => process.send_line(&format!("run {load} {ENDLESS_SECONDS}"))?,
+            _ => process.send_line(&format!("begin {load}"))?,
+        }
+        Ok(())
+    }
+
+    /// Ends the load of `begin`, and returns the leader's figures. An older build has none, and
+    /// continues until the cluster is dropped.
+    pub fn end(&mut self, leader: usize) -> Outcome<Option<Answer>> {
+        match self.members.version {
+            1 => Ok(None),
+            _ => Ok(Some(self.members.processes[leader].ask("end")?.parse()?)),
+        }
+    }
+
+    /// The applied index of each member but `leader`. Fails if any member has exited.
+    pub fn applied_by_followers(&mut self, leader: usize) -> Outcome<[u64; 2]> {
+        let processes = &mut self.members.processes;
+        if !processes[leader].is_alive() {
+            return Err("the leader exited during the load".into());
+        }
+        let mut follower = |offset| applied(&mut processes[(leader + offset) % MEMBERS]);
+        Ok([follower(1)?, follower(2)?])
+    }
+
+    /// How many snapshots the members have restored. An older build cannot tell.
+    pub fn restores(&mut self) -> Outcome<Option<f64>> {
+        match self.members.version {
+            1 => Ok(None),
+            _ => Ok(Some(self.members.sum("restores")?)),
+        }
+    }
+
+    /// The position of the leader.
+    pub fn leader(&mut self) -> Outcome<usize> {
+        self.members.leader()
+    }
+
+    /// Waits until all members have reached the leader's applied index, and returns it.
+    pub fn wait_for_all(&mut self, leader: usize) -> Outcome<u64> {
+        wait_for_all(&mut self.members.processes, leader)
+    }
+
+    pub fn usage(&self) -> Outcome<Usage> {
+        let process_ids: Vec<u32> = self.members.processes.iter().map(Process::id).collect();
+        Usage::of(&process_ids, self.folder.path())
     }
 
     pub fn stop(self) -> Outcome<()> {
-        self.0.stop()
+        self.members.stop()
     }
 }
 
-/// Waits until every member has caught up with the leader. Otherwise a row could be measured
-/// without one member participating.
-fn wait_for_all(members: &mut [Process], leader: usize) -> Outcome<()> {
-    let applied = |member: &mut Process| -> Outcome<u64> { Ok(member.ask("applied")?.parse()?) };
+/// Waits until every member has caught up with the leader, and returns the leader's applied index.
+/// Otherwise a row could be measured without one member participating.
+fn wait_for_all(members: &mut [Process], leader: usize) -> Outcome<u64> {
     let wanted = applied(&mut members[leader])?;
     for (node_id, member) in (1..).zip(members) {
         poll(TIMEOUT, POLL_INTERVAL, || match applied(member) {
-            Ok(index) if index < wanted => Err(format!(
-                "member {node_id} has not applied entry {wanted} {TIMEOUT:?} after the load"
-            )),
+            Ok(index) if index < wanted => {
+                Err(format!("member {node_id} has not applied entry {wanted} within {TIMEOUT:?}"))
+            }
             result => Ok(result),
         })??;
     }
-    Ok(())
+    Ok(wanted)
+}
+
+fn applied(member: &mut Process) -> Outcome<u64> {
+    Ok(member.ask("applied")?.parse()?)
 }

@@ -7,6 +7,7 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
 use libraft::{Code, Group};
+use libraft_rig::bench::Answer;
 
 use super::histogram::Histogram;
 use super::Outcome;
@@ -26,27 +27,36 @@ pub struct Load {
     pub bytes: usize,
     pub in_flight: usize,
     pub mode: Mode,
-    /// How long to measure, once the load is steady.
-    pub seconds: f64,
 }
 
 /// How long the proposals in flight may take to complete after the end of the measurement.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub struct Measured {
-    pub proposals: u64,
-    pub seconds: f64,
-    pub p50_us: f64,
-    pub p99_us: f64,
+/// Measures a load for `length`, once it is steady.
+pub fn run(group: &Group, load: &Load, length: Duration) -> Outcome<Answer> {
+    let run = Run::new(group.clone(), load, Window::steady(load, length));
+    run.drive()?;
+    run.result(length)
 }
 
-pub fn run(group: &Group, load: &Load) -> Outcome<Measured> {
-    let run = Run::new(group.clone(), load);
-    match load.mode {
-        Mode::Thread => run.drive_by_thread()?,
-        Mode::Callback | Mode::Batch(_) => run.drive_by_callbacks()?,
-    }
-    run.result()
+/// Measures a load from its first proposal on. `wait` runs on another thread, and the load ends
+/// when it returns. If the load fails, this returns without waiting for it.
+pub fn sustain(
+    group: &Group,
+    load: &Load,
+    wait: impl FnOnce() + Send + 'static,
+) -> Outcome<Answer> {
+    let run = Run::new(group.clone(), load, Window::open());
+    let ending = run.clone();
+    std::thread::Builder::new().spawn(move || {
+        wait();
+        ending.lock().window.close(ending.started.elapsed());
+        ending.over.store(true, Ordering::SeqCst);
+        ending.idle.notify_all();
+    })?;
+    run.drive()?;
+    let length = run.lock().window.end();
+    run.result(length)
 }
 
 struct Run {
@@ -65,16 +75,18 @@ struct Run {
 struct State {
     window: Window,
     histogram: Histogram,
+    /// The number of proposals that were refused with `Busy`, also outside the window.
+    refused: u64,
     failure: Option<String>,
 }
 
 impl Run {
-    fn new(group: Group, load: &Load) -> Arc<Run> {
+    fn new(group: Group, load: &Load, window: Window) -> Arc<Run> {
         let count = match load.mode {
             Mode::Batch(count) => count,
             _ => 1,
         };
-        let state = State { window: Window::new(load), histogram: Histogram::new(), failure: None };
+        let state = State { window, histogram: Histogram::new(), refused: 0, failure: None };
         Arc::new(Run {
             group,
             payload: vec![0x5a; load.bytes * count],
@@ -88,6 +100,14 @@ impl Run {
         })
     }
 
+    /// Returns when the window has ended or the load has failed, and no call is in flight.
+    fn drive(self: &Arc<Run>) -> Outcome<()> {
+        match self.load.mode {
+            Mode::Thread => self.drive_by_thread(),
+            Mode::Callback | Mode::Batch(_) => self.drive_by_callbacks(),
+        }
+    }
+
     fn drive_by_callbacks(self: &Arc<Run>) -> Outcome<()> {
         let calls = match self.load.mode {
             Mode::Batch(count) => self.load.in_flight / count,
@@ -99,7 +119,8 @@ impl Run {
         }
         let mut state = self.lock();
         while self.open.load(Ordering::SeqCst) > 0 {
-            let left = (state.window.end() + TIMEOUT).saturating_sub(self.started.elapsed());
+            let deadline = state.window.end().saturating_add(TIMEOUT);
+            let left = deadline.saturating_sub(self.started.elapsed());
             if left.is_zero() {
                 return Err("the proposals did not complete in time".into());
             }
@@ -114,7 +135,13 @@ impl Run {
     fn drive_by_thread(self: &Arc<Run>) -> Outcome<()> {
         while !self.over.load(Ordering::Relaxed) {
             let begun = Instant::now();
-            self.group.propose(&self.payload).wait()?;
+            while let Err(error) = self.group.propose(&self.payload).wait() {
+                if error.code != Code::Busy || begun.elapsed() > TIMEOUT {
+                    return Err(error.into());
+                }
+                self.count_refusal(&error, 1);
+                self.group.wait_for_room(TIMEOUT).wait()?;
+            }
             self.record(begun, 1);
         }
         Ok(())
@@ -124,40 +151,39 @@ impl Run {
     fn propose(self: &Arc<Run>, begun: Instant) {
         let run = self.clone();
         let accepted = match self.load.mode {
-            Mode::Batch(count) => self
+            Mode::Batch(_) => self
                 .group
                 .propose_packed(&self.payload, &self.offsets)
                 .on_complete_quick(move |results| {
                     let failed =
                         results.map_or_else(Some, |all| all.into_iter().find_map(Result::err));
-                    run.completed(begun, count as u64, failed);
+                    run.completed(begun, failed);
                 }),
             _ => self
                 .group
                 .propose(&self.payload)
-                .on_complete_quick(move |result| run.completed(begun, 1, result.err())),
+                .on_complete_quick(move |result| run.completed(begun, result.err())),
         };
         if let Err(error) = accepted {
-            self.completed(begun, 0, Some(error));
+            self.completed(begun, Some(error));
         }
     }
 
-    fn completed(self: &Arc<Run>, begun: Instant, count: u64, failed: Option<libraft::Error>) {
+    fn completed(self: &Arc<Run>, begun: Instant, failed: Option<libraft::Error>) {
+        let count = self.offsets.len() as u64 - 1;
         match failed {
-            Some(error) if error.code == Code::Busy && !self.over.load(Ordering::Relaxed) => {
-                // The disk is slower than this load. The time spent waiting for room
-                // counts as latency.
-                let run = self.clone();
-                match self
-                    .group
-                    .wait_for_room(TIMEOUT)
-                    .on_complete_quick(move |_| run.propose(begun))
-                {
-                    Ok(()) => return,
-                    Err(error) => self.fail(&error),
+            Some(error) if error.code == Code::Busy => {
+                self.count_refusal(&error, count);
+                if !self.over.load(Ordering::Relaxed) {
+                    // The time spent waiting for room counts as latency.
+                    let run = self.clone();
+                    let room = self.group.wait_for_room(TIMEOUT);
+                    match room.on_complete_quick(move |_| run.propose(begun)) {
+                        Ok(()) => return,
+                        Err(error) => self.fail(&error),
+                    }
                 }
             }
-            Some(error) if error.code == Code::Busy => {}
             Some(error) => self.fail(&error),
             None => self.record(begun, count),
         }
@@ -168,6 +194,14 @@ impl Run {
             let _state = self.lock();
             self.idle.notify_all();
         }
+    }
+
+    fn count_refusal(&self, error: &libraft::Error, count: u64) {
+        let mut state = self.lock();
+        if state.refused == 0 {
+            eprintln!("raftctl: the first refusal, after {:.1?}: {error}", self.started.elapsed());
+        }
+        state.refused += count;
     }
 
     fn fail(&self, error: &libraft::Error) {
@@ -190,16 +224,18 @@ impl Run {
         }
     }
 
-    fn result(&self) -> Outcome<Measured> {
+    fn result(&self, length: Duration) -> Outcome<Answer> {
         let state = self.lock();
         if let Some(failure) = &state.failure {
             return Err(failure.clone().into());
         }
-        Ok(Measured {
-            proposals: state.histogram.total(),
-            seconds: self.load.seconds,
+        Ok(Answer {
+            proposals: state.histogram.total() as f64,
+            seconds: length.as_secs_f64(),
             p50_us: state.histogram.quantile_us(0.5),
             p99_us: state.histogram.quantile_us(0.99),
+            p999_us: Some(state.histogram.quantile_us(0.999)),
+            refused: Some(state.refused as f64),
         })
     }
 
@@ -208,11 +244,7 @@ impl Run {
     }
 }
 
-/// The time window that is measured. It begins when the load is steady.
-///
-/// At the start all calls in flight are made at once, and that burst must not be measured. So the
-/// window begins only when twice that many proposals have completed: those of the second half were
-/// issued by completions. It also never begins before a quarter of its length has passed.
+/// The time window that is measured.
 struct Window {
     earliest: Duration,
     length: Duration,
@@ -229,9 +261,25 @@ enum Place {
 }
 
 impl Window {
-    fn new(load: &Load) -> Window {
-        let length = Duration::from_secs_f64(load.seconds);
+    /// A window that begins when the load is steady.
+    ///
+    /// At the start all calls in flight are made at once, and that burst must not be measured. So
+    /// the window begins only when twice that many proposals have completed: those of the second
+    /// half were issued by completions. It also never begins before a quarter of its length has
+    /// passed.
+    fn steady(load: &Load, length: Duration) -> Window {
         Window { earliest: length / 4, length, missing: 2 * load.in_flight as u64, begin: None }
+    }
+
+    /// A window that begins at once, and lasts until it is closed.
+    fn open() -> Window {
+        let start = Duration::ZERO;
+        Window { earliest: start, length: Duration::MAX, missing: 0, begin: Some(start) }
+    }
+
+    /// Ends a window from `open`.
+    fn close(&mut self, at: Duration) {
+        self.length = at;
     }
 
     /// When the window ends; as long as it has not begun, the earliest possible end.
@@ -253,6 +301,13 @@ impl Window {
                 Place::Before
             }
         }
+    }
+}
+
+/// The form of a load in the commands of a member.
+impl fmt::Display for Load {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {}", self.bytes, self.in_flight, self.mode)
     }
 }
 
@@ -284,12 +339,47 @@ impl FromStr for Mode {
 
 #[cfg(test)]
 mod tests {
+    use libraft::{GroupOptions, InitialMember, Node, NodeOptions};
+
     use super::*;
+    use crate::bench::folder::Folder;
+    use crate::bench::member::Counter;
+
+    #[test]
+    fn a_refusal_is_counted_although_the_call_is_repeated() {
+        let parent = std::env::current_exe().unwrap().with_file_name("bench-refusals");
+        let folder = Folder::create(&parent).unwrap();
+        let directory = folder.path().join("node");
+        let options =
+            NodeOptions { cluster: "bench".into(), node_id: 1, directory, ..Default::default() };
+        let node = Node::open(options).unwrap();
+        // The second member never answers, so the first proposal stays pending.
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let initial_members = vec![
+            InitialMember { node_id: 1, address: node.status().unwrap().address },
+            InitialMember { node_id: 2, address: silent.local_addr().unwrap().to_string() },
+        ];
+        let options = GroupOptions {
+            group_id: 1,
+            initial_members,
+            pending_count_max: 4,
+            proposal_timeout_ms: 3_600_000,
+            ..Default::default()
+        };
+        let group = node.start_group(options, Counter::default()).unwrap();
+        let load = Load { bytes: 1, in_flight: 8, mode: Mode::Batch(4) };
+        let run = Run::new(group, &load, Window::open());
+        run.propose(Instant::now());
+        assert_eq!(run.result(Duration::ZERO).unwrap().refused, Some(0.0));
+        run.propose(Instant::now());
+        assert_eq!(run.result(Duration::ZERO).unwrap().refused, Some(4.0));
+        node.close().wait().unwrap();
+    }
 
     #[test]
     fn the_window_begins_when_all_that_was_made_at_once_has_been_followed_by_as_many() {
-        let load = Load { bytes: 1, in_flight: 128, mode: Mode::Batch(64), seconds: 1.0 };
-        let mut window = Window::new(&load);
+        let load = Load { bytes: 1, in_flight: 128, mode: Mode::Batch(64) };
+        let mut window = Window::steady(&load, Duration::from_secs(1));
         let ms = Duration::from_millis;
         for at in [500, 510, 900, 910] {
             assert_eq!(window.place(ms(at), 64), Place::Before);
@@ -302,8 +392,8 @@ mod tests {
 
     #[test]
     fn the_window_does_not_begin_before_a_quarter_of_its_length() {
-        let load = Load { bytes: 1, in_flight: 1, mode: Mode::Callback, seconds: 1.0 };
-        let mut window = Window::new(&load);
+        let load = Load { bytes: 1, in_flight: 1, mode: Mode::Callback };
+        let mut window = Window::steady(&load, Duration::from_secs(1));
         let ms = Duration::from_millis;
         for at in 0..=250 {
             assert_eq!(window.place(ms(at), 1), Place::Before);

@@ -7,14 +7,23 @@
 //! - `cpu` prints the seconds of CPU time used so far.
 //! - `state` prints the totals of the checksum state machine.
 //!
+//! Version 2 of the protocol answers `start` with `started 2`, reports p99.9 and refusals, and has
+//! these commands too. Never change an existing command: `raftctl bench --base` sends it to other
+//! builds.
+//!
+//! - `begin <bytes> <in flight> <mode>` starts a load without answering. The next line must be
+//!   `end`, which is answered like `run`, for the whole time since `begin`.
+//! - `restores` prints how many snapshots the member has restored.
+//!
 //! The process exits at the end of its input.
 //!
 //! With `checksum` as its first argument the process is the Rust member in the benchmark that
 //! compares languages (tests/conformance/PROTOCOL.md).
 
-use std::io::{BufRead, Read as _};
+use std::io::Read as _;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,16 +31,20 @@ use libraft::machine::{
     AppliedEntry, Machine, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
 };
 use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions, Role};
+use libraft_rig::bench::Answer;
 
 use super::checksum::Checksum;
 use super::driver::{self, Load};
 use super::Outcome;
 
 const GROUP: u64 = 1;
+const PROTOCOL_VERSION: u32 = 2;
 
 /// Counts entries. The result of an entry is the count.
-struct Counter {
+#[derive(Default)]
+pub struct Counter {
     count: u64,
+    restores: Arc<AtomicU64>,
 }
 
 impl StateMachine for Counter {
@@ -60,6 +73,7 @@ impl StateMachine for Counter {
         let mut count = [0; 8];
         let read = reader.read_exact(&mut count);
         self.count = u64::from_le_bytes(count);
+        self.restores.fetch_add(1, Ordering::Relaxed);
         Ok(read?)
     }
 }
@@ -81,21 +95,26 @@ pub fn run(arguments: &[String]) -> Outcome<()> {
     println!("{}", node.status()?.address);
     let checksum = Checksum::default();
     let totals = checksum.totals();
-    let mut machine: Option<Machine> =
-        Some(if reads { checksum.into() } else { Counter { count: 0 }.into() });
+    let restores = Arc::new(AtomicU64::new(0));
+    let counter = Counter { count: 0, restores: restores.clone() };
+    let mut machine: Option<Machine> = Some(if reads { checksum.into() } else { counter.into() });
     let mut group = None;
-    for line in std::io::stdin().lock().lines() {
-        let line = line?;
+    while let Some(line) = next_line()? {
         let words: Vec<&str> = line.split(' ').collect();
         match (words[0], &group) {
             ("start", _) => {
                 let machine = machine.take().ok_or("the group was started before")?;
                 group = Some(start(&node, &words[1..], machine)?);
-                println!("started");
+                println!("started {PROTOCOL_VERSION}");
             }
             ("role", Some(group)) => println!("{:?}", role(group)?),
             ("applied", Some(group)) => println!("{}", applied(group)?),
             ("run", Some(group)) => println!("{}", measure(group, &words[1..])?),
+            ("begin", Some(group)) => {
+                let wait_for_end = || drop(next_line());
+                println!("{}", driver::sustain(group, &load(&words[1..])?, wait_for_end)?);
+            }
+            ("restores", _) => println!("{}", restores.load(Ordering::Relaxed)),
             ("state", _) => {
                 let crc = totals.crc.load(Ordering::Relaxed);
                 println!("{} {crc}", totals.count.load(Ordering::Relaxed));
@@ -106,6 +125,11 @@ pub fn run(arguments: &[String]) -> Outcome<()> {
     }
     node.close().wait()?;
     Ok(())
+}
+
+/// Reads a line. The input is not locked between lines, because another thread reads `end`.
+fn next_line() -> std::io::Result<Option<String>> {
+    std::io::stdin().lines().next().transpose()
 }
 
 fn start(node: &Node, members: &[&str], machine: Machine) -> Outcome<Group> {
@@ -133,21 +157,16 @@ fn applied(group: &Group) -> Outcome<u64> {
     }
 }
 
-fn measure(group: &Group, words: &[&str]) -> Outcome<String> {
-    let [bytes, in_flight, mode, seconds] = words else {
-        return Err("run needs bytes, in flight, mode and seconds".into());
+fn measure(group: &Group, words: &[&str]) -> Outcome<Answer> {
+    let (seconds, words) = words.split_last().ok_or("run needs a load and seconds")?;
+    driver::run(group, &load(words)?, Duration::try_from_secs_f64(seconds.parse()?)?)
+}
+
+fn load(words: &[&str]) -> Outcome<Load> {
+    let [bytes, in_flight, mode] = words else {
+        return Err("a load is bytes, in flight and mode".into());
     };
-    let load = Load {
-        bytes: bytes.parse()?,
-        in_flight: in_flight.parse()?,
-        mode: mode.parse()?,
-        seconds: seconds.parse()?,
-    };
-    let measured = driver::run(group, &load)?;
-    Ok(format!(
-        "{} {} {} {}",
-        measured.proposals, measured.seconds, measured.p50_us, measured.p99_us
-    ))
+    Ok(Load { bytes: bytes.parse()?, in_flight: in_flight.parse()?, mode: mode.parse()? })
 }
 
 /// The user and system time of this process in seconds, over all threads.

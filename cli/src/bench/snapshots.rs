@@ -2,7 +2,6 @@
 //! small change, and what a backup costs. For comparison, it measures this host's loopback
 //! device and disk.
 
-use std::fs::File;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
@@ -23,9 +22,10 @@ use libraft::{
     Storage,
 };
 
+use super::figures::median;
 use super::folder::Folder;
 use super::histogram::Histogram;
-use super::turns::median;
+use super::sustained::disk_mib_per_second;
 use super::{refuse_memory, Outcome};
 
 const MIB: usize = 1 << 20;
@@ -43,7 +43,8 @@ pub fn run(directory: &Path, state_mib: u64) -> Outcome<()> {
         .map_err(|error| format!("no folder in {}: {error}", directory.display()))?;
     refuse_memory(folder.path())?;
     let state_bytes = state_mib as usize * MIB;
-    let (loopback, disk) = (loopback_mib_s(state_bytes)?, disk_mib_s(folder.path(), state_bytes)?);
+    let loopback = loopback_mib_s(state_bytes)?;
+    let disk = disk_mib_per_second(folder.path(), state_bytes)?;
     let floor = loopback.min(disk);
     println!(
         "a state of {state_mib} MiB in memory; loopback {loopback:.0} MiB/s, disk {disk:.0} MiB/s"
@@ -505,21 +506,4 @@ fn loopback_mib_s(bytes: usize) -> Outcome<f64> {
     std::io::copy(&mut receiver, &mut std::io::sink())?;
     sending.join().map_err(|_| "the sender panicked")??;
     Ok(bytes as f64 / MIB as f64 / begun.elapsed().as_secs_f64())
-}
-
-/// Writes files of 16 MiB, and syncs each.
-fn disk_mib_s(folder: &Path, bytes: usize) -> Outcome<f64> {
-    let buffer = vec![7; 16 * MIB];
-    let count = (bytes / buffer.len()).max(1);
-    let begun = Instant::now();
-    for number in 0..count {
-        let mut file = File::create(folder.join(format!("floor-{number}")))?;
-        file.write_all(&buffer)?;
-        file.sync_all()?;
-    }
-    let seconds = begun.elapsed().as_secs_f64();
-    for number in 0..count {
-        std::fs::remove_file(folder.join(format!("floor-{number}")))?;
-    }
-    Ok((count * buffer.len()) as f64 / MIB as f64 / seconds)
 }

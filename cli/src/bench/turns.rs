@@ -1,55 +1,44 @@
-//! Measures several loads in turn, so that they can be compared.
+//! Measures several loads and builds in turn, so that they can be compared.
 //!
 //! The speed of a shared host and of its disk drifts within seconds, by more than the differences
-//! to be measured. So the loads are measured alternately in short slices, and each figure is the
-//! median of its slices.
+//! to be measured. So they are measured alternately, and each figure is the median of its turns.
 
-use super::cluster::{Cluster, Row};
 use super::driver::Load;
-use super::Outcome;
+use super::figures::Turn;
+use super::{Bench, Outcome};
 
-/// The number of rounds; odd, so that there is a median.
-pub const ROUNDS: usize = 5;
+pub struct Row {
+    pub load: Load,
+    /// The turns of each of `Bench::programs`, or why one of them failed.
+    pub builds: Vec<Result<Vec<Turn>, String>>,
+}
 
-/// Measures each load once per round. Calls `first` before each round.
-pub fn measure(
-    cluster: &mut Cluster,
+/// Measures each load with each build once per round. `reference` is measured before each round,
+/// and `turn` receives its result and the position of the build.
+///
+/// A failed turn ends only its own row of its own build: the other build may have fixed the cause.
+pub fn measure<R>(
+    bench: &Bench,
     loads: &[Load],
-    mut first: impl FnMut() -> Outcome<()>,
+    mut reference: impl FnMut() -> Outcome<R>,
+    mut turn: impl FnMut(usize, &Load, &R) -> Outcome<Turn>,
 ) -> Outcome<Vec<Row>> {
-    let mut slices: Vec<Vec<Row>> = loads.iter().map(|_| Vec::new()).collect();
-    for _ in 0..ROUNDS {
-        first()?;
-        for (load, rows) in loads.iter().zip(&mut slices) {
-            rows.push(cluster.measure(load)?);
+    let mut order: Vec<usize> = (0..bench.programs.len()).collect();
+    let row = |load: &Load| Row { load: load.clone(), builds: vec![Ok(Vec::new()); order.len()] };
+    let mut rows: Vec<Row> = loads.iter().map(row).collect();
+    for _ in 0..bench.options.rounds {
+        let reference = reference()?;
+        for row in &mut rows {
+            for &build in &order {
+                let Ok(turns) = &mut row.builds[build] else { continue };
+                match turn(build, &row.load, &reference) {
+                    Ok(turn) => turns.push(turn),
+                    Err(error) => row.builds[build] = Err(error.to_string()),
+                }
+            }
         }
+        // A turn leaves work behind for the disk, so neither build may always come second.
+        order.reverse();
     }
-    Ok(slices.iter().map(|rows| median_row(rows)).collect())
-}
-
-fn median_row(rows: &[Row]) -> Row {
-    let of = |field: fn(&Row) -> f64| median(rows.iter().map(field).collect());
-    Row {
-        per_second: of(|row| row.per_second),
-        p50_us: of(|row| row.p50_us),
-        p99_us: of(|row| row.p99_us),
-        cpu_seconds_per_million: of(|row| row.cpu_seconds_per_million),
-    }
-}
-
-/// The median of an odd number of values.
-pub fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_median_is_the_middle_one_however_far_the_others_are() {
-        assert_eq!(median(vec![3.0, 1000.0, 1.0]), 3.0);
-        assert_eq!(median(vec![7.0]), 7.0);
-    }
+    Ok(rows)
 }

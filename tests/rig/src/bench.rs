@@ -1,7 +1,9 @@
 //! A cluster whose members speak the benchmark's protocol: see tests/conformance/PROTOCOL.md.
 
 use std::error::Error;
+use std::fmt;
 use std::process::Command;
+use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use crate::{poll, Process, TIMEOUT};
@@ -13,6 +15,20 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub struct Members {
     /// The process of node 1 comes first.
     pub processes: Vec<Process>,
+    /// The version of the protocol: the number after `started`, or else 1.
+    pub version: u32,
+}
+
+/// What the leader reports about a load.
+pub struct Answer {
+    pub proposals: f64,
+    pub seconds: f64,
+    pub p50_us: f64,
+    pub p99_us: f64,
+    /// `None` in version 1 of the protocol.
+    pub p999_us: Option<f64>,
+    /// How many proposals were refused with `Busy`. `None` in version 1 of the protocol.
+    pub refused: Option<f64>,
 }
 
 /// The result of one measurement.
@@ -20,6 +36,8 @@ pub struct Row {
     pub per_second: f64,
     pub p50_us: f64,
     pub p99_us: f64,
+    pub p999_us: Option<f64>,
+    pub refused: Option<f64>,
     /// User and system time of all members, in seconds per million proposals.
     pub cpu_seconds_per_million: f64,
 }
@@ -37,10 +55,13 @@ impl Members {
         for process in &mut processes {
             process.send_line(&start)?;
         }
+        let mut version = 1;
         for process in &mut processes {
-            process.read_line(Duration::MAX)?;
+            if let Some(number) = process.read_line(Duration::MAX)?.strip_prefix("started ") {
+                version = number.parse()?;
+            }
         }
-        Ok(Members { processes })
+        Ok(Members { processes, version })
     }
 
     /// Sends `run` with the arguments `load` to the leader. Then calls `after_load` with all
@@ -51,19 +72,16 @@ impl Members {
         after_load: impl FnOnce(&mut [Process], usize) -> Outcome<()>,
     ) -> Outcome<Row> {
         let leader = self.leader()?;
-        let cpu_before = self.cpu_seconds()?;
+        let cpu_before = self.sum("cpu")?;
         let begun = Instant::now();
         let answer = self.processes[leader].ask(&format!("run {load}"))?;
         let wall = begun.elapsed().as_secs_f64();
         after_load(&mut self.processes, leader)?;
-        let cpu = self.cpu_seconds()? - cpu_before;
-        let numbers: Vec<f64> = answer.split(' ').map(str::parse).collect::<Result<_, _>>()?;
-        let [proposals, measured, p50_us, p99_us] = numbers[..] else {
-            return Err(format!("the leader answered '{answer}'").into());
-        };
-        let per_second = proposals / measured;
+        let cpu = self.sum("cpu")? - cpu_before;
+        let Answer { proposals, seconds, p50_us, p99_us, p999_us, refused } = answer.parse()?;
+        let per_second = proposals / seconds;
         let cpu_seconds_per_million = cpu / (per_second * wall) * 1e6;
-        Ok(Row { per_second, p50_us, p99_us, cpu_seconds_per_million })
+        Ok(Row { per_second, p50_us, p99_us, p999_us, refused, cpu_seconds_per_million })
     }
 
     /// Sends a line to each member, and returns the answers.
@@ -76,7 +94,8 @@ impl Members {
         Ok(self.processes.into_iter().try_for_each(Process::finish)?)
     }
 
-    fn leader(&mut self) -> Outcome<usize> {
+    /// Waits until a member leads, and returns its position.
+    pub fn leader(&mut self) -> Outcome<usize> {
         let found = poll(TIMEOUT, POLL_INTERVAL, || {
             let roles = self.ask_all("role");
             let leader = roles.map(|roles| roles.iter().position(|role| role == "Leader"));
@@ -85,8 +104,33 @@ impl Members {
         Ok(found??)
     }
 
-    fn cpu_seconds(&mut self) -> Outcome<f64> {
-        let answers = self.ask_all("cpu")?;
+    /// Sends a line to each member, and adds up the numbers that they answer.
+    pub fn sum(&mut self, line: &str) -> Outcome<f64> {
+        let answers = self.ask_all(line)?;
         Ok(answers.iter().map(|answer| answer.parse::<f64>()).sum::<Result<f64, _>>()?)
+    }
+}
+
+impl FromStr for Answer {
+    type Err = String;
+
+    /// Ignores further numbers, which a later version may add.
+    fn from_str(line: &str) -> Result<Answer, String> {
+        let numbers: Result<Vec<f64>, _> = line.split(' ').map(str::parse).collect();
+        let Ok(&[proposals, seconds, p50_us, p99_us, ref more @ ..]) = numbers.as_deref() else {
+            return Err(format!("the leader answered '{line}'"));
+        };
+        let (p999_us, refused) = (more.first().copied(), more.get(1).copied());
+        Ok(Answer { proposals, seconds, p50_us, p99_us, p999_us, refused })
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {} {}", self.proposals, self.seconds, self.p50_us, self.p99_us)?;
+        match self.p999_us.zip(self.refused) {
+            Some((p999_us, refused)) => write!(f, " {p999_us} {refused}"),
+            None => Ok(()),
+        }
     }
 }
