@@ -359,7 +359,8 @@
 #define LIBRAFT_ERR_DIRECTORY_IN_USE 404
 
 /**
- * The data directory belongs to another cluster or to another node.
+ * The data directory belongs to another cluster or to another node, or the checkpoint store does
+ * not match it.
  */
 #define LIBRAFT_ERR_WRONG_IDENTITY 405
 
@@ -746,6 +747,12 @@
 typedef struct libraft_bytes libraft_bytes;
 
 /**
+ * A store for `checkpoint_store` in libraft_node_options. It is made by
+ * libraft_checkpoint_store_open.
+ */
+typedef struct libraft_checkpoint_store libraft_checkpoint_store;
+
+/**
  * Why a call failed: a code, an outcome and a message. Functions whose last argument is a
  * `libraft_error **` store one there if they fail and the argument is not NULL. The caller then
  * owns it, and frees it with libraft_error_free.
@@ -756,6 +763,16 @@ typedef struct libraft_error libraft_error;
  * One Raft group on one node.
  */
 typedef struct libraft_group libraft_group;
+
+/**
+ * What a stopped node would find at its next start: the result of libraft_stopped_inspect.
+ */
+typedef struct libraft_inspection libraft_inspection;
+
+/**
+ * Receives the result of the callback `first`: see libraft_lookup_set. Valid during that call.
+ */
+typedef struct libraft_lookup libraft_lookup;
 
 /**
  * A list of the members of a group at one moment.
@@ -951,6 +968,12 @@ typedef struct {
    * How many `cluster_keys` there are.
    */
   size_t cluster_keys_count;
+  /**
+   * The store for the part of the log that has outlived the journal, instead of sled. Each node
+   * needs its own. It must be empty at the first start, and the same one at every later start.
+   * NULL by default. You may free the handle after the call.
+   */
+  libraft_checkpoint_store *checkpoint_store;
 } libraft_node_options;
 
 /**
@@ -1011,7 +1034,7 @@ typedef struct {
   uint64_t journal_bytes;
   /**
    * The size of the checkpoint store in bytes. It holds the entries that were moved out of the
-   * journal.
+   * journal. 0 if the program has supplied a store of its own.
    */
   uint64_t checkpoint_bytes;
   /**
@@ -1897,6 +1920,218 @@ typedef struct {
    */
   uint64_t written_bytes;
 } libraft_backup;
+
+/**
+ * The keys from `start` on and below `end`, which is greater than `start`.
+ */
+typedef struct {
+  /**
+   * The smallest key in the range.
+   */
+  const uint8_t *start;
+  /**
+   * Its length in bytes.
+   */
+  size_t start_len;
+  /**
+   * The smallest key after the range.
+   */
+  const uint8_t *end;
+  /**
+   * Its length in bytes.
+   */
+  size_t end_len;
+} libraft_key_range;
+
+/**
+ * Finds the smallest key in `keys`, and passes it with its value to libraft_lookup_set. If there
+ * is none, it returns LIBRAFT_OK without that call. It sees every batch whose `write` has
+ * returned, and a concurrent batch either completely or not at all.
+ */
+typedef int32_t (*libraft_checkpoint_first_callback)(void *user_data,
+                                                     libraft_request *request,
+                                                     const libraft_key_range *keys,
+                                                     libraft_lookup *lookup);
+
+/**
+ * A key and its value.
+ */
+typedef struct {
+  /**
+   * The key.
+   */
+  const uint8_t *key;
+  /**
+   * Its length in bytes.
+   */
+  size_t key_len;
+  /**
+   * The value.
+   */
+  const uint8_t *value;
+  /**
+   * Its length in bytes.
+   */
+  size_t value_len;
+} libraft_key_value;
+
+/**
+ * Applies one batch: deletes all keys in the `deleted` ranges, and then stores `puts`. The ranges
+ * may overlap, and may cover gigabytes. The keys of `puts` ascend, and may exist.
+ *
+ * The batch is atomic, also if the call fails or the power does. A crash may lose batches that are
+ * not synced, but if one survives, all earlier ones must survive too.
+ */
+typedef int32_t (*libraft_checkpoint_write_callback)(void *user_data,
+                                                     libraft_request *request,
+                                                     const libraft_key_range *deleted,
+                                                     size_t deleted_count,
+                                                     const libraft_key_value *puts,
+                                                     size_t puts_count);
+
+/**
+ * Makes everything that `first` can see survive a power cut, including the batches of a process
+ * that has crashed. The node then overwrites its only other copy.
+ */
+typedef int32_t (*libraft_checkpoint_sync_callback)(void *user_data, libraft_request *request);
+
+/**
+ * A checkpoint store that the program implements: a table of callbacks for an ordered key-value
+ * store. It holds the part of a node's log that has outlived the journal: votes, memberships, and
+ * entries that are not compacted yet. Initialize it with libraft_checkpoint_callbacks_init.
+ *
+ * The store is as important as the log directory, and belongs to it from the first start: it must
+ * be empty then, and a node refuses any other store later. Nothing else may change its keys, so
+ * keep it apart from the state machine's data, which a restore replaces. raftctl cannot open it:
+ * offer libraft_stopped_inspect and the functions after it to your operators.
+ *
+ * Keys have 1 to 32 bytes, and compare as with memcmp; a key sorts before its extensions. A value
+ * is never empty. It has at most 64 KiB, except for one value per group, which grows with the
+ * group's members and with the terms in its log. A batch usually has less than 1 MiB, and is
+ * larger if it holds a large entry or thousands of groups. Arguments are valid until the callback
+ * returns.
+ *
+ * Any thread may call any callback, and the callbacks may block. `first` may run on several
+ * threads at once, also during `write` and `sync`. Those two run one at a time. The callbacks must
+ * not call the node, and cannot answer later: LIBRAFT_PENDING is a failure.
+ *
+ * Each callback returns LIBRAFT_OK, or one of LIBRAFT_ERR_...; say why with
+ * libraft_request_set_message. A running node repeats a failed `first` until it succeeds, and a
+ * `write` that fails with LIBRAFT_ERR_NO_SPACE. It waits for a call without limit. Meanwhile it is
+ * not healthy, and accepts entries until its journal is full. Any other error of `write` or `sync`
+ * takes the node out of service. LIBRAFT_ERR_CORRUPTED from `first` means that data is lost, and
+ * is not retried. While a node is being opened, every error fails the opening.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_checkpoint_callbacks_init.
+   */
+  size_t size;
+  /**
+   * Passed to every callback.
+   */
+  void *user_data;
+  /**
+   * Frees `user_data`. Called exactly once, when the store's handle and its node are freed. If
+   * libraft_checkpoint_store_open fails, it is called before that function returns, unless the
+   * pointer to this struct is NULL or the size is impossible. May be NULL.
+   */
+  libraft_destroy_callback destroy;
+  /**
+   * Required.
+   */
+  libraft_checkpoint_first_callback first;
+  /**
+   * Required.
+   */
+  libraft_checkpoint_write_callback write;
+  /**
+   * Required.
+   */
+  libraft_checkpoint_sync_callback sync;
+} libraft_checkpoint_callbacks;
+
+/**
+ * A stopped node.
+ */
+typedef struct {
+  /**
+   * The name of the cluster. Ends with a NUL.
+   */
+  const char *cluster;
+  /**
+   * The node's id.
+   */
+  uint64_t node_id;
+  /**
+   * Identifies the data directory.
+   */
+  uint8_t incarnation[16];
+  /**
+   * Why the node does not start, if a member has reported its directory as rolled back or
+   * copied; otherwise empty. Ends with a NUL.
+   */
+  const char *mark;
+  /**
+   * How many groups the node holds.
+   */
+  size_t groups_count;
+} libraft_stopped_node;
+
+/**
+ * A group in the directory of a stopped node.
+ */
+typedef struct {
+  /**
+   * The group's id.
+   */
+  uint64_t group_id;
+  /**
+   * The number of this node's replica within the group; 0 if it waits to be added.
+   */
+  uint64_t raft_id;
+  /**
+   * Identifies the formation of the group.
+   */
+  uint8_t formation[16];
+  /**
+   * How often the group was recovered from the loss of its majority.
+   */
+  uint64_t recoveries;
+  /**
+   * The replica's current term.
+   */
+  uint64_t term;
+  /**
+   * The last entry known to be committed. Later entries may be committed too.
+   */
+  uint64_t commit_index;
+  /**
+   * The first entry in the log; `last_index` + 1 if the log is empty.
+   */
+  uint64_t first_index;
+  /**
+   * The last entry in the log, or in the snapshot before it.
+   */
+  uint64_t last_index;
+  /**
+   * The term of that entry.
+   */
+  uint64_t last_term;
+  /**
+   * The index of the newest snapshot in the snapshot directory; 0 if there is none.
+   */
+  uint64_t snapshot_index;
+  /**
+   * 1 if the state machine needs a snapshot to start, and the directory has none that the log
+   * continues. The state is then lost, unless the program has a `snapshot_storage`. Otherwise 0.
+   */
+  int32_t lacks_snapshot;
+  /**
+   * Zero.
+   */
+  int32_t reserved0;
+} libraft_stopped_group;
 
 /**
  * The options of a queue. Initialize them with libraft_queue_options_init.
@@ -3212,6 +3447,177 @@ int32_t libraft_backup_remove(const libraft_storage *archive,
                               libraft_error **error);
 
 /**
+ * Fills a table of callbacks with zeros and NULL. Do not call this function directly:
+ * libraft_checkpoint_callbacks_init calls it with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_checkpoint_callbacks_init_sized(libraft_checkpoint_callbacks *callbacks,
+                                                size_t size);
+
+/**
+ * Creates a checkpoint store from the program's callbacks.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*store`, and frees it with libraft_checkpoint_store_free. The
+ * struct is copied. The library keeps `user_data` until it calls `destroy`.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT if a callback is missing, LIBRAFT_ERR_INVALID_SIZE,
+ * LIBRAFT_ERR_BUSY.
+ */
+int32_t libraft_checkpoint_store_open(const libraft_checkpoint_callbacks *callbacks,
+                                      libraft_checkpoint_store **store,
+                                      libraft_error **error);
+
+/**
+ * Frees the handle of a checkpoint store. A node that was opened with the store keeps using it.
+ * NULL is allowed.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: takes the handle. If nothing else uses the store, this calls `destroy`.
+ * **Errors**: none; an invalid handle is ignored.
+ */
+void libraft_checkpoint_store_free(libraft_checkpoint_store *store);
+
+/**
+ * Sets the key that the callback `first` has found, and its value.
+ *
+ * **Threads**: any thread, until the callback `first` returns; never blocks.
+ * **Ownership**: the bytes are copied.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL or a second call, and `first` then fails too;
+ * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_lookup_set(libraft_lookup *lookup,
+                           const void *key,
+                           size_t key_len,
+                           const void *value,
+                           size_t value_len,
+                           libraft_error **error);
+
+/**
+ * Describes a stopped node and its groups, as `raftctl inspect` does. It writes neither to the
+ * directories nor to the checkpoint store.
+ *
+ * This function and the other libraft_stopped_... take the options with which the node is opened.
+ * They use the directories and the `checkpoint_store`, and never call a `snapshot_storage`. If
+ * `cluster` is not empty or `node_id` is not 0, it must match the directory.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks while the log is read. No node can open
+ * the directory meanwhile.
+ * **Ownership**: the caller owns `*inspection`, and frees it with libraft_inspection_free.
+ * **Errors**: LIBRAFT_ERR_NOT_FOUND if the directory holds no node; LIBRAFT_ERR_DIRECTORY_IN_USE
+ * if the node is running; those of libraft_node_open, except the ones for the address.
+ */
+int32_t libraft_stopped_inspect(const libraft_node_options *options,
+                                libraft_inspection **inspection,
+                                libraft_error **error);
+
+/**
+ * Reads and checks every entry of a stopped node, and every snapshot in its snapshot directory, as
+ * `raftctl verify` does. It writes nothing.
+ *
+ * **Threads**: as libraft_stopped_inspect.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_CORRUPTED, whose message has a line for each damaged part; as
+ * libraft_stopped_inspect.
+ */
+int32_t libraft_stopped_verify(const libraft_node_options *options, libraft_error **error);
+
+/**
+ * Makes a stopped node the only member of a group that has permanently lost its majority, as
+ * `raftctl recover` does. The change is durable when this returns.
+ *
+ * This can lose acknowledged writes: those that only other members have. It asks no question, so
+ * show the operator the result of libraft_stopped_inspect first. Recover one node only: the one
+ * with the highest `last_term`, and among those the highest `last_index`. The others are refused
+ * until they have forgotten the group and were added again. A mark is lifted once every group of
+ * the directory is recovered or forgotten.
+ *
+ * **Threads**: as libraft_stopped_inspect.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_MEMBERSHIP_INVALID if the node is not a
+ * member; LIBRAFT_ERR_PERMISSION_DENIED if this process is root and the node ran as another user;
+ * as libraft_stopped_inspect.
+ */
+int32_t libraft_stopped_recover(const libraft_node_options *options,
+                                uint64_t group_id,
+                                libraft_error **error);
+
+/**
+ * Deletes a stopped node's data of a group, as `raftctl forget-group` does. If the group has
+ * formed, the node never forms it again, and can only join as a new member. The deletion is
+ * durable when this returns.
+ *
+ * A group that has formed requires 1 as `force`; otherwise pass 0. That can lose acknowledged
+ * writes: use it only if the node was removed from the group, or the group was recovered without
+ * it.
+ *
+ * **Threads**: as libraft_stopped_inspect.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_MEMBERSHIP_INVALID if the group has formed and `force` is 0; otherwise
+ * as libraft_stopped_recover.
+ */
+int32_t libraft_stopped_forget_group(const libraft_node_options *options,
+                                     uint64_t group_id,
+                                     int32_t force,
+                                     libraft_error **error);
+
+/**
+ * Lets a stopped node start although its directory has a `mark`, as `raftctl lift-mark --force`
+ * does. This can lose acknowledged writes, unless the member that caused the mark was wrong.
+ *
+ * **Threads**: as libraft_stopped_inspect.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_PERMISSION_DENIED if this process is root and the node ran as another
+ * user; as libraft_stopped_inspect.
+ */
+int32_t libraft_stopped_lift_mark(const libraft_node_options *options, libraft_error **error);
+
+/**
+ * The node of an inspection; NULL if `inspection` is NULL or not a valid handle.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the struct belongs to the inspection, and is valid until libraft_inspection_free.
+ * **Errors**: none.
+ */
+const libraft_stopped_node *libraft_inspection_node(const libraft_inspection *inspection);
+
+/**
+ * The group at `position`, which counts from 0, by ascending id. NULL if there is no such group,
+ * or if `inspection` is NULL or not a valid handle.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the struct belongs to the inspection, and is valid until libraft_inspection_free.
+ * **Errors**: none.
+ */
+const libraft_stopped_group *libraft_inspection_group_at(const libraft_inspection *inspection,
+                                                         size_t position);
+
+/**
+ * Gets the members of the group at `position`, as far as the stopped node knows them. Their
+ * progress is not known.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*members`, and frees it with libraft_members_free.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, also if there is no such group;
+ * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_inspection_members(const libraft_inspection *inspection,
+                                   size_t position,
+                                   libraft_members **members,
+                                   libraft_error **error);
+
+/**
+ * Frees an inspection. NULL is allowed.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: takes the handle. Its node and its groups become invalid.
+ * **Errors**: none; an invalid handle is ignored.
+ */
+void libraft_inspection_free(libraft_inspection *inspection);
+
+/**
  * Fills queue options with their defaults. Do not call this function directly:
  * libraft_queue_options_init calls it with the right size.
  *
@@ -3365,6 +3771,10 @@ static inline int32_t libraft_state_machine_init(libraft_state_machine *machine)
 
 static inline int32_t libraft_storage_callbacks_init(libraft_storage_callbacks *callbacks) {
   return libraft_storage_callbacks_init_sized(callbacks, sizeof(*callbacks));
+}
+
+static inline int32_t libraft_checkpoint_callbacks_init(libraft_checkpoint_callbacks *callbacks) {
+  return libraft_checkpoint_callbacks_init_sized(callbacks, sizeof(*callbacks));
 }
 
 static inline int32_t libraft_snapshot_info_init(libraft_snapshot_info *info) {

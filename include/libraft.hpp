@@ -88,6 +88,7 @@
 #include "libraft/backup.hpp"
 #include "libraft/batch.hpp"
 #include "libraft/bytes.hpp"
+#include "libraft/checkpoint_store.hpp"
 #include "libraft/completion.hpp"
 #include "libraft/code.hpp"
 #include "libraft/error.hpp"
@@ -102,6 +103,7 @@
 #include "libraft/result.hpp"
 #include "libraft/state_machine.hpp"
 #include "libraft/status.hpp"
+#include "libraft/stopped.hpp"
 #include "libraft/storage.hpp"
 
 #endif

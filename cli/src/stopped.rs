@@ -3,7 +3,8 @@
 
 use std::io::IsTerminal;
 
-use libraft::stopped::{Inspection, StoppedGroup, StoppedNode};
+use libraft::stopped::{ReadOnlyNode, StoppedGroup, StoppedNode};
+use libraft::NodeOptions;
 use serde_json::{json, Value};
 
 use crate::arguments::StoppedTarget;
@@ -13,13 +14,20 @@ use crate::text::{confirm, explain, print_table, shown, size};
 
 fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
     become_owner_of(&target.directory.join("identity"))?;
-    let (log, snapshots) = (&target.log_directory, &target.snapshot_directory);
-    Ok(StoppedNode::open(&target.directory, log.as_deref(), snapshots.as_deref())?)
+    Ok(StoppedNode::open(&options(target))?)
 }
 
-fn open_for_reading(target: &StoppedTarget) -> Outcome<Inspection> {
-    let (log, snapshots) = (&target.log_directory, &target.snapshot_directory);
-    Ok(Inspection::open(&target.directory, log.as_deref(), snapshots.as_deref())?)
+fn open_for_reading(target: &StoppedTarget) -> Outcome<ReadOnlyNode> {
+    Ok(ReadOnlyNode::open(&options(target))?)
+}
+
+fn options(target: &StoppedTarget) -> NodeOptions {
+    NodeOptions {
+        directory: target.directory.clone(),
+        log_directory: target.log_directory.clone(),
+        snapshot_directory: target.snapshot_directory.clone(),
+        ..NodeOptions::default()
+    }
 }
 
 pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
@@ -69,8 +77,8 @@ fn print(groups: &[StoppedGroup]) {
         _ => print_table(&rows),
     }
     groups.iter().filter_map(missing_snapshot).for_each(|warning| println!("{warning}"));
-    for group in groups.iter().filter(|group| !group.held.former_formations.is_empty()) {
-        let times = group.held.former_formations.len();
+    for group in groups.iter().filter(|group| !group.former_formations.is_empty()) {
+        let times = group.former_formations.len();
         println!(
             "group {} was recovered from the loss of its majority, {times} times",
             group.group_id
@@ -80,7 +88,7 @@ fn print(groups: &[StoppedGroup]) {
 
 /// A warning, if the directory lacks the snapshot from which the group would start.
 fn missing_snapshot(group: &StoppedGroup) -> Option<String> {
-    group.lacks_snapshot().then(|| {
+    group.lacks_snapshot.then(|| {
         format!(
             "! the log of group {} begins at index {}, and no snapshot here covers the entries \
              before it: this node has lost its state, unless its program has a `snapshot_storage`",
@@ -95,7 +103,7 @@ fn position(group: &StoppedGroup) -> String {
 }
 
 fn voters(group: &StoppedGroup) -> String {
-    let voters = group.held.members.iter().filter(|m| m.role == libraft::MemberRole::Voter);
+    let voters = group.members.iter().filter(|m| m.role == libraft::MemberRole::Voter);
     let ids: Vec<String> = voters.map(|member| member.node_id.to_string()).collect();
     if ids.is_empty() {
         "-".to_string()
@@ -111,21 +119,20 @@ fn json_of(group: &StoppedGroup) -> Value {
         json!({ "node_id": member.node_id, "role": role, "address": address, "incarnation": incarnation })
     };
     let snapshot = |(index, bytes): &(u64, u64)| json!({ "index": index, "bytes": bytes });
-    let former: Vec<String> =
-        group.held.former_formations.iter().map(ToString::to_string).collect();
+    let former: Vec<String> = group.former_formations.iter().map(ToString::to_string).collect();
     json!({
         "group_id": group.group_id,
-        "raft_id": group.held.raft_id.raw(),
-        "formation": group.held.formation.to_string(),
+        "raft_id": group.raft_id,
+        "formation": group.formation.to_string(),
         "former_formations": former,
         "term": group.term,
         "commit_index": group.commit_index,
         "first_index": group.first_index,
         "last_index": group.last_index,
         "last_term": group.last_term,
-        "members": group.held.members.iter().map(member).collect::<Vec<Value>>(),
+        "members": group.members.iter().map(member).collect::<Vec<Value>>(),
         "snapshots": group.snapshots.iter().map(snapshot).collect::<Vec<Value>>(),
-        "lacks_snapshot": group.lacks_snapshot(),
+        "lacks_snapshot": group.lacks_snapshot,
     })
 }
 

@@ -1,14 +1,17 @@
 //! `raftctl` on a running cluster, as an operator uses it.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
+use std::ops::Range;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use libraft::Bytes;
-use libraft::{Group, GroupOptions, InitialMember, Node, NodeOptions};
+use libraft::{CheckpointStore, Group, GroupOptions, InitialMember, Node, NodeOptions};
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -657,6 +660,46 @@ fn a_repair_leaves_all_files_to_the_user_of_the_node() {
             assert_eq!(metadata.uid(), owner, "{} after {arguments:?}", path.display());
         }
     }
+}
+
+/// A checkpoint store for a log so short that nothing is ever deleted.
+#[derive(Default)]
+struct Store(Mutex<BTreeMap<Vec<u8>, Vec<u8>>>);
+
+impl CheckpointStore for Store {
+    fn first(&self, keys: Range<&[u8]>) -> libraft::Result<Option<(Vec<u8>, Vec<u8>)>> {
+        let rows = self.0.lock().expect("it is not poisoned").clone();
+        Ok(rows.into_iter().find(|(key, _)| keys.contains(&&key[..])))
+    }
+
+    fn write(&self, deleted: &[Range<&[u8]>], puts: &[(&[u8], &[u8])]) -> libraft::Result<()> {
+        assert!(deleted.is_empty());
+        let puts = puts.iter().map(|(key, value)| (key.to_vec(), value.to_vec()));
+        self.0.lock().expect("it is not poisoned").extend(puts);
+        Ok(())
+    }
+
+    fn sync(&self) -> libraft::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_directory_whose_program_has_the_checkpoint_store_is_refused_and_stays_usable() {
+    let folder =
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("store-{}", std::process::id()));
+    let cluster = Cluster { folder, key: String::new(), election_ticks: 0, members: Vec::new() };
+    let mut options = NodeOptions::new("orders", 1, cluster.directory(1));
+    options.checkpoint_store = Some(Arc::new(Store::default()));
+    let open_and_close = || Node::open(options.clone())?.close().wait();
+    open_and_close().expect("it opens");
+    let repairs = [&["recover", "--yes"][..], &["forget-group", "7"], &["lift-mark", "--force"]];
+    for command in repairs.into_iter().chain([&["inspect"][..], &["verify"]]) {
+        let said = cluster.refused(1, command);
+        assert!(said.contains("raftctl cannot open") && said.contains("delete nothing"), "{said}");
+    }
+    assert!(!cluster.directory(1).join("log/sled").exists());
+    open_and_close().expect("it opens again");
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod diagnostics;
 pub mod machine;
 mod options;
 mod os;
+pub mod stopped;
 mod types;
 
 pub use api::events::{EventStream, Events};
@@ -29,6 +30,7 @@ pub use security::{generate_cluster_key, Credentials};
 pub use snapshot::DirectoryStorage;
 pub use types::cancellation::Cancellation;
 pub use types::change::{Change, ChangeKind};
+pub use types::checkpoint_store::CheckpointStore;
 pub use types::error::{Code, Error, ErrorKind, Leader, Outcome, Result};
 pub use types::event::GroupEvent;
 pub use types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
@@ -73,11 +75,6 @@ mod security;
 pub mod snapshot;
 #[cfg(not(feature = "internals"))]
 mod snapshot;
-#[cfg(feature = "internals")]
-#[doc(hidden)]
-pub mod stopped;
-#[cfg(not(feature = "internals"))]
-mod stopped;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub mod transport;

@@ -51,6 +51,9 @@ pub struct Tables {
     pub storages: Table<crate::storage::StorageObject>,
     pub names: Table<crate::names::NamesObject>,
     pub storage_requests: Table<crate::storage::StorageRequestObject>,
+    pub checkpoint_stores: Table<crate::checkpoint_store::CheckpointStoreObject>,
+    pub lookups: Table<crate::checkpoint_store::LookupObject>,
+    pub inspections: Table<crate::stopped::InspectionObject>,
 }
 
 /// Registers an object. It lives until [`take`], and as long as a call that has looked it up runs.

@@ -61,6 +61,10 @@ pub mod names;
 
 pub mod backup;
 
+pub mod checkpoint_store;
+
+pub mod stopped;
+
 pub mod queue;
 
 pub mod event;

@@ -114,7 +114,7 @@ unsafe impl Send for MembersObject {}
 unsafe impl Sync for MembersObject {}
 
 impl MembersObject {
-    fn new(members: &[Member]) -> MembersObject {
+    pub fn new(members: &[Member]) -> MembersObject {
         // None of them can have a NUL.
         let string = |text: &String| CString::new(text.as_str()).unwrap_or_default();
         let texts = |member: &Member| [&member.address, &member.text, &member.problem].map(string);

@@ -266,28 +266,33 @@ impl ForeignStorage {
         callback: impl FnOnce(*mut c_void, *mut libraft_request, *const c_char) -> Option<i32>,
     ) -> Result<()> {
         let c_name = CString::new(name).map_err(|_| boundary::invalid("a name contains a NUL"))?;
-        let request: *mut StorageRequest = handle::insert(StorageRequestObject {
-            cancellation: Cancellation::of_storage_call(),
-            message: Mutex::default(),
-        })?;
         let user_data = self.user_data.pointer().get();
-        let code = callback::run(|| callback(user_data, request.cast(), c_name.as_ptr()));
-        let message = handle::take(request)?.message.lock().take();
-        match code.unwrap_or(LIBRAFT_OK) {
-            LIBRAFT_OK => Ok(()),
-            code => Err(failure(what, code, message)),
-        }
+        with_request(|request| callback(user_data, request, c_name.as_ptr()))
+            .map_err(|error| Error::rejected(error.code, format!("cannot {what}: {error}")))
     }
 }
 
-fn failure(what: &str, code: i32, message: Option<String>) -> Error {
+/// Runs a callback of a storage or a checkpoint store with a request, and converts its answer.
+pub fn with_request(callback: impl FnOnce(*mut libraft_request) -> Option<i32>) -> Result<()> {
+    let request: *mut StorageRequest = handle::insert(StorageRequestObject {
+        cancellation: Cancellation::of_storage_call(),
+        message: Mutex::default(),
+    })?;
+    let code = callback::run(|| callback(request.cast()));
+    let message = handle::take(request)?.message.lock().take();
+    match code.unwrap_or(LIBRAFT_OK) {
+        LIBRAFT_OK => Ok(()),
+        code => Err(failure(code, message)),
+    }
+}
+
+fn failure(code: i32, message: Option<String>) -> Error {
     let why = match (code, message) {
         (LIBRAFT_PENDING, _) => "the callback of a storage cannot answer later".to_string(),
         (_, Some(message)) => message,
         _ => format!("the callback answered {code}"),
     };
-    let code = Code::from_number(code).unwrap_or(Code::Io);
-    Error::rejected(code, format!("cannot {what}: {why}"))
+    Error::rejected(Code::from_number(code).unwrap_or(Code::Io), why)
 }
 
 impl Storage for ForeignStorage {

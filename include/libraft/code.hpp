@@ -82,7 +82,8 @@ enum class Code : std::int32_t {
   corrupted = LIBRAFT_ERR_CORRUPTED,
   /// Another process, or another node of this process, has the data directory open.
   directory_in_use = LIBRAFT_ERR_DIRECTORY_IN_USE,
-  /// The data directory belongs to another cluster or to another node.
+  /// The data directory belongs to another cluster or to another node, or the checkpoint store does
+  /// not match it.
   wrong_identity = LIBRAFT_ERR_WRONG_IDENTITY,
   /// The data directory was written by a newer version of libraft.
   newer_format = LIBRAFT_ERR_NEWER_FORMAT,

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "checkpoint_store.hpp"
 #include "convert.hpp"
 #include "storage.hpp"
 
@@ -112,6 +113,10 @@ struct NodeOptions {
   /// Replaces `cluster_key` during key rotation: up to 16 keys. The node authenticates with the
   /// first, and accepts nodes that have any of them.
   std::vector<std::string> cluster_keys;
+  /// The store for the part of the log that has outlived the journal, instead of sled. Each node
+  /// needs its own. It must be empty at the first start, and the same one at every later start.
+  /// None by default.
+  SharedCheckpointStore checkpoint_store;
 
   /// The same for the C API; it points into this object, and into the arguments, which it fills.
   libraft_node_options to_c(std::vector<const char *> &c_cluster_keys) const {
@@ -145,6 +150,7 @@ struct NodeOptions {
     }
     options.cluster_keys = c_cluster_keys.data();
     options.cluster_keys_count = c_cluster_keys.size();
+    options.checkpoint_store = checkpoint_store.handle();
     return options;
   }
 };

@@ -62,7 +62,7 @@ struct NodeStatus {
   /// The size of the journal's files in bytes.
   std::uint64_t journal_bytes = 0;
   /// The size of the checkpoint store in bytes. It holds the entries that were moved out of the
-  /// journal.
+  /// journal. 0 if the program has supplied a store of its own.
   std::uint64_t checkpoint_bytes = 0;
   /// How many journal segments are in use.
   std::uint64_t segments = 0;

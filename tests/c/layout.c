@@ -32,6 +32,7 @@ static void structs_have_the_sizes_and_offsets_of_the_abi(void) {
   AT(libraft_node_options, certificate_name, 184);
   AT(libraft_node_options, cluster_keys, 192);
   AT(libraft_node_options, cluster_keys_count, 200);
+  AT(libraft_node_options, checkpoint_store, 208);
   AT(libraft_node_status, cluster, 8);
   AT(libraft_node_status, node_id, 272);
   AT(libraft_node_status, incarnation, 280);
@@ -105,6 +106,12 @@ static void structs_have_the_sizes_and_offsets_of_the_abi(void) {
   AT(libraft_storage_callbacks, destroy, 16);
   AT(libraft_storage_callbacks, put, 24);
   AT(libraft_storage_callbacks, sync, 56);
+  SIZE(libraft_checkpoint_callbacks, 48);
+  AT(libraft_checkpoint_callbacks, first, 24);
+  SIZE(libraft_key_range, 32);
+  SIZE(libraft_key_value, 32);
+  SIZE(libraft_stopped_node, 48);
+  SIZE(libraft_stopped_group, 96);
   SIZE(libraft_queue_options, 24);
   SIZE(libraft_queue_event, 64);
   AT(libraft_queue_event, completions, 8);

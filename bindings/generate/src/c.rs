@@ -122,7 +122,9 @@ fn declaration(name: &str, text: &str, size: &str, fields: &[CField]) -> String 
 
 fn options(interface: &Interface) -> String {
     let mut out = "use std::ffi::c_char;\n\nuse libraft::{GroupOptions, NodeOptions, Result};\n\n\
-        use crate::boundary::{self, SizeFirst};\nuse crate::group::{libraft_initial_member, \
+        use crate::boundary::{self, SizeFirst};\n\
+        use crate::checkpoint_store::{libraft_checkpoint_store, read_checkpoint_store};\n\
+        use crate::group::{libraft_initial_member, \
         read_initial_members};\nuse crate::storage::{libraft_storage, read_storage};\n\n"
         .to_string();
     for structure in &interface.options {
@@ -207,10 +209,14 @@ fn option_field(field: &Field) -> Vec<CField> {
                 c_field(&count, "usize", counted, "0".to_string()),
             ]
         }
-        Kind::Storage => {
+        Kind::Storage | Kind::CheckpointStore => {
+            let pointer = match field.kind {
+                Kind::Storage => "*mut libraft_storage",
+                _ => "*mut libraft_checkpoint_store",
+            };
             let optional = "NULL by default. You may free the handle after the call.";
             let text = sentences(&[&spelled(&field.text), optional]);
-            vec![c_field(name, "*mut libraft_storage", text, "std::ptr::null_mut()".to_string())]
+            vec![c_field(name, pointer, text, "std::ptr::null_mut()".to_string())]
         }
         other => unreachable!("no option is a {other:?}: {name}"),
     }
@@ -231,6 +237,7 @@ fn option_value(field: &Field) -> String {
         Kind::OptionalPath => format!("boundary::path(self.{name})"),
         Kind::InitialMembers => format!("read_initial_members(self.{name}, self.{name}_count)?"),
         Kind::Storage => format!("read_storage(self.{name})?"),
+        Kind::CheckpointStore => format!("read_checkpoint_store(self.{name})?"),
         other => unreachable!("no option is a {other:?}: {name}"),
     }
 }

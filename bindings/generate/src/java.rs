@@ -157,7 +157,7 @@ fn value(kind: Kind) -> (&'static str, &'static str) {
             ("Optional<LibraftException>", "reader.readOptional(LibraftException::read)")
         }
         Kind::Code => ("ErrorCode", "ErrorCode.of(reader.readInt())"),
-        Kind::Texts | Kind::InitialMembers | Kind::Storage => {
+        Kind::Texts | Kind::InitialMembers | Kind::Storage | Kind::CheckpointStore => {
             unreachable!("{kind:?} is only given")
         }
     }

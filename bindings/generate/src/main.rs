@@ -52,9 +52,12 @@ fn run(arguments: Vec<String>) -> Result<ExitCode> {
         }
     }
     let interface = read::read(&root)?;
-    let languages = [c::files, cpp::files, python::files, node::files, java::files];
-    let mut files: Vec<Written> =
-        languages.iter().flat_map(|language| language(&interface)).collect();
+    let mut files = c::files(&interface);
+    files.extend(cpp::files(&interface));
+    let interface = interface.without_checkpoint_store();
+    for language in [python::files, node::files, java::files] {
+        files.extend(language(&interface));
+    }
     files.push(python::stub(&root, &interface)?);
     for file in &mut files {
         if file.path.ends_with(".rs") {

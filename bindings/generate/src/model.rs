@@ -67,6 +67,8 @@ pub enum Kind {
     InitialMembers,
     /// A storage that the program implements.
     Storage,
+    /// A checkpoint store that the program implements. Only C and C++ have it.
+    CheckpointStore,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,6 +121,14 @@ pub struct EventKind {
 }
 
 impl Interface {
+    /// The interface of Python, Node.js and Java.
+    pub fn without_checkpoint_store(mut self) -> Interface {
+        for structure in &mut self.options {
+            structure.fields.retain(|field| field.kind != Kind::CheckpointStore);
+        }
+        self
+    }
+
     pub fn part(&self, name: &str) -> &Struct {
         find(&self.parts, name)
     }

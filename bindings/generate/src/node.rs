@@ -107,6 +107,7 @@ fn type_name(kind: Kind) -> &'static str {
         Kind::Texts => "readonly string[]",
         Kind::InitialMembers => "readonly InitialMember[]",
         Kind::Storage => "Storage",
+        Kind::CheckpointStore => unreachable!("only C and C++ have a checkpoint store"),
     }
 }
 

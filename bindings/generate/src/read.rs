@@ -407,6 +407,7 @@ impl Source {
             "Code" => Kind::Code,
             "Vec<InitialMember>" => Kind::InitialMembers,
             "Option<Arc<dyn Storage>>" => Kind::Storage,
+            "Option<Arc<dyn CheckpointStore>>" => Kind::CheckpointStore,
             _ => {
                 let message = format!("{place} is a {written}, which `Kind` does not know");
                 return Err(self.missing(&message));

@@ -111,7 +111,7 @@ impl Node {
     /// A node is not healthy while no group runs on it, or while one of its replicas waits to be
     /// added, has no working leader, is restoring, lags, has not become a voter again after the
     /// node was emptied, has a warning, or has failed. Nor is it if its disk is full or hangs, its
-    /// snapshot storage hangs, or its certificate has expired.
+    /// checkpoint store fails or hangs, its snapshot storage hangs, or its certificate has expired.
     ///
     /// **Threads**: any thread; never blocks. Also works after the node was closed.
     pub fn health(&self) -> Result<Health> {
@@ -141,8 +141,8 @@ impl Node {
     /// Closing a closed node does nothing.
     ///
     /// **Errors**: `Forked`; `StorageFailed` or `Io` if the log could not be closed properly. If
-    /// the disk does not respond for five seconds, the call fails with `StorageFailed`, and the
-    /// directory stays in use until the disk responds or the process ends.
+    /// the disk or the checkpoint store does not respond for five seconds, the call fails with
+    /// `StorageFailed`, and the directory stays in use until it responds or the process ends.
     pub fn close(&self) -> Pending<'_, ()> {
         let handle = &*self.inner.handle;
         let closing = Pending::new(|callback| {

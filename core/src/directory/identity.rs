@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use crate::disk::{Disk, OpenMode};
-use crate::log::Lsn;
+use crate::log::{Lsn, StoreOwner};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
@@ -76,6 +76,12 @@ impl Identity {
             }
         }
         Identity::decode(&bytes[..length], &place).map(Some)
+    }
+
+    /// This node, as a checkpoint store of the program records it.
+    pub fn store_owner(&self) -> StoreOwner {
+        let Identity { cluster, node_id, incarnation, .. } = self;
+        StoreOwner { cluster: cluster.clone(), node_id: *node_id, incarnation: *incarnation }
     }
 
     /// Durably records an opening of the directory on `data`. Call it before communicating

@@ -33,6 +33,8 @@ mod journal;
 mod maintenance;
 mod maintenance_job;
 mod newest;
+mod pairing;
+mod program_store;
 mod reader;
 pub mod record;
 mod recovery;
@@ -44,6 +46,8 @@ mod summary;
 pub use admission::Admission;
 pub use journal::{Barrier, FinishedBarrier};
 pub use maintenance_job::{FinishedMaintenance, MaintenanceJob};
+pub use pairing::{StoreOwner, SLED_FOLDER};
+pub use program_store::ProgramStore;
 pub use record::{HardState, LogId, Record, RecoveredGroup};
 
 use batch::{Batch, BLOCK_BYTES};
@@ -89,9 +93,36 @@ pub struct LogOptions {
     /// A random number, different each time the log is opened, from which the batch salts are
     /// derived. The default comes from the operating system.
     pub salt_seed: u64,
-    /// The folder for sled, on the real file system. `None` is for tests and simulations: then the
-    /// whole checkpoint is in memory, and is written to files on the log's own disk.
-    pub checkpoint_directory: Option<PathBuf>,
+    pub checkpoint: CheckpointPlace,
+}
+
+/// Where a [`Log`] keeps its checkpoint.
+#[derive(Clone, Debug)]
+pub enum CheckpointPlace {
+    /// In sled, in this folder of the real file system.
+    Sled(PathBuf),
+    /// In a store that the program implements.
+    Program(ProgramStore),
+    /// The same, for a log that is only read. The store is not written to.
+    ProgramReadOnly(ProgramStore),
+    /// For tests and simulations: in memory, and written to files on the log's own disk.
+    Files,
+}
+
+impl CheckpointPlace {
+    /// Opens the checkpoint, and recovers the log on `disk`.
+    fn recover(&self, disk: Arc<dyn Disk>, random: u64) -> Result<recovery::Recovered> {
+        let folder: Arc<dyn CheckpointFolder> = match self {
+            CheckpointPlace::Program(store) => return store.recover(disk, random),
+            CheckpointPlace::ProgramReadOnly(store) => return store.inspect(disk),
+            CheckpointPlace::Sled(path) => {
+                pairing::check_unpaired(&*disk)?;
+                Arc::new(SledCheckpoints::new(path.clone()))
+            }
+            CheckpointPlace::Files => Arc::new(FileCheckpoints::new(Arc::clone(&disk))),
+        };
+        recovery::recover(disk, |mark| BuiltinStore::open(folder, mark))
+    }
 }
 
 impl Default for LogOptions {
@@ -104,7 +135,7 @@ impl Default for LogOptions {
             // If the system cannot provide a random number, the seed is 0. The salts of a journal
             // still differ, because each also depends on its segment's sequence number.
             salt_seed: getrandom::u64().unwrap_or_default(),
-            checkpoint_directory: None,
+            checkpoint: CheckpointPlace::Files,
         }
     }
 }
@@ -191,14 +222,10 @@ impl Log {
     /// Opens and recovers the log under the root of `disk`, or creates it if the folder is empty.
     ///
     /// **Errors**: `Corrupted` with file and offset; `NewerFormat`; `Io`; `NoSpace`;
-    /// `PermissionDenied`.
+    /// `PermissionDenied`; `WrongIdentity` if the checkpoint store is not the one of this log.
     pub fn open(disk: Arc<dyn Disk>, options: LogOptions) -> Result<(Log, Vec<RecoveredGroup>)> {
         let options = options.checked();
-        let folder: Arc<dyn CheckpointFolder> = match &options.checkpoint_directory {
-            Some(path) => Arc::new(SledCheckpoints::new(path.clone())),
-            None => Arc::new(FileCheckpoints::new(Arc::clone(&disk))),
-        };
-        let recovered = recovery::recover(disk, |mark| BuiltinStore::open(folder, mark))?;
+        let recovered = options.checkpoint.recover(disk, options.salt_seed)?;
         let newest = recovered.newest();
         let newest_file = recovered.files.open_newest(newest)?;
         let files = Arc::new(recovered.files);
@@ -207,7 +234,8 @@ impl Log {
         let own_bytes =
             own.sum::<u64>() + recovered.free.iter().map(|file| file.bytes).sum::<u64>();
         let all_bytes = files.available_bytes()? + own_bytes + disk_bytes;
-        if own_bytes == 0 && options.checkpoint_directory.is_some() && all_bytes < DISK_BYTES_MIN {
+        let is_simulated = matches!(options.checkpoint, CheckpointPlace::Files);
+        if own_bytes == 0 && !is_simulated && all_bytes < DISK_BYTES_MIN {
             return Err(too_small(&files, all_bytes));
         }
         let options = options.fitted(all_bytes, recovered.store.spare_bytes());
@@ -532,6 +560,11 @@ impl Log {
         let nothing = || Arc::new(GroupIndex::new(log_id, 0, 0));
         let group = self.groups.get(&log_id).map_or_else(nothing, Arc::clone);
         Arc::new(Reader { group, checkpoint: Arc::clone(&self.checkpoint) })
+    }
+
+    /// Whether an entry is read from the checkpoint, rather than from the journal.
+    pub fn is_checkpointed(&self, log_id: LogId, index: Index) -> bool {
+        self.groups.get(&log_id).is_some_and(|group| index <= group.lock().checkpointed().1)
     }
 
     pub fn status(&self) -> LogStatus {

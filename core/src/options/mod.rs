@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use self::address::{check, check_dialable};
 use crate::security::{join_cluster_keys, Credentials};
+use crate::types::checkpoint_store::CheckpointStore;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId};
 use crate::types::storage::Storage;
@@ -102,6 +103,9 @@ pub struct NodeOptions {
     /// first, and accepts nodes that have any of them.
     #[doc(hidden)]
     pub cluster_keys: Vec<String>,
+    /// The store for the part of the log that has outlived the journal, instead of sled. Each node
+    /// needs its own. It must be empty at the first start, and the same one at every later start.
+    pub checkpoint_store: Option<Arc<dyn CheckpointStore>>,
 }
 
 impl NodeOptions {
@@ -178,6 +182,7 @@ impl Default for NodeOptions {
             authorities: String::new(),
             certificate_name: String::new(),
             cluster_keys: Vec::new(),
+            checkpoint_store: None,
         }
     }
 }

@@ -10,6 +10,7 @@
 //! | `control.rs` | the socket through which `raftctl` reaches a running node |
 //! | `machine/` | the queue of each state machine, and the threads that empty the queues |
 //! | `connections.rs` | the blocking connections of background threads |
+//! | `watched_store.rs` | calls the program's checkpoint store: retries, hangs and closing |
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `background.rs` | jobs that may take long, on threads of their own |
 //! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
@@ -31,6 +32,7 @@ mod request_slots;
 mod snapshots;
 mod storage;
 mod system;
+mod watched_store;
 
 pub(crate) use calls::completions::{Batch, Call, Callback};
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
@@ -43,6 +45,7 @@ pub use event_loop::stepped::{Environment, SteppedNode};
 pub use event_loop::{Observer, Turn};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
+pub(crate) use system::spawn::refuse_in_forked_child;
 pub use system::spawn::{is_library_thread, with_signals_blocked};
 #[doc(hidden)]
 pub use system::{Dial, Network, Signal, System, Wake};

@@ -18,6 +18,7 @@ use super::system::spawn::{refuse_in_forked_child, spawn, with_signals_blocked};
 use super::system::OperatingSystem;
 use crate::directory::{Directory, Secret};
 use crate::disk::FileSystem;
+use crate::log::{CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
 use crate::os::stream::Stream;
 use crate::security::Security;
@@ -52,7 +53,7 @@ pub(crate) fn open(
         data: Arc::new(FileSystem::new(directory.path().to_path_buf())),
         log: Arc::new(FileSystem::new(directory.log_directory())),
         snapshots: Arc::new(FileSystem::new(directory.snapshot_directory())),
-        sled: Some(directory.log_directory().join("sled")),
+        checkpoint: CheckpointPlace::Sled(directory.log_directory().join(SLED_FOLDER)),
     };
     // sled starts threads of its own, which inherit the blocked signals.
     let storage = with_signals_blocked(|| {

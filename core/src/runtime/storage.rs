@@ -1,16 +1,16 @@
 //! Opens a node's stored data: its log and its snapshots.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::snapshots::program_storage::{prefix_of, ProgramStorages};
 use super::snapshots::watched_storage::{StorageCalls, WatchedStorage};
 use super::system::random::Random;
+use super::watched_store::WatchedStore;
 use crate::deliberate::{is_on, Bug};
 use crate::directory::{Identity, Mark, Opening, Presence};
 use crate::disk::Disk;
-use crate::log::{Log, LogOptions, Record, RecoveredGroup};
+use crate::log::{CheckpointPlace, Log, LogOptions, ProgramStore, Record, RecoveredGroup};
 use crate::options::NodeOptions;
 use crate::replica::HeldGroup;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
@@ -27,8 +27,8 @@ pub(super) struct Disks {
     pub(super) data: Arc<dyn Disk>,
     pub(super) log: Arc<dyn Disk>,
     pub(super) snapshots: Arc<dyn Disk>,
-    /// The sled directory. `None` in a simulator, which uses a model of sled.
-    pub(super) sled: Option<PathBuf>,
+    /// The place of the checkpoint, unless the program has a store of its own.
+    pub(super) checkpoint: CheckpointPlace,
 }
 
 /// A node's data on its disks and in its snapshot storage.
@@ -36,6 +36,7 @@ pub(super) struct Storage {
     pub(super) data: Arc<dyn Disk>,
     pub(super) presence: Presence,
     pub(super) log: Log,
+    pub(super) checkpoint_store: Option<Arc<WatchedStore>>,
     /// The records of the node itself.
     pub(super) own: RecoveredGroup,
     pub(super) recovered: Vec<RecoveredGroup>,
@@ -57,15 +58,23 @@ impl Storage {
         if let Some(mark) = Mark::find(&*data)?.filter(|_| !is_on(Bug::StartWithAMarkedDirectory)) {
             return Err(mark.refusal(&*data));
         }
+        let watch = |store| Arc::new(WatchedStore::new(store, program_storages.new_system()));
+        let checkpoint_store = options.checkpoint_store.clone().map(watch);
+        let checkpoint = checkpoint_store.clone().map_or(disks.checkpoint, |store| {
+            CheckpointPlace::Program(ProgramStore { store, owner: identity.store_owner() })
+        });
         let log_options = LogOptions {
             segment_bytes: options.segment_bytes,
             segments_max: options.segments_max as usize,
             free_bytes_min: options.free_bytes_min,
             salt_seed,
-            checkpoint_directory: disks.sled,
+            checkpoint,
         };
         let presence = Presence::of(&data, &disks.log)?;
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
+        if let Some(store) = &checkpoint_store {
+            store.begin_running();
+        }
         log.keep_oldest(&mut recovered);
         let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);
         let mut own = match own {
@@ -96,6 +105,7 @@ impl Storage {
             data,
             presence,
             log,
+            checkpoint_store,
             own,
             recovered,
             snapshots: Arc::new(snapshots),

@@ -93,7 +93,8 @@ pub enum Code {
     Corrupted = 403,
     /// Another process, or another node of this process, has the data directory open.
     DirectoryInUse = 404,
-    /// The data directory belongs to another cluster or to another node.
+    /// The data directory belongs to another cluster or to another node, or the checkpoint store
+    /// does not match it.
     WrongIdentity = 405,
     /// The data directory was written by a newer version of libraft.
     NewerFormat = 406,

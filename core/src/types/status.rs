@@ -46,7 +46,7 @@ pub struct NodeStatus {
     /// The size of the journal's files in bytes.
     pub journal_bytes: u64,
     /// The size of the checkpoint store in bytes. It holds the entries that were moved out of the
-    /// journal.
+    /// journal. 0 if the program has supplied a store of its own.
     pub checkpoint_bytes: u64,
     /// How many journal segments are in use.
     pub segments: u64,

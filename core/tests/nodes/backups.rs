@@ -524,7 +524,7 @@ fn recover_node_3(folder: &Folder) {
     propose(&members[2].group, "old").unwrap();
     same_texts(&members[1].probe, &members[2].probe);
     members.iter().rev().for_each(|member| member.node.close().wait().unwrap());
-    let mut stopped = libraft::stopped::StoppedNode::open(&folder.node(3), None, None).unwrap();
+    let mut stopped = libraft::stopped::StoppedNode::open(&node_options(folder, 3)).unwrap();
     stopped.recover(1).unwrap();
     stopped.close().unwrap();
 }
@@ -642,7 +642,7 @@ fn a_backup_that_another_formation_overtakes_is_withdrawn() {
     let members = cluster(&folder, 1, |_| Behaviour::default());
     propose_many(&members[0].group, "old", 20);
     let (group, shared) = (successor[0].group.clone(), archive.clone());
-    let hook = Box::new(move || drop(back_up(&group, &shared).unwrap()));
+    let hook = Box::new(move || _ = back_up(&group, &shared).unwrap());
     let slow: Arc<dyn Storage> =
         Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
     assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);

@@ -117,7 +117,7 @@ fn a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force
         assert!(refused.message.contains(part), "{refused}");
     }
 
-    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    let mut stopped = StoppedNode::open(&node_options(&folder, 3)).unwrap();
     stopped.lift_mark().unwrap();
     stopped.close().unwrap();
     let old = reopen(&folder, 3, group_options(&[]), Behaviour::default());
@@ -132,10 +132,10 @@ fn a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force
 fn a_marked_directory_can_be_recovered_and_then_takes_in_the_member_that_marked_it() {
     let folder = Folder::with_key();
     roll_back_node_3(&folder);
-    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    let mut stopped = StoppedNode::open(&node_options(&folder, 3)).unwrap();
     stopped.recover(1).unwrap();
     stopped.close().unwrap();
-    let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
+    let mut stopped = StoppedNode::open(&node_options(&folder, 1)).unwrap();
     stopped.forget_group(1, true).unwrap();
     stopped.close().unwrap();
 
@@ -158,7 +158,7 @@ fn a_directory_stays_marked_until_each_group_is_recovered_or_forgotten() {
     // Each of the groups may have grown since the copy was made.
     Mark::RolledBack { told_by: 2 }.store(&FileSystem::new(folder.node(1))).unwrap();
     let repair = |repair: &dyn Fn(&mut StoppedNode) -> libraft::Result<()>| {
-        let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
+        let mut stopped = StoppedNode::open(&node_options(&folder, 1)).unwrap();
         repair(&mut stopped).unwrap();
         let (mark, undecided) = (stopped.mark().unwrap(), stopped.undecided_groups().unwrap());
         stopped.close().unwrap();
@@ -262,7 +262,7 @@ fn log_snapshots_and_data_may_each_be_on_a_disk_of_its_own() {
 fn a_recovered_older_copy_is_not_healthy_while_the_former_members_run() {
     let folder = Folder::with_key();
     roll_back_node_3(&folder);
-    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    let mut stopped = StoppedNode::open(&node_options(&folder, 3)).unwrap();
     stopped.recover(1).unwrap();
     stopped.close().unwrap();
     let recovered = reopen(&folder, 3, group_options(&[]), Behaviour::default());
@@ -358,7 +358,7 @@ fn a_former_member_cannot_stop_a_node_that_recovered_one_group_and_forgot_the_ot
     [&members[0], &back].iter().for_each(|member| member.node.close().wait().unwrap());
     put_back(&folder, 2, &backup);
 
-    let mut stopped = StoppedNode::open(&folder.node(2), None, None).unwrap();
+    let mut stopped = StoppedNode::open(&node_options(&folder, 2)).unwrap();
     stopped.recover(1).unwrap();
     stopped.forget_group(2, true).unwrap();
     stopped.close().unwrap();

@@ -8,6 +8,7 @@ mod support;
 mod addresses;
 mod backups;
 mod calls;
+mod checkpoint_stores;
 mod comparisons;
 mod completions;
 mod damaged_snapshots;

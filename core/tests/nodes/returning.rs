@@ -162,7 +162,7 @@ fn a_node_that_forms_its_group_a_second_time_stops_and_returns_once_it_has_forgo
 
         // Follow the advice in the error.
         members[0].node.close().wait().unwrap();
-        let mut stopped = StoppedNode::open(&folder.node(1), None, None).unwrap();
+        let mut stopped = StoppedNode::open(&node_options(&folder, 1)).unwrap();
         stopped.forget_group(1, true).unwrap();
         stopped.close().unwrap();
         members[0] = reopen(&folder, 1, waiting(), Behaviour::default());
@@ -185,7 +185,7 @@ fn a_member_whose_group_was_forgotten_by_force_returns_as_a_new_member() {
     let nodes: Vec<Node> = members.iter().map(|member| member.node.clone()).collect();
     let first_options = group_options(&members_of(&nodes));
     members[2].node.close().wait().unwrap();
-    let mut stopped = StoppedNode::open(&folder.node(3), None, None).unwrap();
+    let mut stopped = StoppedNode::open(&node_options(&folder, 3)).unwrap();
     stopped.forget_group(1, true).unwrap();
     stopped.close().unwrap();
 

@@ -73,7 +73,8 @@ pub const LIBRAFT_ERR_NO_SPACE: i32 = 402;
 pub const LIBRAFT_ERR_CORRUPTED: i32 = 403;
 /// Another process, or another node of this process, has the data directory open.
 pub const LIBRAFT_ERR_DIRECTORY_IN_USE: i32 = 404;
-/// The data directory belongs to another cluster or to another node.
+/// The data directory belongs to another cluster or to another node, or the checkpoint store does
+/// not match it.
 pub const LIBRAFT_ERR_WRONG_IDENTITY: i32 = 405;
 /// The data directory was written by a newer version of libraft.
 pub const LIBRAFT_ERR_NEWER_FORMAT: i32 = 406;

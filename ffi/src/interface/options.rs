@@ -5,6 +5,7 @@ use std::ffi::c_char;
 use libraft::{GroupOptions, NodeOptions, Result};
 
 use crate::boundary::{self, SizeFirst};
+use crate::checkpoint_store::{libraft_checkpoint_store, read_checkpoint_store};
 use crate::group::{libraft_initial_member, read_initial_members};
 use crate::storage::{libraft_storage, read_storage};
 
@@ -99,6 +100,10 @@ pub struct libraft_node_options {
     pub cluster_keys: *const *const c_char,
     /// How many `cluster_keys` there are.
     pub cluster_keys_count: usize,
+    /// The store for the part of the log that has outlived the journal, instead of sled. Each node
+    /// needs its own. It must be empty at the first start, and the same one at every later start.
+    /// NULL by default. You may free the handle after the call.
+    pub checkpoint_store: *mut libraft_checkpoint_store,
 }
 
 // SAFETY: pointers and integers, for which zero is a value; the size first.
@@ -136,6 +141,7 @@ unsafe impl SizeFirst for libraft_node_options {
             certificate_name: std::ptr::null(),
             cluster_keys: std::ptr::null(),
             cluster_keys_count: 0,
+            checkpoint_store: std::ptr::null_mut(),
         }
     }
 }
@@ -190,6 +196,7 @@ impl libraft_node_options {
                     self.cluster_keys_count,
                     "`cluster_keys`",
                 )?,
+                checkpoint_store: read_checkpoint_store(self.checkpoint_store)?,
             })
         }
     }

@@ -11,6 +11,7 @@
 pub mod checker;
 pub mod crew;
 pub mod endurance;
+pub mod external_store;
 pub mod history;
 pub mod image;
 pub mod load;

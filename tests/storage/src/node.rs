@@ -8,9 +8,13 @@ use std::sync::Arc;
 use libraft::directory::Directory;
 use libraft::disk::{Disk, File, FileSystem, OpenMode};
 use libraft::ids::Uuid;
-use libraft::log::{Log, LogOptions, Lsn, RecoveredGroup};
+use libraft::log::{
+    CheckpointPlace, Log, LogOptions, Lsn, ProgramStore, RecoveredGroup, SLED_FOLDER,
+};
 use libraft::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use libraft::Result;
+
+use crate::external_store::ExternalStore;
 
 const CLUSTER: &str = "storage";
 const NODE_ID: u64 = 1;
@@ -47,12 +51,19 @@ impl Node {
             disk: FileSystem::new(directory.log_directory()),
             is_tight: AtomicBool::new(false),
         });
+        let checkpoint = match ExternalStore::open(root)? {
+            Some(store) => {
+                let owner = directory.identity().store_owner();
+                CheckpointPlace::Program(ProgramStore { store: Arc::new(store), owner })
+            }
+            None => CheckpointPlace::Sled(directory.log_directory().join(SLED_FOLDER)),
+        };
         let options = LogOptions {
             segment_bytes: settings.segment_bytes,
             segments_max: settings.segments_max,
             free_bytes_min: FREE_BYTES_MIN,
             salt_seed: settings.seed,
-            checkpoint_directory: Some(directory.log_directory().join("sled")),
+            checkpoint,
         };
         let (log, recovered) = Log::open(disk.clone(), options)?;
         let snapshot_disk = Arc::new(FileSystem::new(directory.snapshot_directory()));

@@ -1,7 +1,8 @@
 //! Simulates power cuts at thousands of moments of a load on the real file system.
 //!
 //! `LIBRAFT_POWER_CUTS=50000` sets the number of states to check, and
-//! `LIBRAFT_SEED=7` chooses them.
+//! `LIBRAFT_SEED=7` chooses them. `tests/storage/on-rocksdb` runs this test with the checkpoint
+//! store of the RocksDB example instead of sled.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -9,6 +10,7 @@ use std::process::Command;
 
 use libraft::log::Record;
 use libraft_storage::crew::{Crew, Task, Verdict};
+use libraft_storage::external_store;
 use libraft_storage::history::{durable, Note, What};
 use libraft_storage::image::{Image, Loss, Tree};
 use libraft_storage::node::Settings;
@@ -181,7 +183,7 @@ struct Counts {
     openings: usize,
     snapshots: usize,
     segments_reused: usize,
-    writes_to_sled: usize,
+    writes_to_store: usize,
     renewals: usize,
     syncs: usize,
 }
@@ -212,7 +214,8 @@ impl Counts {
                 }
                 Operation::Write { file, offset, data } => {
                     let path = paths.get(file).map_or("", String::as_str);
-                    self.writes_to_sled += usize::from(path.ends_with("/db"));
+                    let is_external = path.starts_with(external_store::FOLDER);
+                    self.writes_to_store += usize::from(is_external || path.ends_with("/db"));
                     let is_use = *offset == 0 && data.starts_with(b"LRJOURNL");
                     self.segments_reused += usize::from(is_use);
                 }
@@ -244,10 +247,10 @@ impl Counts {
             && self.openings > 8
             && self.snapshots > 50
             && self.segments_reused > 60
-            && self.writes_to_sled > 150
+            && self.writes_to_store > 150
             // How much sled grows depends on when its threads write, not on the seed. So there may
             // be two renewals or many.
-            && self.renewals > 0
+            && (self.renewals > 0 || external_store::is_chosen())
             && self.syncs > 1000;
         assert!(enough, "too little happened: {self:?}");
     }

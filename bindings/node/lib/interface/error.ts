@@ -99,7 +99,10 @@ export const Code = {
   CORRUPTED: 'CORRUPTED',
   /** Another process, or another node of this process, has the data directory open. */
   DIRECTORY_IN_USE: 'DIRECTORY_IN_USE',
-  /** The data directory belongs to another cluster or to another node. */
+  /**
+   * The data directory belongs to another cluster or to another node, or the checkpoint store does
+   * not match it.
+   */
   WRONG_IDENTITY: 'WRONG_IDENTITY',
   /** The data directory was written by a newer version of libraft. */
   NEWER_FORMAT: 'NEWER_FORMAT',

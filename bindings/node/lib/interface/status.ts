@@ -29,7 +29,7 @@ export interface NodeStatus {
   journalBytes: number;
   /**
    * The size of the checkpoint store in bytes. It holds the entries that were moved out of the
-   * journal.
+   * journal. 0 if the program has supplied a store of its own.
    */
   checkpointBytes: number;
   /** How many journal segments are in use. */

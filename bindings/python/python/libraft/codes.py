@@ -113,7 +113,9 @@ class Code(enum.IntEnum):
     DIRECTORY_IN_USE = 404
     """Another process, or another node of this process, has the data directory open."""
     WRONG_IDENTITY = 405
-    """The data directory belongs to another cluster or to another node."""
+    """The data directory belongs to another cluster or to another node, or the checkpoint store
+    does not match it.
+    """
     NEWER_FORMAT = 406
     """The data directory was written by a newer version of libraft."""
     PERMISSION_DENIED = 407

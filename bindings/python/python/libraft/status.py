@@ -72,7 +72,8 @@ class NodeStatus:
     checkpoint_bytes: int
     """The size of the checkpoint store in bytes.
 
-    It holds the entries that were moved out of the journal.
+    It holds the entries that were moved out of the journal. 0 if the program has supplied a store
+    of its own.
     """
     segments: int
     """How many journal segments are in use."""

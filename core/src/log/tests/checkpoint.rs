@@ -28,7 +28,10 @@ impl Folder {
     }
 
     pub fn open(&self, options: LogOptions) -> Result<(Log, Vec<RecoveredGroup>)> {
-        let options = LogOptions { checkpoint_directory: Some(self.0.join("sled")), ..options };
+        let options = LogOptions {
+            checkpoint: crate::log::CheckpointPlace::Sled(self.0.join("sled")),
+            ..options
+        };
         Log::open(Arc::new(FileSystem::new(self.0.clone())), options)
     }
 }

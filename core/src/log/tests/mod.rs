@@ -54,7 +54,7 @@ pub(super) fn small() -> LogOptions {
         segments_max: 3,
         free_bytes_min: 0,
         salt_seed: 7,
-        checkpoint_directory: None,
+        checkpoint: crate::log::CheckpointPlace::Files,
     }
 }
 

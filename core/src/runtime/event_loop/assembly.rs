@@ -31,8 +31,8 @@ pub(in crate::runtime) fn make_event_loop(
     connected: Connected,
     random: Random,
 ) -> EventLoop {
-    let Storage { data, log, own, recovered, snapshots, program_storages, storage_calls, presence } =
-        storage;
+    let Storage { data, presence, log, checkpoint_store, own, recovered, .. } = storage;
+    let Storage { snapshots, program_storages, storage_calls, .. } = storage;
     let Connected { address, mut network, waker, system, security } = connected;
     let node = Arc::new(NodeHandle::new(node::Parts {
         system,
@@ -43,6 +43,7 @@ pub(in crate::runtime) fn make_event_loop(
         snapshots,
         program_storages,
         storage_calls,
+        checkpoint_store,
         recovered_groups: recovered.iter().map(|group| group.group_id).collect(),
         awaited_groups: recovered
             .iter()

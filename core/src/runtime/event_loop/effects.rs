@@ -212,7 +212,11 @@ impl EventLoop {
         let Some(held) = held else { return };
         let reader = self.log.reader(held.log_id);
         let inbox = self.node.inbox.clone();
-        self.node.background.log_reads.run(move || {
+        let jobs = match &self.node.checkpoint_store {
+            Some(store) if self.log.is_checkpointed(held.log_id, low) => &store.background_reads,
+            _ => &self.node.background.log_reads,
+        };
+        jobs.run(move || {
             let entries = catch_panic("reading the log", || reader.read(low, high, bytes_max));
             // This fails only after close, when the result is no longer needed.
             let _ = inbox.command(Command::EntriesRead { key, low, entries });

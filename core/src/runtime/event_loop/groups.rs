@@ -266,7 +266,10 @@ impl EventLoop {
             replica_options(&self.node, hosted, self.next_sequence, self.random.next());
         let snapshot_log_bytes = &mut options.group.snapshot_log_bytes;
         *snapshot_log_bytes = (*snapshot_log_bytes).min(self.log.compact_after_bytes());
-        let reader = self.log.reader(log_id);
+        let reader = match &self.node.checkpoint_store {
+            Some(store) => store.interruptible(self.log.reader(log_id)),
+            None => self.log.reader(log_id),
+        };
         match Replica::open(options, recovered.as_ref(), reader) {
             Ok(replica) => {
                 let fresh = || RecoveredGroup::new(log_id, group_id);

@@ -11,7 +11,7 @@ use super::EventLoop;
 use crate::directory::Directory;
 use crate::os::lock::{Condvar, Mutex};
 use crate::replica::Event;
-use crate::types::error::Result;
+use crate::types::error::{Code, Error, Result};
 
 #[derive(Default)]
 pub(super) struct Shutdown {
@@ -78,6 +78,7 @@ impl EventLoop {
         let machines = self.end_groups();
         machines.wait();
         self.node.control.close();
+        self.close_checkpoint_store();
         let node = &self.node;
         for jobs in node.background.all() {
             jobs.stop();
@@ -92,6 +93,20 @@ impl EventLoop {
         // Panics in the program's code are caught and logged where they happen.
         let _ = completion_thread.join();
         self.close_log().and(directory.release())
+    }
+
+    /// Waits for the calls to the program's checkpoint store. If one hangs, `close` completes with
+    /// an error, and this thread keeps the directory locked until the call returns.
+    fn close_checkpoint_store(&self) {
+        let Some(store) = &self.node.checkpoint_store else { return };
+        let background = &self.node.background;
+        store.close([&background.log_maintenance, &background.log_reads], |hang| {
+            let message = format!(
+                "{hang}: the node is closed, but its directory and its store stay in use until the \
+                 call returns or this process ends"
+            );
+            self.node.set_closed_early(Error::unknown(Code::StorageFailed, message));
+        });
     }
 
     /// Completes every call, schedules every state machine to be dropped, and shuts down the

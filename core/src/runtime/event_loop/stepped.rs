@@ -17,7 +17,7 @@ use super::shutdown::Latch;
 use super::{EventLoop, Observer, Turn};
 use crate::directory::Identity;
 use crate::disk::Disk;
-use crate::log::{FinishedBarrier, LogStatus, RecoveredGroup};
+use crate::log::{CheckpointPlace, FinishedBarrier, LogStatus, RecoveredGroup};
 use crate::options::NodeOptions;
 use crate::snapshot::BlockSizes;
 use crate::types::error::Result;
@@ -65,7 +65,8 @@ impl SteppedNode {
         let block_sizes = environment.block_sizes;
         let Environment { network, address, waker, system, .. } = environment;
         let data = data_disk.clone();
-        let disks = Disks { data, log: log_disk, snapshots: snapshot_disk, sled: None };
+        let checkpoint = CheckpointPlace::Files;
+        let disks = Disks { data, log: log_disk, snapshots: snapshot_disk, checkpoint };
         let seed = random.next();
         let for_storages = system.clone();
         let storages = ProgramStorages::new(Box::new(move || for_storages.clone()));

@@ -50,7 +50,8 @@ impl EventLoop {
             return;
         }
         self.update_space();
-        for jobs in self.node.background.all() {
+        let of_store = self.node.checkpoint_store.iter().map(|store| &store.background_reads);
+        for jobs in self.node.background.all().into_iter().chain(of_store) {
             jobs.start_missing_thread();
         }
         if self.node.wants_free_space.swap(false, Ordering::Relaxed) {

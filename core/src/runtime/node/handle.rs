@@ -26,6 +26,7 @@ use super::super::snapshots::watched_storage::StorageCalls;
 use super::super::snapshots::MachineSnapshots;
 use super::super::system::spawn::fork_generation;
 use super::super::system::System;
+use super::super::watched_store::WatchedStore;
 use super::health::{self, NodeFacts};
 use crate::diagnostics::metrics::{self, GroupView, Histogram, NodeTimes};
 use crate::directory::Identity;
@@ -58,6 +59,8 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) machine_snapshots: Arc<MachineSnapshots>,
     pub(in crate::runtime) program_storages: ProgramStorages,
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
+    /// `None` unless the program has a checkpoint store of its own.
+    pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) backups: Arc<Backups>,
     /// Time to write and sync the log.
@@ -115,6 +118,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) snapshots: Arc<SnapshotStore>,
     pub(in crate::runtime) program_storages: ProgramStorages,
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
+    pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) recovered_groups: BTreeSet<GroupId>,
     pub(in crate::runtime) awaited_groups: BTreeSet<GroupId>,
 }
@@ -188,6 +192,7 @@ impl NodeHandle {
             machine_snapshots: Arc::new(machine_snapshots),
             program_storages,
             storage_calls,
+            checkpoint_store: parts.checkpoint_store,
             snapshots,
             transfers,
             backups,
@@ -345,6 +350,7 @@ impl NodeHandle {
                 .lock()
                 .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
+            checkpoint_problem: self.checkpoint_store.as_ref().and_then(|store| store.problem()),
             oldest_storage_call: self.storage_calls.oldest(now),
             awaited_groups,
             missed_groups,
@@ -422,6 +428,10 @@ impl NodeHandle {
     pub(crate) fn begin_close(&self) {
         let begun = std::mem::replace(&mut self.end.lock().begun, true);
         if !begun {
+            // The event loop may be waiting for the store.
+            if let Some(store) = &self.checkpoint_store {
+                store.begin_close();
+            }
             // Only the event loop closes the inbox, and it does that after this command. So the
             // command is accepted.
             let _ = self.inbox.command(Command::Close);

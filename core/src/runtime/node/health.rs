@@ -37,6 +37,8 @@ pub(super) struct NodeFacts<'a> {
     pub rollback_claim: Option<(NodeId, Duration)>,
     /// Why the snapshot store is not open.
     pub storage_problem: Option<String>,
+    /// Why the program's checkpoint store does not work.
+    pub checkpoint_problem: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
     pub oldest_storage_call: Option<(&'static str, Duration)>,
     /// The groups in which this node is a voter, and which the program has not started since it
@@ -111,6 +113,7 @@ impl NodeFacts<'_> {
         if status.disk_wait_ms >= 1000 {
             problems.push(format!("the disk has not answered for {} ms", status.disk_wait_ms));
         }
+        problems.extend(self.checkpoint_problem.clone());
         problems.extend(self.storage_problem.clone());
         if let Some((method, age)) =
             self.oldest_storage_call.filter(|(_, age)| *age >= STORAGE_CALL_MAX)
@@ -146,6 +149,7 @@ mod tests {
             since_tick: Duration::ZERO,
             rollback_claim: None,
             storage_problem: None,
+            checkpoint_problem: None,
             awaited_groups: Vec::new(),
             missed_groups: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),

@@ -70,7 +70,7 @@ fn restore_signals(previous: &libc::sigset_t) {
 
 /// Refuses to open a node in a forked child of a process that has opened one. sled keeps threads
 /// and locks for the whole process. The child has copies of the locks, but not the threads.
-pub(in crate::runtime) fn refuse_in_forked_child() -> Result<()> {
+pub(crate) fn refuse_in_forked_child() -> Result<()> {
     if fork_generation() == 0 {
         return Ok(());
     }

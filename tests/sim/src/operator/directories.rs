@@ -7,7 +7,7 @@ use std::sync::Arc;
 use libraft::disk::MemoryDisk;
 use libraft::error::{Code, Error, Result};
 use libraft::ids::{GroupId, Uuid};
-use libraft::log::{Log, LogOptions, RecoveredGroup};
+use libraft::log::{CheckpointPlace, Log, LogOptions, RecoveredGroup};
 use libraft::replica::{recover_alone, tombstone, HeldGroup};
 
 use crate::disk::Folder;
@@ -286,7 +286,7 @@ impl World {
             segments_max: known.options.segments_max as usize,
             free_bytes_min: known.options.free_bytes_min,
             salt_seed: self.hub.core().random.next(),
-            checkpoint_directory: None,
+            checkpoint: CheckpointPlace::Files,
         };
         let (log, groups) = Log::open(Arc::new(folder), options)?;
         // The node keeps its own records under the id 0.

@@ -104,7 +104,10 @@ public enum ErrorCode {
     CORRUPTED(403),
     /** Another process, or another node of this process, has the data directory open. */
     DIRECTORY_IN_USE(404),
-    /** The data directory belongs to another cluster or to another node. */
+    /**
+     * The data directory belongs to another cluster or to another node, or the checkpoint store
+     * does not match it.
+     */
     WRONG_IDENTITY(405),
     /** The data directory was written by a newer version of libraft. */
     NEWER_FORMAT(406),

@@ -21,7 +21,7 @@ import java.util.UUID;
  * @param refusedConnections How many connections were refused since the node was opened.
  * @param journalBytes The size of the journal's files in bytes.
  * @param checkpointBytes The size of the checkpoint store in bytes. It holds the entries that were
- *     moved out of the journal.
+ *     moved out of the journal. 0 if the program has supplied a store of its own.
  * @param segments How many journal segments are in use.
  * @param full Whether new entries are refused because the disk is full.
  * @param failure The error that put the whole node out of service, if there is one.

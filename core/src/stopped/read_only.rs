@@ -6,9 +6,11 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use super::{StoppedGroup, StoppedNode};
+use super::node::{open_directory, program_store, StoppedGroup, StoppedNode};
 use crate::directory::{Access, Identity, Mark};
 use crate::disk::open_regular;
+use crate::log::{CheckpointPlace, SLED_FOLDER};
+use crate::options::NodeOptions;
 use crate::types::error::{Code, Error, Result};
 
 /// The directory of a stopped node, open for reading. No node can open it meanwhile, but other
@@ -17,25 +19,25 @@ use crate::types::error::{Code, Error, Result};
 /// It shows what the node would find at its next start. sled cannot read a database without writing
 /// to it, so that part of the log is copied to the system's temporary directory (`TMPDIR`). The
 /// copy is deleted on drop.
-pub struct Inspection {
+pub struct ReadOnlyNode {
     node: StoppedNode,
-    /// Deleted after sled has closed it.
-    copy: SledCopy,
+    /// Deleted after sled has closed it. `None` if the program has a store of its own.
+    copy: Option<SledCopy>,
 }
 
-impl Inspection {
+impl ReadOnlyNode {
     /// **Errors**: as [`StoppedNode::open`]; `NoSpace` if the copy does not fit into the
     /// temporary directory.
-    pub fn open(
-        path: &Path,
-        log_directory: Option<&Path>,
-        snapshot_directory: Option<&Path>,
-    ) -> Result<Inspection> {
-        let directory =
-            super::open_directory(Access::Read, path, log_directory, snapshot_directory)?;
-        let copy = SledCopy::of(directory.log_directory().join("sled"))?;
-        let node = StoppedNode::load(directory, copy.path.clone());
-        Ok(Inspection { node: node.map_err(|error| copy.blame_original(error))?, copy })
+    pub fn open(options: &NodeOptions) -> Result<ReadOnlyNode> {
+        let directory = open_directory(Access::Read, options)?;
+        if let Some(store) = program_store(options, &directory) {
+            let node = StoppedNode::load(directory, CheckpointPlace::ProgramReadOnly(store))?;
+            return Ok(ReadOnlyNode { node, copy: None });
+        }
+        let copy = SledCopy::of(directory.log_directory().join(SLED_FOLDER))?;
+        let node = StoppedNode::load(directory, CheckpointPlace::Sled(copy.path.clone()));
+        let node = node.map_err(|error| copy.blame_original(error))?;
+        Ok(ReadOnlyNode { node, copy: Some(copy) })
     }
 
     pub fn identity(&self) -> &Identity {
@@ -54,7 +56,8 @@ impl Inspection {
     /// See [`StoppedNode::verify`].
     pub fn verify(&self, progress: &mut dyn FnMut(u64)) -> Vec<Error> {
         let damage = self.node.verify(progress);
-        damage.into_iter().map(|error| self.copy.blame_original(error)).collect()
+        let Some(copy) = &self.copy else { return damage };
+        damage.into_iter().map(|error| copy.blame_original(error)).collect()
     }
 }
 

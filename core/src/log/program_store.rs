@@ -1,0 +1,197 @@
+//! The checkpoint in a store that the program implements. Such a store lies outside the log
+//! directory, so the log first verifies that the two belong together: see `pairing.rs`.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::checkpoint::{self, damaged, Changes, CheckpointState, Visit, STATE_KEY};
+use super::pairing::{self, Found, Opening, OwnerRow, Pairing, StoreOwner, OWNER_KEY};
+use super::recovery::{self, Recovered};
+use super::segment::CheckpointMark;
+use crate::disk::Disk;
+use crate::types::checkpoint_store::{guarded, CheckpointStore};
+use crate::types::error::{Code, Error, Result};
+
+/// The store may be on the log's disk, so the log leaves as much room for it as for sled.
+const SPARE_BYTES: u64 = 32 << 20;
+
+/// A store of the program, and the node that it must belong to.
+#[derive(Clone, Debug)]
+pub struct ProgramStore {
+    pub store: Arc<dyn CheckpointStore>,
+    pub owner: StoreOwner,
+}
+
+impl ProgramStore {
+    /// Recovers the log on `disk` without writing to the store. The log must not be written to.
+    pub(super) fn inspect(&self, disk: Arc<dyn Disk>) -> Result<Recovered> {
+        self.verify(disk).map(|(recovered, _)| recovered)
+    }
+
+    /// Recovers the log on `disk`, and records this opening there and in the store. `random` is
+    /// different each time.
+    pub(super) fn recover(&self, disk: Arc<dyn Disk>, random: u64) -> Result<Recovered> {
+        let (mut recovered, found) = self.verify(Arc::clone(&disk))?;
+        let next = Opening { count: found.count + 1, random };
+        let owner_row = OwnerRow { owner: self.owner.clone(), opening: next }.encode();
+        let store = Arc::new(Adapter { store: Arc::clone(&self.store), owner_row });
+        // A process that crashed may have left batches that are visible but not durable.
+        store.sync_store()?;
+        // After a crash at any step, the directory accepts what the store then holds.
+        Pairing { current: found, next }.write(&*disk)?;
+        let state_row = recovered.state.encode();
+        store.write(&[], &[(STATE_KEY, &state_row), (OWNER_KEY, &store.owner_row)])?;
+        store.sync_store()?;
+        Pairing { current: next, next }.write(&*disk)?;
+        recovered.store = store;
+        Ok(recovered)
+    }
+
+    /// Recovers the log if the store matches it. Also returns the store's last opening.
+    fn verify(&self, disk: Arc<dyn Disk>) -> Result<(Recovered, Opening)> {
+        let pairing = Pairing::read(&*disk)?;
+        let store = Arc::new(Adapter { store: Arc::clone(&self.store), owner_row: Vec::new() });
+        let mut opening = Opening::NONE;
+        let recovered = recovery::recover(Arc::clone(&disk), |mark| {
+            let is_new = mark == CheckpointMark::default();
+            opening = pairing::check(&*disk, pairing, is_new, &self.owner, store.find_owner()?)?;
+            let state = match CheckpointState::read(&*store)? {
+                Some(state) => state,
+                None if opening == Opening::NONE => CheckpointState::default(),
+                None => return Err(damaged(&*store, "its progress row is missing")),
+            };
+            let (held, needed) = (state.checkpointed_lsn, mark.checkpointed_lsn);
+            if held < needed {
+                let how = format!("it ends at journal position {held}, and should reach {needed}");
+                return Err(pairing::older(&*disk, &how));
+            }
+            Ok((store as Arc<dyn checkpoint::CheckpointStore>, state))
+        })?;
+        let held = recovered.state.checkpointed_lsn;
+        let end = recovered.live.back().map_or(0, |live| live.last_lsn);
+        if held > end {
+            let how = format!("it reaches journal position {held}, and the journal ends at {end}");
+            return Err(pairing::newer(&*disk, &how));
+        }
+        Ok((recovered, opening))
+    }
+}
+
+/// Presents the program's store to the log, and does not trust its answers.
+struct Adapter {
+    store: Arc<dyn CheckpointStore>,
+    /// What this opening has written. Empty until then, so that `check_owner` prevents any write.
+    owner_row: Vec<u8>,
+}
+
+impl Adapter {
+    fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
+        match guarded(|| self.store.first(keys.clone())) {
+            Ok(Some((key, _))) if !keys.contains(&&key[..]) => {
+                let message = "`first` of the checkpoint store returned a key outside the range: \
+                               correct the store, which must compare keys as unsigned bytes";
+                Err(Error::rejected(Code::Io, message))
+            }
+            Ok(found) => Ok(found),
+            Err(error) if error.code == Code::Corrupted => Err(damaged(self, &error.message)),
+            Err(error) => Err(failed(Code::Io, "first", &error)),
+        }
+    }
+
+    fn write(&self, deleted: &[Range<&[u8]>], puts: &[(&[u8], &[u8])]) -> Result<()> {
+        guarded(|| self.store.write(deleted, puts)).map_err(|error| match error.code {
+            Code::NoSpace => failed(Code::NoSpace, "write", &error),
+            _ => failed(Code::StorageFailed, "write", &error),
+        })
+    }
+
+    fn sync_store(&self) -> Result<()> {
+        guarded(|| self.store.sync()).map_err(|error| failed(Code::StorageFailed, "sync", &error))
+    }
+
+    fn value(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        Ok(self.first(key..&successor(key))?.map(|(_, value)| value))
+    }
+
+    fn find_owner(&self) -> Result<Found> {
+        match self.value(OWNER_KEY)? {
+            Some(row) => OwnerRow::decode(&row),
+            None if self.first(&[0]..&[u8::MAX; 32])?.is_none() => Ok(Found::Nothing),
+            None => Ok(Found::OtherData),
+        }
+    }
+
+    /// Fails if the store was emptied, replaced or opened by another node since this opening.
+    fn check_owner(&self) -> Result<()> {
+        if self.value(OWNER_KEY)?.is_some_and(|row| !row.is_empty() && row == self.owner_row) {
+            return Ok(());
+        }
+        let message = "the checkpoint store was emptied, replaced or given to another node while \
+                       this node was running";
+        Err(Error::rejected(Code::StorageFailed, message))
+    }
+}
+
+impl checkpoint::CheckpointStore for Adapter {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.value(key)
+    }
+
+    fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()> {
+        let (mut start, end) = (low.to_vec(), successor(high));
+        while start < end {
+            match self.first(&start..&end)? {
+                Some((key, value)) if visit(&key, &value)? => start = successor(&key),
+                _ => break,
+            }
+        }
+        Ok(())
+    }
+
+    fn apply(&self, changes: Changes) -> Result<()> {
+        self.check_owner()?;
+        let ranges = changes.deleted_ranges.iter().map(|(low, high)| (low, successor(high)));
+        let (mut ranges, mut puts) = (ranges.collect::<Vec<_>>(), Vec::new());
+        for (key, value) in &changes.values {
+            match value {
+                Some(value) => puts.push((&key[..], &value[..])),
+                None => ranges.push((key, successor(key))),
+            }
+        }
+        let deleted: Vec<_> = ranges.iter().map(|(start, end)| &start[..]..&end[..]).collect();
+        self.write(&deleted, &puts)
+    }
+
+    fn sync(&self) -> Result<()> {
+        self.sync_store()?;
+        self.check_owner()
+    }
+
+    /// Only the program knows the size of its store.
+    fn disk_bytes(&self) -> Result<u64> {
+        Ok(0)
+    }
+
+    /// The program closes its store.
+    fn close(&self) -> Result<()> {
+        Ok(())
+    }
+
+    fn display(&self) -> String {
+        "the checkpoint store".to_string()
+    }
+
+    fn spare_bytes(&self) -> u64 {
+        SPARE_BYTES
+    }
+}
+
+/// The smallest key that is greater than `key`.
+fn successor(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
+}
+
+/// The program's own code is replaced, because it would mislead: `Closed` means this node.
+fn failed(code: Code, method: &str, error: &Error) -> Error {
+    Error::rejected(code, format!("`{method}` of the checkpoint store failed: {error}"))
+}

@@ -1,0 +1,336 @@
+//! The open directory of a stopped node, and the repairs on it.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::directory::{Access, Claim, Directory, Identity, Mark, Secret};
+use crate::disk::FileSystem;
+use crate::log::{
+    CheckpointPlace, Log, LogOptions, LogStatus, ProgramStore, RecoveredGroup, SLED_FOLDER,
+};
+use crate::options::NodeOptions;
+use crate::replica::{is_tombstone, recover_alone, tombstone, HeldGroup};
+use crate::runtime::{refuse_in_forked_child, with_signals_blocked};
+use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, Index, RawRaftId, Term, Uuid};
+use crate::types::status::Member;
+
+/// The id under which the log keeps the node's own records. No group has this id.
+const OWN_RECORDS: GroupId = 0;
+/// How many bytes of entries are read at once.
+const READ_BYTES: u64 = 4 << 20;
+
+/// The open directory of a stopped node. No node can open it meanwhile.
+pub struct StoppedNode {
+    identity: Identity,
+    log: Log,
+    groups: Vec<RecoveredGroup>,
+    snapshots: SnapshotStore,
+    /// Released last.
+    directory: Directory,
+}
+
+/// A group in the directory of a stopped node.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct StoppedGroup {
+    /// The group's id.
+    pub group_id: GroupId,
+    /// The number of this node's replica within the group; 0 if it waits to be added.
+    pub raft_id: RawRaftId,
+    /// Identifies the formation of the group.
+    pub formation: Uuid,
+    /// The formations that the group had before it was recovered from the loss of its majority.
+    pub former_formations: Vec<Uuid>,
+    /// The members, as far as this node knows. Their progress is not known.
+    pub members: Vec<Member>,
+    /// The replica's current term.
+    pub term: Term,
+    /// The last entry known to be committed. Later entries may be committed too.
+    pub commit_index: Index,
+    /// The first entry in the log; `last_index + 1` if the log is empty.
+    pub first_index: Index,
+    /// The last entry in the log, or in the snapshot before it.
+    pub last_index: Index,
+    /// The term of that entry.
+    pub last_term: Term,
+    /// The index and size in bytes of each snapshot in the snapshot directory, oldest first.
+    pub snapshots: Vec<(Index, u64)>,
+    /// Whether the state machine needs a snapshot to start, and the directory has none that the log
+    /// continues. The state is then lost, unless the program has a `snapshot_storage`.
+    pub lacks_snapshot: bool,
+}
+
+impl StoppedNode {
+    /// Opens the directory as the node itself would. That completes operations that a crash
+    /// interrupted, and changes nothing else. A `ReadOnlyNode` changes nothing at all.
+    ///
+    /// **Errors**: `NotFound` if there is no node; `DirectoryInUse` if it is running;
+    /// `PermissionDenied` if this process is root and the node ran as another user, who could not
+    /// read the files that root would create; any error from [`crate::Node::open`].
+    pub fn open(options: &NodeOptions) -> Result<StoppedNode> {
+        check_owner(&options.directory)?;
+        let directory = open_directory(Access::Write, options)?;
+        let checkpoint = match program_store(options, &directory) {
+            Some(store) => CheckpointPlace::Program(store),
+            None => CheckpointPlace::Sled(directory.log_directory().join(SLED_FOLDER)),
+        };
+        StoppedNode::load(directory, checkpoint)
+    }
+
+    pub(super) fn load(directory: Directory, checkpoint: CheckpointPlace) -> Result<StoppedNode> {
+        let disk = directory.disk(&directory.log_directory());
+        let options = LogOptions { checkpoint, ..LogOptions::default() };
+        // sled starts threads of its own, which must not receive the program's signals.
+        let (mut log, mut groups) = with_signals_blocked(|| Log::open(disk, options))?;
+        log.keep_oldest(&mut groups);
+        let disk = directory.disk(&directory.snapshot_directory());
+        let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);
+        let snapshots = SnapshotStore::open(storage, &groups, BlockSizes::default())?;
+        groups.retain(|group| group.group_id != OWN_RECORDS && !is_tombstone(group));
+        groups.sort_by_key(|group| group.group_id);
+        let identity = directory.identity().clone();
+        Ok(StoppedNode { identity, log, groups, snapshots, directory })
+    }
+
+    pub fn identity(&self) -> &Identity {
+        &self.identity
+    }
+
+    /// The mark that keeps the node from starting, if a member has reported its directory as rolled
+    /// back or copied.
+    pub fn mark(&self) -> Result<Option<Mark>> {
+        Mark::find(&self.data())
+    }
+
+    /// Lets a marked node start again. If it really lacks votes or entries, its groups can lose
+    /// acknowledged writes. A member that remembers a later state of the node marks it again.
+    /// Durable on return.
+    pub fn lift_mark(&mut self) -> Result<()> {
+        Mark::lift(&self.data())
+    }
+
+    fn data(&self) -> FileSystem {
+        FileSystem::new(self.directory.path().to_path_buf())
+    }
+
+    pub fn groups(&self) -> Result<Vec<StoppedGroup>> {
+        self.groups.iter().map(|group| self.describe(group)).collect()
+    }
+
+    fn describe(&self, group: &RecoveredGroup) -> Result<StoppedGroup> {
+        let snapshots = self.snapshots.list(group.group_id);
+        let last_term = group.terms.last().map_or(group.compacted_term, |(term, _)| *term);
+        let held = HeldGroup::of(group)?;
+        let has_one_from = |min| {
+            snapshots
+                .iter()
+                .any(|manifest| (min..=group.last_index).contains(&manifest.point.index))
+        };
+        Ok(StoppedGroup {
+            group_id: group.group_id,
+            raft_id: held.raft_id.raw(),
+            formation: held.formation,
+            former_formations: held.former_formations,
+            members: held.members,
+            term: group.hard_state.term,
+            commit_index: group.hard_state.commit.max(group.compacted_index),
+            first_index: group.compacted_index + 1,
+            last_index: group.last_index,
+            last_term,
+            snapshots: snapshots
+                .iter()
+                .map(|manifest| (manifest.point.index, manifest.stream_bytes))
+                .collect(),
+            lacks_snapshot: held.snapshot_index_min.is_some_and(|min| !has_one_from(min)),
+        })
+    }
+
+    /// Reads and verifies every entry and every block of every snapshot; opening the node has
+    /// verified the rest. Returns an error for each damaged part. Calls `progress` with the
+    /// bytes read so far.
+    pub fn verify(&self, progress: &mut dyn FnMut(u64)) -> Vec<Error> {
+        let (mut damage, mut bytes) = (Vec::new(), 0);
+        for group in &self.groups {
+            let reader = self.log.reader(group.log_id);
+            let mut next = group.compacted_index + 1;
+            while next <= group.last_index {
+                match reader.read(next, group.last_index + 1, READ_BYTES) {
+                    Ok(entries) => {
+                        next += entries.len() as u64;
+                        bytes += entries.iter().map(|entry| entry.data.len() as u64).sum::<u64>();
+                        progress(bytes);
+                    }
+                    Err(error) => {
+                        damage.push(error);
+                        break;
+                    }
+                }
+            }
+            damage.extend(self.snapshots.newest(group.group_id).err());
+            for manifest in self.snapshots.list(group.group_id) {
+                let read =
+                    self.read_snapshot(group.group_id, manifest.point.snapshot, &mut |more| {
+                        bytes += more;
+                        progress(bytes);
+                    });
+                damage.extend(read.err());
+            }
+        }
+        damage
+    }
+
+    fn read_snapshot(
+        &self,
+        group_id: GroupId,
+        snapshot: Uuid,
+        progress: &mut dyn FnMut(u64),
+    ) -> Result<()> {
+        let mut reader = self.snapshots.open_reader(group_id, snapshot)?;
+        while let Some(block) = reader.next_block()? {
+            progress(block.len() as u64);
+        }
+        Ok(())
+    }
+
+    /// Makes this node the only member of a group that has permanently lost its majority. Entries
+    /// that the others acknowledged but this node lacks are lost. Durable on return.
+    ///
+    /// A [mark](StoppedNode::mark) is lifted when no [undecided
+    /// group](StoppedNode::undecided_groups) remains.
+    ///
+    /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is not a member.
+    pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
+        let group = self.group(group_id)?;
+        let log_id = group.log_id;
+        let records = recover_alone(group, &*self.log.reader(log_id), self.identity.node_id)?;
+        // Otherwise a former member could mark the recovered directory.
+        Secret::revoke(&self.data())?;
+        for record in records {
+            self.log.append(log_id, record, true);
+        }
+        self.sync()?;
+        match (self.mark()?, &self.undecided_groups()?[..]) {
+            (None, _) => Ok(()),
+            (Some(_), undecided) if undecided.iter().all(|other| *other == group_id) => {
+                self.lift_mark()
+            }
+            (Some(_), _) => Mark::record_recovery(&self.data(), group_id),
+        }
+    }
+
+    /// The groups that keep the directory marked: each must be recovered or forgotten. That
+    /// includes a group whose only member is this node, because it may have grown since the copy
+    /// was made. Empty if the directory is not marked.
+    pub fn undecided_groups(&self) -> Result<Vec<GroupId>> {
+        let (is_marked, recovered) =
+            (self.mark()?.is_some(), Mark::recovered_groups(&self.data())?);
+        let groups = self.groups.iter().map(|group| group.group_id);
+        Ok(groups.filter(|group_id| is_marked && !recovered.contains(group_id)).collect())
+    }
+
+    /// Deletes this node's data for a group. If the group has formed, a tombstone remains: the node
+    /// never forms the group again, and can only join as a new member. Durable on return.
+    ///
+    /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the group has formed and
+    /// `even_if_formed` is not set, because its members may depend on this node's
+    /// votes and entries.
+    pub fn forget_group(&mut self, group_id: GroupId, even_if_formed: bool) -> Result<()> {
+        let group = self.group(group_id)?.clone();
+        let tombstone = tombstone(&group)?;
+        if !even_if_formed && tombstone.is_some() {
+            let message = format!(
+                "group {group_id} has formed, and its members may depend on what this node holds. \
+                 If it was removed from the group, or the group was recovered without it, repeat \
+                 this with --force (`force` in a program). If this node is its only member, that \
+                 deletes the group"
+            );
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
+        self.log.forget_group(&group, tombstone);
+        self.groups.retain(|group| group.group_id != group_id);
+        self.sync()?;
+        // A marked directory without a recovered group is to be emptied, not started.
+        if !self.groups.is_empty() && self.undecided_groups()?.is_empty() {
+            self.lift_mark()?;
+        }
+        self.snapshots.remove_group(group_id)
+    }
+
+    fn group(&self, group_id: GroupId) -> Result<&RecoveredGroup> {
+        let found = self.groups.iter().find(|group| group.group_id == group_id);
+        found.ok_or_else(|| {
+            let message = format!("this node holds nothing of group {group_id}");
+            Error::rejected(Code::GroupNotFound, message)
+        })
+    }
+
+    fn sync(&mut self) -> Result<()> {
+        if let Some(barrier) = self.log.begin_barrier() {
+            let finished = barrier.run();
+            self.log.finish_barrier(finished)?;
+        }
+        let LogStatus { durable_lsn, appended_lsn, .. } = self.log.status();
+        if durable_lsn < appended_lsn {
+            return Err(Error::rejected(
+                Code::NoSpace,
+                "the disk of the log is full: free space, and run the command again",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Releases the directory for the node.
+    pub fn close(self) -> Result<()> {
+        self.log.close()?;
+        self.directory.release()
+    }
+}
+
+/// The program's checkpoint store, if it has one.
+pub(super) fn program_store(options: &NodeOptions, directory: &Directory) -> Option<ProgramStore> {
+    let store = options.checkpoint_store.clone()?;
+    Some(ProgramStore { store, owner: directory.identity().store_owner() })
+}
+
+pub(super) fn open_directory(access: Access, options: &NodeOptions) -> Result<Directory> {
+    refuse_in_forked_child()?;
+    let path = &options.directory;
+    let log_directory = options.log_directory.as_deref();
+    let snapshot_directory = options.snapshot_directory.as_deref();
+    let missing = || {
+        let message = format!("{} is not the data directory of a node", path.display());
+        Error::rejected(Code::NotFound, message)
+    };
+    let identity = Identity::find(&FileSystem::new(path.to_path_buf()))?.ok_or_else(missing)?;
+    // Opening would create a folder whose name is mistyped.
+    if let Some(folder) =
+        [log_directory, snapshot_directory].into_iter().flatten().find(|folder| !folder.exists())
+    {
+        let message =
+            format!("{} does not exist: check the path, and mount its volume", folder.display());
+        return Err(Error::rejected(Code::NotFound, message));
+    }
+    let Identity { cluster, node_id, incarnation, .. } = identity;
+    let cluster = if options.cluster.is_empty() { &cluster } else { &options.cluster };
+    let node_id = if options.node_id == 0 { node_id } else { options.node_id };
+    let claim = Claim { cluster, node_id, new_incarnation: incarnation };
+    Directory::open_for(access, path, log_directory, snapshot_directory, &claim)
+}
+
+/// Rejects root if the node last ran as another user. Every start rewrites the identity, so that
+/// user owns it.
+fn check_owner(path: &Path) -> Result<()> {
+    let owner = path.join("identity").symlink_metadata().map_or(0, |metadata| metadata.uid());
+    // SAFETY: takes no arguments, and cannot fail.
+    if owner == 0 || unsafe { libc::geteuid() } != 0 {
+        return Ok(());
+    }
+    let message = format!(
+        "{} belongs to user {owner}, who could not read the files that root would create there: open it as that user",
+        path.display()
+    );
+    Err(Error::rejected(Code::PermissionDenied, message))
+}

@@ -1,0 +1,472 @@
+//! Tests of nodes that keep their checkpoint in a store of the program.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
+use std::process::Command;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+
+use libraft::{stopped, CheckpointStore, Code, Error, GroupOptions, Node, NodeOptions, Result};
+
+use crate::support::{
+    eventually, group_options, keeping_nothing, leader, members_of, node_options, propose, read,
+    same_texts, start, status, take_snapshot, transfer, Behaviour, Folder, Member, TIMEOUT,
+};
+
+type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
+
+/// A store in memory. It checks the library's side of the contract, and has faults on request.
+#[derive(Default)]
+struct Store {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    rows: Rows,
+    /// What a power cut would leave.
+    synced: Rows,
+    /// The method that is faulty.
+    fault: Option<(&'static str, Fault)>,
+    /// How many calls have met the fault.
+    faulty_calls: usize,
+    /// Every `write` and `sync` fails once this many have succeeded.
+    changes_max: Option<usize>,
+    changes: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fault {
+    Fails(Code),
+    Panics,
+    Hangs,
+}
+
+impl Store {
+    fn with(rows: Rows) -> Arc<Store> {
+        let state = Mutex::new(State { synced: rows.clone(), rows, ..State::default() });
+        Arc::new(Store { state, changed: Condvar::new() })
+    }
+
+    fn new() -> Arc<Store> {
+        Store::with(Rows::new())
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap()
+    }
+
+    fn rows(&self) -> Rows {
+        self.state().rows.clone()
+    }
+
+    fn bytes(&self) -> usize {
+        self.state().rows.values().map(Vec::len).sum()
+    }
+
+    fn set_fault(&self, fault: Option<(&'static str, Fault)>) {
+        self.state().fault = fault;
+        self.changed.notify_all();
+    }
+
+    fn enter(&self, method: &'static str) -> Result<MutexGuard<'_, State>> {
+        let mut state = self.state();
+        if let Some((_, fault)) = state.fault.filter(|(faulty, _)| *faulty == method) {
+            state.faulty_calls += 1;
+            match fault {
+                Fault::Fails(code) => return Err(Error::rejected(code, "out of order")),
+                Fault::Panics => {
+                    drop(state);
+                    std::panic::resume_unwind(Box::new("out of order"));
+                }
+                Fault::Hangs => {
+                    state = self.changed.wait_while(state, |s| s.fault.is_some()).unwrap()
+                }
+            }
+        }
+        if method != "first" {
+            if state.changes_max == Some(state.changes) {
+                return Err(Error::rejected(Code::Io, "the power is off"));
+            }
+            state.changes += 1;
+        }
+        Ok(state)
+    }
+}
+
+impl CheckpointStore for Store {
+    fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
+        let state = self.enter("first")?;
+        assert!(keys.start < keys.end && !keys.start.is_empty() && keys.end.len() <= 32);
+        let found = state.rows.range(keys.start.to_vec()..keys.end.to_vec()).next();
+        Ok(found.map(|(key, value)| (key.clone(), value.clone())))
+    }
+
+    fn write(&self, deleted: &[Range<&[u8]>], puts: &[(&[u8], &[u8])]) -> Result<()> {
+        let mut state = self.enter("write")?;
+        assert!(deleted.iter().all(|keys| keys.start < keys.end));
+        assert!(puts.windows(2).all(|pair| pair[0].0 < pair[1].0));
+        assert!(puts
+            .iter()
+            .all(|(key, value)| key.len() <= 32 && (1..=64 << 10).contains(&value.len())));
+        state.rows.retain(|key, _| !deleted.iter().any(|keys| keys.contains(&&key[..])));
+        state.rows.extend(puts.iter().map(|(key, value)| (key.to_vec(), value.to_vec())));
+        Ok(())
+    }
+
+    fn sync(&self) -> Result<()> {
+        let mut state = self.enter("sync")?;
+        state.synced = state.rows.clone();
+        Ok(())
+    }
+}
+
+/// The journal has two segments of 1 MiB, so entries reach the store soon.
+fn options(folder: &Folder, node_id: u64, store: &Arc<Store>) -> NodeOptions {
+    let checkpoint_store = Some(store.clone() as Arc<dyn CheckpointStore>);
+    NodeOptions { checkpoint_store, segments_max: 2, ..node_options(folder, node_id) }
+}
+
+fn run(node: Node, group: GroupOptions) -> Member {
+    start(node, keeping_nothing(group), Behaviour::default())
+}
+
+fn cluster(folder: &Folder, stores: &[Arc<Store>]) -> Vec<Member> {
+    let open = |(store, node_id)| Node::open(options(folder, node_id, store)).unwrap();
+    let nodes: Vec<Node> = stores.iter().zip(1..).map(open).collect();
+    let group = group_options(&members_of(&nodes));
+    let members: Vec<Member> = nodes.into_iter().map(|node| run(node, group.clone())).collect();
+    members.iter().for_each(|member| member.group.wait_ready(TIMEOUT).wait().unwrap());
+    members
+}
+
+fn alone(folder: &Folder, store: &Arc<Store>) -> Member {
+    cluster(folder, std::slice::from_ref(store)).remove(0)
+}
+
+fn restart(folder: &Folder, node_id: u64, store: &Arc<Store>) -> Member {
+    run(Node::open(options(folder, node_id, store)).unwrap(), group_options(&[]))
+}
+
+fn close(member: Member) -> Vec<String> {
+    member.node.close().wait().unwrap();
+    member.probe.texts()
+}
+
+/// Proposes about 4 MiB, which is twice the journal.
+fn fill(member: &Member) -> Result<()> {
+    let first = member.probe.applied().len();
+    (first..first + 14).try_for_each(|number| {
+        propose(&member.group, &format!("{number:09} ").repeat(30_000)).map(drop)
+    })
+}
+
+/// Fills the log, and waits until a part of that is in the store.
+fn spill(member: &Member, store: &Store) {
+    let before = store.bytes();
+    fill(member).unwrap();
+    eventually("a checkpoint", || (store.bytes() > before + (1 << 20)).then_some(()));
+}
+
+fn wait_for_problem(node: &Node, words: &str) {
+    let has_it = || node.health().unwrap().problems.iter().any(|problem| problem.contains(words));
+    eventually(words, || has_it().then_some(()));
+}
+
+fn wait_until_healthy(node: &Node) {
+    eventually("good health", || node.health().unwrap().healthy.then_some(()));
+}
+
+fn copy_folder(from: &Path, to: &Path) {
+    let _ = std::fs::remove_dir_all(to);
+    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+}
+
+/// Checks that a node and each call for a stopped node refuse `options`, and give safe advice.
+#[track_caller]
+fn assert_refused(options: &NodeOptions, words: &str) {
+    let errors = [
+        stopped::inspect(options).unwrap_err(),
+        Node::open(options.clone()).unwrap_err(),
+        stopped::recover(options, 1).unwrap_err(),
+        stopped::forget_group(options, 1, true).unwrap_err(),
+    ];
+    for error in errors {
+        assert_eq!(error.code, Code::WrongIdentity, "{error}");
+        assert!(error.message.contains(words), "{error}");
+        assert!(error.message.contains("delete nothing"), "{error}");
+    }
+}
+
+/// The same for a node with a store that holds `rows`, which must stay unchanged.
+#[track_caller]
+fn assert_store_refused(folder: &Folder, rows: Rows, words: &str) {
+    let store = Store::with(rows);
+    assert_refused(&options(folder, 1, &store), words);
+    assert_eq!(store.state().changes, 0);
+}
+
+#[test]
+fn a_log_outlives_its_journal_in_what_the_store_has_synced_and_leaves_it_when_compacted() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    spill(&member, &store);
+    let texts = close(member);
+    assert!(!folder.node(1).join("log/sled").exists());
+    let store = Store::with(store.state().synced.clone());
+    let member = restart(&folder, 1, &store);
+    read(&member.group).unwrap();
+    assert!(member.probe.texts() == texts);
+    eventually("an empty store", || {
+        propose(&member.group, &"x".repeat(300_000)).unwrap();
+        take_snapshot(&member.group).unwrap();
+        (store.bytes() < 10_000).then_some(())
+    });
+}
+
+#[test]
+fn an_empty_foreign_or_older_store_is_refused_and_the_right_one_still_works() {
+    let (folder, store) = (Folder::new(), Store::new());
+    close(alone(&folder, &store));
+    assert_store_refused(&folder, Rows::new(), "store is empty");
+    let earlier_opening = store.rows();
+    let member = restart(&folder, 1, &store);
+    let earlier_position = store.rows();
+    spill(&member, &store);
+    spill(&member, &store);
+    let texts = close(member);
+    assert_store_refused(&folder, earlier_opening, "is older than");
+    assert_store_refused(&folder, earlier_position, "ends at journal position 0");
+    assert_store_refused(&folder, Rows::from([(b"user/1".to_vec(), vec![1])]), "other data");
+    // The same cluster and node id, but another incarnation.
+    let (other_folder, other_store) = (Folder::new(), Store::new());
+    close(alone(&other_folder, &other_store));
+    assert_store_refused(&folder, other_store.rows(), "belongs to node 1 of cluster 'tests'");
+    let member = restart(&folder, 1, &store);
+    read(&member.group).unwrap();
+    assert!(member.probe.texts() == texts);
+}
+
+#[test]
+fn an_older_copy_of_the_directory_is_refused_with_the_current_store() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let (directory, stopped_copy, running_copy) = (folder.node(1), folder.node(8), folder.node(9));
+    close(alone(&folder, &store));
+    copy_folder(&directory, &stopped_copy);
+    let store_copy = Store::with(store.rows());
+    let member = restart(&folder, 1, &store);
+    propose(&member.group, "before the copy").unwrap();
+    // Maintenance may create and rename files meanwhile.
+    eventually("a copy", || {
+        let _ = std::fs::remove_dir_all(&running_copy);
+        let copy = Command::new("cp").arg("-a").args([&directory, &running_copy]).output();
+        copy.unwrap().status.success().then_some(())
+    });
+    spill(&member, &store);
+    close(member);
+    copy_folder(&running_copy, &directory);
+    assert_store_refused(&folder, store.rows(), "and the journal ends at");
+    copy_folder(&stopped_copy, &directory);
+    assert_store_refused(&folder, store.rows(), "is newer than");
+    // The two copies belong together. Once they have run, they have another history.
+    close(restart(&folder, 1, &store_copy));
+    assert_store_refused(&folder, store.rows(), "another copy");
+}
+
+#[test]
+fn an_emptied_directory_is_refused_with_its_old_store_and_starts_with_a_new_one() {
+    let (folder, store) = (Folder::new(), Store::new());
+    close(alone(&folder, &store));
+    std::fs::remove_dir_all(folder.node(1)).unwrap();
+    let error = Node::open(options(&folder, 1, &store)).unwrap_err();
+    assert!(error.code == Code::WrongIdentity && error.message.contains("new, empty"), "{error}");
+    close(alone(&folder, &Store::new()));
+}
+
+#[test]
+fn a_directory_cannot_change_between_sled_and_a_store() {
+    let (folder, store) = (Folder::new(), Store::new());
+    Node::open(node_options(&folder, 1)).unwrap().close().wait().unwrap();
+    assert_store_refused(&folder, Rows::new(), "open it without `checkpoint_store`");
+    Node::open(node_options(&folder, 1)).unwrap().close().wait().unwrap();
+    Node::open(options(&folder, 2, &store)).unwrap().close().wait().unwrap();
+    assert_refused(&node_options(&folder, 2), "set `checkpoint_store`");
+    Node::open(options(&folder, 2, &store)).unwrap().close().wait().unwrap();
+}
+
+#[test]
+fn an_opening_that_ends_at_any_change_of_the_store_can_be_repeated() {
+    for (is_first, loses_unsynced) in [(true, true), (true, false), (false, true), (false, false)] {
+        let (folder, mut store) = (Folder::new(), Store::new());
+        if !is_first {
+            close(alone(&folder, &store));
+        }
+        // Each attempt starts from what the one before has left.
+        for changes_max in [0, 1, 2, 2, 0, 1, 2] {
+            let left = if loses_unsynced { store.state().synced.clone() } else { store.rows() };
+            store = Store::with(left);
+            store.state().changes_max = Some(changes_max);
+            let error = Node::open(options(&folder, 1, &store)).unwrap_err();
+            assert!(error.message.contains("the power is off"), "{error}");
+        }
+        close(alone(&folder, &Store::with(store.rows())));
+    }
+}
+
+#[test]
+fn failed_reads_and_a_full_store_are_reported_and_end_without_a_restart() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    let (fails, is_full) = (Fault::Fails(Code::Io), Fault::Fails(Code::NoSpace));
+    for (method, fault) in [("first", fails), ("first", Fault::Panics), ("write", is_full)] {
+        let (bytes, calls) = (store.bytes(), store.state().faulty_calls);
+        store.set_fault(Some((method, fault)));
+        fill(&member).unwrap();
+        eventually("many retries", || (store.state().faulty_calls > calls + 5).then_some(()));
+        wait_for_problem(&member.node, &format!("`{method}` of the checkpoint store fails"));
+        wait_for_problem(&member.node, "out of order");
+        store.set_fault(None);
+        eventually("a checkpoint", || (store.bytes() > bytes + (1 << 20)).then_some(()));
+        wait_until_healthy(&member.node);
+    }
+    let texts = close(member);
+    // A group that starts needs its entries.
+    let node = Node::open(options(&folder, 1, &store)).unwrap();
+    store.set_fault(Some(("first", fails)));
+    let member = run(node, group_options(&[]));
+    wait_for_problem(&member.node, "`first` of the checkpoint store fails");
+    store.set_fault(None);
+    member.group.wait_ready(TIMEOUT).wait().unwrap();
+    read(&member.group).unwrap();
+    assert!(member.probe.texts() == texts);
+    // Closing does not wait for the store to work again.
+    store.set_fault(Some(("first", fails)));
+    fill(&member).unwrap();
+    wait_for_problem(&member.node, "`first` of the checkpoint store fails");
+    close(member);
+}
+
+#[test]
+fn a_leader_whose_store_cannot_be_read_serves_and_later_supplies_a_lagging_member() {
+    let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
+    let mut members = cluster(&folder, &stores);
+    if leader(&members) != 0 {
+        transfer(&members[leader(&members)].group, 1).unwrap();
+    }
+    close(members.remove(2));
+    // The leader starts again, so that the entries are not in its cache.
+    spill(&members[0], &stores[0]);
+    close(members.remove(0));
+    members.insert(0, restart(&folder, 1, &stores[0]));
+    same_texts(&members[0].probe, &members[1].probe);
+    eventually("the transfer", || transfer(&members[leader(&members)].group, 1).ok());
+    stores[0].set_fault(Some(("first", Fault::Fails(Code::Timeout))));
+    let lagging = restart(&folder, 3, &stores[2]);
+    wait_for_problem(&members[0].node, "`first` of the checkpoint store fails");
+    propose(&members[0].group, "meanwhile").unwrap();
+    stores[0].set_fault(None);
+    same_texts(&lagging.probe, &members[0].probe);
+}
+
+#[test]
+fn a_failed_write_or_sync_is_final_and_loses_nothing() {
+    let fails = Fault::Fails(Code::Busy);
+    let is_full = Fault::Fails(Code::NoSpace);
+    for fault in [("write", fails), ("write", Fault::Panics), ("sync", is_full)] {
+        let (folder, store) = (Folder::new(), Store::new());
+        let member = alone(&folder, &store);
+        store.set_fault(Some(fault));
+        let _ = fill(&member);
+        let failure = eventually("the failure", || member.node.status().unwrap().failure);
+        assert_eq!(failure.code, Code::StorageFailed);
+        assert!(failure.message.contains(&format!("`{}` of the checkpoint store", fault.0)));
+        assert!(member.node.close().wait().is_err());
+        assert_eq!(store.state().faulty_calls, 1, "it is not retried");
+        let again = restart(&folder, 1, &Store::with(store.state().synced.clone()));
+        read(&again.group).unwrap();
+        assert!(again.probe.texts().starts_with(&member.probe.texts()));
+    }
+}
+
+#[test]
+fn a_store_that_is_emptied_under_a_running_node_takes_it_out_of_service() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    // Only the owner row goes, as if another node had taken the store.
+    store.state().rows.remove(&[0, 1][..]).unwrap();
+    let changes = store.state().changes;
+    let _ = fill(&member);
+    wait_for_problem(&member.node, "was emptied, replaced or given to another node");
+    assert_eq!(store.state().changes, changes);
+}
+
+#[test]
+fn a_store_that_hangs_is_reported_and_keeps_only_its_directory_from_being_released() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    store.set_fault(Some(("write", Fault::Hangs)));
+    fill(&member).unwrap();
+    wait_for_problem(&member.node, "the checkpoint store hangs: `write`");
+    propose(&member.group, "meanwhile").unwrap();
+    let error = member.node.close().wait().unwrap_err();
+    assert!(error.code == Code::StorageFailed && error.message.contains("hangs"), "{error}");
+    let reopen = || Node::open(options(&folder, 1, &store));
+    assert_eq!(reopen().unwrap_err().code, Code::DirectoryInUse);
+    store.set_fault(None);
+    let again = run(eventually("the release", || reopen().ok()), group_options(&[]));
+    read(&again.group).unwrap();
+    assert!(again.probe.texts() == member.probe.texts());
+}
+
+#[test]
+fn closing_does_not_wait_for_a_read_that_hangs_while_a_group_starts() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    spill(&member, &store);
+    close(member);
+    let node = Node::open(options(&folder, 1, &store)).unwrap();
+    store.set_fault(Some(("first", Fault::Hangs)));
+    let member = run(node, group_options(&[]));
+    wait_for_problem(&member.node, "the checkpoint store hangs: `first`");
+    assert_eq!(member.node.close().wait().unwrap_err().code, Code::StorageFailed);
+    assert!(member.probe.is_dropped());
+    store.set_fault(None);
+    eventually("the release", || stopped::verify(&options(&folder, 1, &store)).ok());
+}
+
+#[test]
+fn a_group_is_inspected_recovered_and_forgotten_through_the_library() {
+    let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
+    let members = cluster(&folder, &stores);
+    spill(&members[0], &stores[0]);
+    let (one, two) = (options(&folder, 1, &stores[0]), options(&folder, 2, &stores[1]));
+    assert_eq!(stopped::inspect(&one).unwrap_err().code, Code::DirectoryInUse);
+    let (applied, texts) = (status(&members[0].group).applied_index, members[0].probe.texts());
+    members.into_iter().for_each(|member| drop(close(member)));
+
+    let changes = stores[0].state().changes;
+    let found = stopped::inspect(&one).unwrap();
+    stopped::verify(&one).unwrap();
+    assert_eq!(stores[0].state().changes, changes);
+    assert_eq!((&found.cluster[..], found.node_id, found.mark), ("tests", 1, None));
+    let [group] = &found.groups[..] else { panic!("{:?}", found.groups) };
+    assert_eq!((group.group_id, group.first_index, group.members.len()), (1, 2, 3));
+    assert!(group.last_index >= applied);
+    let mut rows = stores[0].rows();
+    rows.last_entry().unwrap().get_mut()[0] ^= 1;
+    let damage = stopped::verify(&options(&folder, 1, &Store::with(rows))).unwrap_err();
+    assert_eq!(damage.code, Code::Corrupted, "{damage}");
+
+    let mistaken = NodeOptions { node_id: 2, ..one.clone() };
+    assert_eq!(stopped::recover(&mistaken, 1).unwrap_err().code, Code::WrongIdentity);
+    stopped::recover(&one, 1).unwrap();
+    let member = restart(&folder, 1, &stores[0]);
+    member.group.wait_ready(TIMEOUT).wait().unwrap();
+    propose(&member.group, "alone").unwrap();
+    assert!(member.probe.texts().starts_with(&texts));
+
+    assert_eq!(stopped::forget_group(&two, 1, false).unwrap_err().code, Code::MembershipInvalid);
+    stopped::forget_group(&two, 1, true).unwrap();
+    assert!(stopped::inspect(&two).unwrap().groups.is_empty());
+}
