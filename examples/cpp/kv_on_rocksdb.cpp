@@ -15,7 +15,11 @@
 //     kv_on_rocksdb --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 8004
 //     echo 'add 4 127.0.0.1:7004' | nc -N 127.0.0.1 8001
 //
-// The state machine is in rocksdb_store.hpp.
+// The state machine is in rocksdb_store.hpp. The node keeps the older part of its log in a second
+// RocksDB, instead of sled: see rocksdb_checkpoint.hpp. raftctl cannot open that database, so this
+// program has the commands for a stopped node itself:
+//
+//     kv_on_rocksdb --node 1 --directory data-1 --stopped inspect
 //
 // Clients connect to a port of 127.0.0.1. Each request is one line, and gets one answer. The bytes
 // of a value follow the line, and may be any bytes.
@@ -53,6 +57,7 @@
 #include <string>
 #include <thread>
 
+#include "rocksdb_checkpoint.hpp"
 #include "rocksdb_store.hpp"
 
 using libraft::Result;
@@ -224,7 +229,7 @@ struct Settings {
   libraft::NodeOptions node;
   libraft::GroupOptions group;
   kv::StoreOptions store;
-  std::string directory, archive, restore_from;
+  std::string directory, archive, restore_from, stopped_command, confirmation;
   std::uint64_t clients_port = 0, backup_seconds = 0;
 };
 
@@ -240,7 +245,12 @@ const char *const usage =
     "    --blob-bytes N        values from N bytes on go to files of their own (4096; 0: none)\n"
     "    --memory-bytes N      how much RocksDB gathers before it writes a sorted file (64 MiB)\n"
     "    --snapshot-entries N  compacts the log after N entries (100000)\n"
-    "    --retained-entries N  keeps N entries for members that lag a little (10000)\n";
+    "    --snapshot-log-bytes N  or after N bytes (0: never)\n"
+    "    --retained-entries N  keeps N entries for members that lag a little (10000)\n"
+    "    --segment-bytes N     the size of a file of the journal (64 MiB)\n"
+    "    --segments N          above N files, the journal moves its oldest entries to RocksDB (8)\n"
+    "    --stopped COMMAND     instead of running: inspect, verify, recover, forget-group, lift-mark\n"
+    "    --confirm yes         for the last three, which can lose data: see docs/operations.md\n";
 
 Settings read_settings(int argc, char **argv) {
   Settings settings;
@@ -251,15 +261,20 @@ Settings read_settings(int argc, char **argv) {
       {"--directory", &settings.directory},
       {"--listen", &settings.node.listen_address},
       {"--restore-from", &settings.restore_from},
+      {"--stopped", &settings.stopped_command},
+      {"--confirm", &settings.confirmation},
       {"--archive", &settings.archive}};
   const std::pair<const char *, std::uint64_t *> numbers[] = {
       {"--node", &settings.node.node_id},
+      {"--segment-bytes", &settings.node.segment_bytes},
+      {"--segments", &settings.node.segments_max},
       {"--clients", &settings.clients_port},
       {"--backup-seconds", &settings.backup_seconds},
       {"--recent-bytes", &settings.store.recent_bytes},
       {"--blob-bytes", &settings.store.blob_bytes},
       {"--memory-bytes", &settings.store.memory_bytes},
       {"--snapshot-entries", &settings.group.snapshot_entries},
+      {"--snapshot-log-bytes", &settings.group.snapshot_log_bytes},
       {"--retained-entries", &settings.group.retained_entries}};
   bool is_understood = true;
   for (int i = 1; i < argc && is_understood; ++i) {
@@ -291,6 +306,35 @@ Settings read_settings(int argc, char **argv) {
   return settings;
 }
 
+void inspect(const libraft::NodeOptions &options) {
+  const libraft::Inspection node = libraft::stopped::inspect(options).value();
+  std::cout << "node " << node.node_id << " of cluster " << node.cluster << "\n";
+  if (!node.mark.empty()) std::cout << "the directory is marked: " << node.mark << "\n";
+  for (const libraft::StoppedGroup &group : node.groups) {
+    std::cout << "group " << group.group_id << " ends at term " << group.last_term << " index "
+              << group.last_index << ", members";
+    for (const libraft::Member &member : group.members) std::cout << " " << member.node_id;
+    std::cout << "\n";
+  }
+}
+
+// Does what the command of raftctl with this name does.
+Result<void> run_stopped(const Settings &settings) {
+  const std::string &command = settings.stopped_command;
+  if (command == "verify") return libraft::stopped::verify(settings.node);
+  inspect(settings.node);
+  if (command == "inspect") return {};
+  if (command != "recover" && command != "forget-group" && command != "lift-mark")
+    throw std::invalid_argument("there is no command " + command);
+  if (settings.confirmation != "yes")
+    throw std::invalid_argument(command + " can lose acknowledged writes, so nothing was changed: " +
+                                "read docs/operations.md, then repeat this with --confirm yes");
+  const std::uint64_t group_id = settings.group.group_id;
+  if (command == "recover") return libraft::stopped::recover(settings.node, group_id);
+  if (command == "lift-mark") return libraft::stopped::lift_mark(settings.node);
+  return libraft::stopped::forget_group(settings.node, group_id, true);
+}
+
 int main(int argc, char **argv) try {
   Settings settings = read_settings(argc, argv);
 
@@ -304,6 +348,15 @@ int main(int argc, char **argv) try {
   libraft::set_log_callback(libraft::LogLevel::info, [](const libraft::LogRecord &record) {
     std::cerr << "kv: " << record.target << ": " << record.message << std::endl;
   }).value();
+
+  // This comes after the signal mask, because RocksDB starts threads.
+  if (settings.stopped_command.empty()) std::filesystem::create_directories(settings.directory);
+  settings.node.checkpoint_store =
+      std::make_shared<kv::RocksCheckpoint>(settings.directory + "/checkpoint");
+  if (!settings.stopped_command.empty()) {
+    run_stopped(settings).value();
+    return 0;
+  }
 
   libraft::Node node = libraft::Node::open(settings.node).value();
   const std::string address = node.status()->address;

@@ -323,7 +323,8 @@ int ftruncate(int fd, off_t length) { return truncate_to(fd, length); }
 
 static int allocate(int fd, int mode, off_t offset, off_t length) {
   uint64_t file;
-  if (!recorded(fd, &file))
+  /* Reserving space, as RocksDB does, changes neither the content nor the length of a file. */
+  if (mode == FALLOC_FL_KEEP_SIZE || !recorded(fd, &file))
     return (int)syscall(SYS_fallocate, fd, mode, offset, length);
   pthread_mutex_lock(&order);
   int result = (int)syscall(SYS_fallocate, fd, mode, offset, length);

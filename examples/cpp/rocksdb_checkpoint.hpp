@@ -1,0 +1,77 @@
+// The checkpoint store of kv_on_rocksdb.cpp: the older part of the node's log, in RocksDB instead
+// of sled. It has a database of its own. The one of the state machine is copied by snapshots and
+// backups and replaced by a restore, and a node must never get another node's votes or lose its
+// own.
+#ifndef ROCKSDB_CHECKPOINT_HPP
+#define ROCKSDB_CHECKPOINT_HPP
+
+#include <rocksdb/db.h>
+
+#include <filesystem>
+#include <libraft.hpp>
+#include <memory>
+#include <optional>
+#include <vector>
+
+namespace kv {
+
+class RocksCheckpoint : public libraft::CheckpointStore {
+ public:
+  // Opens the database in the folder `path`, or creates it. The folder above it must exist.
+  explicit RocksCheckpoint(const std::filesystem::path &path) {
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.write_buffer_size = 16 << 20;
+    rocksdb::DB *db = nullptr;
+    result(rocksdb::DB::Open(options, path, &db)).value();
+    db_.reset(db);
+    // RocksDB syncs the names in its folder, but not the name of the folder.
+    std::unique_ptr<rocksdb::Directory> parent;
+    result(options.env->NewDirectory(path / "..", &parent)).value();
+    result(parent->Fsync()).value();
+  }
+
+  libraft::Result<std::optional<Found>> first(Range keys) override {
+    const rocksdb::Slice end = slice(keys.end);
+    rocksdb::ReadOptions options;
+    options.iterate_upper_bound = &end;
+    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
+    at->Seek(slice(keys.start));
+    if (at->Valid()) return Found{at->key().ToString(), at->value().ToString()};
+    // An iterator that has failed is not valid either. That must not pass for a missing key.
+    if (!at->status().ok()) return result(at->status()).error();
+    return std::nullopt;
+  }
+
+  libraft::Result<void> write(const std::vector<Range> &deleted,
+                              const std::vector<Put> &puts) override {
+    rocksdb::WriteBatch batch;
+    for (const Range &keys : deleted)
+      result(batch.DeleteRange(slice(keys.start), slice(keys.end))).value();
+    for (const Put &put : puts) result(batch.Put(slice(put.key), slice(put.value))).value();
+    return result(db_->Write({}, &batch));
+  }
+
+  // The batches of an earlier process are durable already: RocksDB flushes them when it opens.
+  libraft::Result<void> sync() override { return result(db_->SyncWAL()); }
+
+ private:
+  static rocksdb::Slice slice(libraft::bytes_view bytes) {
+    return {bytes.text().data(), bytes.size()};
+  }
+
+  // The code decides whether the node tries again.
+  static libraft::Result<void> result(const rocksdb::Status &status) {
+    if (status.ok()) return {};
+    const libraft::Code code = status.IsNoSpace()      ? libraft::Code::no_space
+                               : status.IsCorruption() ? libraft::Code::corrupted
+                                                       : libraft::Code::io;
+    return libraft::Error(code, "RocksDB: " + status.ToString());
+  }
+
+  std::unique_ptr<rocksdb::DB> db_;
+};
+
+}  // namespace kv
+
+#endif
