@@ -46,6 +46,12 @@ impl Place {
         }
     }
 
+    /// Whether two formations of one cluster have taken the same number.
+    pub(super) fn ties_with(&self, other: &Place) -> bool {
+        (self.cluster, self.number) == (other.cluster, other.number)
+            && self.formation != other.formation
+    }
+
     pub(super) fn name(&self) -> String {
         let Place { group_id, number, index, cluster, .. } = self;
         let (formation, snapshot) = (hex(self.formation), hex(self.snapshot));

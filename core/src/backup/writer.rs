@@ -110,14 +110,14 @@ impl BackupWriter {
             },
             origin: self.origin.clone(),
         };
-        let name = Place::new(&self.origin, &self.point, self.number).name();
+        let place = Place::new(&self.origin, &self.point, self.number);
+        self.check_not_overtaken(&place)?;
+        let name = place.name();
         self.put_object(&name, &manifest.encode())?;
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
         // manifest, or the mark is gone.
-        if let Err(error) =
-            self.mark.check(&*self.archive).and_then(|()| self.check_not_overtaken())
-        {
+        if let Err(error) = self.mark.check(&*self.archive) {
             self.archive.remove(&name)?;
             return Err(error);
         }
@@ -126,11 +126,9 @@ impl BackupWriter {
 
     /// Fails if another formation was backed up since the archive was listed. That one may be the
     /// successor of this one, and a restore could not tell which of the two backups is newer.
-    fn check_not_overtaken(&self) -> Result<()> {
-        let places = Archive::new(&*self.archive).places(self.point.group_id)?;
-        let is_rival =
-            |place: &Place| place.number >= self.number && place.formation != self.origin.formation;
-        if !places.iter().any(is_rival) {
+    fn check_not_overtaken(&self, own: &Place) -> Result<()> {
+        let places = Archive::new(&*self.archive).places(own.group_id)?;
+        if !places.iter().any(|place| place.ties_with(own)) {
             return Ok(());
         }
         let message = "another formation of the group was backed up into this archive in the \

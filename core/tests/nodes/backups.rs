@@ -634,7 +634,7 @@ fn a_formation_that_loses_its_leader_while_the_archive_is_listed_displaces_no_ot
 }
 
 #[test]
-fn a_backup_that_another_formation_overtakes_is_withdrawn() {
+fn a_backup_that_another_formation_overtakes_is_refused() {
     let (folder, other_folder) = (Folder::new(), Folder::new());
     let archive = open_archive(&folder.node(9));
     let successor = cluster(&other_folder, 1, |_| Behaviour::default());

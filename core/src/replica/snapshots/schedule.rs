@@ -48,6 +48,8 @@ struct Taking<C> {
     was_due: bool,
     /// The need that it is to satisfy, which remains if it fails.
     wanted: Option<Index>,
+    /// The previous snapshot was found damaged meanwhile, which may be why this one fails.
+    has_met_damage: bool,
 }
 
 pub enum Taken {
@@ -129,6 +131,9 @@ impl<C> Schedule<C> {
     pub fn replace_damaged(&mut self) {
         self.want(Some(1));
         self.retry_at = 0;
+        if let Some(taking) = &mut self.taking {
+            taking.has_met_damage = true;
+        }
     }
 
     pub fn replace_stored_state(&mut self) {
@@ -183,12 +188,21 @@ impl<C> Schedule<C> {
         let (calls, bytes) =
             (std::mem::take(&mut self.calls), std::mem::take(&mut self.bytes_since));
         let wanted = self.wanted.take();
-        self.taking = Some(Taking { meta, calls, begun_at: cx.now(), bytes, was_due, wanted });
+        self.taking = Some(Taking {
+            meta,
+            calls,
+            begun_at: cx.now(),
+            bytes,
+            was_due,
+            wanted,
+            has_met_damage: false,
+        });
     }
 
     /// Completes the calls for the snapshot that was being taken.
     pub fn finish(&mut self, cx: &mut Context<C>, result: Result<SnapshotTaken>) -> Option<Taken> {
-        let Taking { meta, calls, begun_at, bytes, was_due, wanted } = self.taking.take()?;
+        let Taking { meta, calls, begun_at, bytes, was_due, wanted, has_met_damage } =
+            self.taking.take()?;
         let (group, now, duration_ticks) = (cx.group_id(), cx.now(), cx.clock.since(begun_at));
         self.last_at = now;
         if cx.options.machine_kind == MachineKind::InMemory {
@@ -217,7 +231,9 @@ impl<C> Schedule<C> {
             self.failure = Some(Error::rejected(error.code, message));
         }
         // An in-memory state machine must not spend most of its time on attempts that fail late.
-        self.retry_at = now + cx.clock.elections(RETRY_ELECTIONS).max(duration_ticks);
+        if !has_met_damage {
+            self.retry_at = now + cx.clock.elections(RETRY_ELECTIONS).max(duration_ticks);
+        }
         Some(Taken::Failed)
     }
 
