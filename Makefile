@@ -110,7 +110,7 @@ lib: build ## libraft.so and libraft.a
 	@echo $(TAKES)
 	@$(CARGO) build --locked --profile $(PROFILE) -p libraft-ffi
 
-check-size: lib ## check that the stripped libraft.so stays below 5 MiB
+check-size: lib ## check that the stripped libraft.so stays below 8 MiB
 	@.ci/check-size $(BUILD)/libraft.so
 
 kv: lib ## the key-value store in C, examples/c/kv.c
