@@ -888,9 +888,10 @@ typedef struct {
    */
   uint64_t segment_bytes;
   /**
-   * How many journal segments may be in use. Above that, the library moves the entries that are
-   * still needed from the oldest segment to the checkpoint store, and reuses the segment. By
-   * default 8; from 2 to 4,096.
+   * The journal takes at most this many times `segment_bytes` on the disk. When it is full, the
+   * library moves the entries that are still needed from the oldest segment to the checkpoint
+   * store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
+   * limit until that is done. By default 8; from 2 to 4,096.
    */
   uint64_t segments_max;
   /**
@@ -1128,7 +1129,8 @@ typedef struct {
   uint64_t proposal_bytes_max;
   /**
    * How many bytes of this node's proposals may be pending. Above that, calls fail with
-   * LIBRAFT_ERR_BUSY. By default 256 MiB; from 1 byte to 1 TiB.
+   * LIBRAFT_ERR_BUSY. Below it, they wait in a queue while the group is overloaded. By default
+   * 256 MiB; from 1 byte to 1 TiB.
    */
   uint64_t pending_bytes_max;
   /**
@@ -1137,8 +1139,8 @@ typedef struct {
    */
   uint64_t pending_count_max;
   /**
-   * How many bytes of committed entries may wait to be applied on the leader. Above that, the
-   * leader refuses proposals with LIBRAFT_ERR_BUSY. By default 256 MiB.
+   * How many bytes of committed entries may wait to be applied on the leader. Above that,
+   * proposals wait. By default 256 MiB.
    */
   uint64_t unapplied_bytes_max;
   /**

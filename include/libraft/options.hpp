@@ -65,9 +65,10 @@ struct NodeOptions {
   /// is one of its files. Segments are smaller while the log is small, and on a small disk. By
   /// default 64 MiB; from 1 MiB to 1 GiB.
   std::uint64_t segment_bytes = detail::default_node_options().segment_bytes;
-  /// How many journal segments may be in use. Above that, the library moves the entries that are
-  /// still needed from the oldest segment to the checkpoint store, and reuses the segment. By
-  /// default 8; from 2 to 4,096.
+  /// The journal takes at most this many times `segment_bytes` on the disk. When it is full, the
+  /// library moves the entries that are still needed from the oldest segment to the checkpoint
+  /// store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
+  /// limit until that is done. By default 8; from 2 to 4,096.
   std::uint64_t segments_max = detail::default_node_options().segments_max;
   /// How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
   /// disk, but at least 36 MiB. Proposals that would use this space fail with Code::no_space. The
@@ -179,13 +180,14 @@ struct GroupOptions {
   /// The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
   std::uint64_t proposal_bytes_max = detail::default_group_options().proposal_bytes_max;
   /// How many bytes of this node's proposals may be pending. Above that, calls fail with
-  /// Code::busy. By default 256 MiB; from 1 byte to 1 TiB.
+  /// Code::busy. Below it, they wait in a queue while the group is overloaded. By default 256 MiB;
+  /// from 1 byte to 1 TiB.
   std::uint64_t pending_bytes_max = detail::default_group_options().pending_bytes_max;
   /// How many calls of this node may be pending: proposals, reads and others. Above that, calls
   /// fail with Code::busy. By default 1,048,576; from 1 to 4,294,967,296.
   std::uint64_t pending_count_max = detail::default_group_options().pending_count_max;
-  /// How many bytes of committed entries may wait to be applied on the leader. Above that, the
-  /// leader refuses proposals with Code::busy. By default 256 MiB.
+  /// How many bytes of committed entries may wait to be applied on the leader. Above that,
+  /// proposals wait. By default 256 MiB.
   std::uint64_t unapplied_bytes_max = detail::default_group_options().unapplied_bytes_max;
   /// How many bytes of entries the leader may send to a member before the member acknowledges them.
   /// By default 16 MiB; from 64 KiB to 1 TiB.

@@ -85,7 +85,7 @@ impl Group {
     /// Proposes several entries at once. Completes when all are done, with their results in order.
     ///
     /// Either all entries are accepted, or none. After that, each entry succeeds or fails
-    /// independently: when the leader is overloaded, some may fail with `Busy`.
+    /// independently: when the disk becomes full, for example, the later ones fail with `NoSpace`.
     ///
     /// **Errors**: as [`Group::propose`]; `EmptyProposal` if there are no entries; `TooLarge` if
     /// the batch alone exceeds `pending_count_max` or `pending_bytes_max`.

@@ -208,7 +208,7 @@ bugs! {
     ProposeAgainWhatMayBeApplied,
     /// Proposals overwritten by a new leader are not proposed again, so their calls never complete.
     LoseWhatWasOverwritten,
-    /// The total size of pending proposals is unbounded.
+    /// A leader appends more uncommitted bytes than `pending_bytes_max`.
     AdmitAnyBytes,
     /// A read completes before the state machine has applied up to the read index.
     AnswerReadsBeforeTheApply,

@@ -2,7 +2,7 @@
 
 use std::ffi::CString;
 use std::fs;
-use std::io::{self, IoSlice};
+use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
@@ -11,8 +11,6 @@ use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
 
-/// The maximum number of slices in one system call (`IOV_MAX`).
-const SLICES_MAX: usize = 1024;
 /// The size of each part that `write_steadily` submits, and how many parts may be in flight. A
 /// concurrent sync has to wait for them.
 const STEADY_BYTES: usize = 512 << 10;
@@ -47,14 +45,15 @@ impl Disk for FileSystem {
         options.read(true).mode(0o600);
         match mode {
             OpenMode::Read => {}
-            OpenMode::ReadWrite => {
+            OpenMode::ReadWrite | OpenMode::Direct => {
                 options.write(true);
             }
             OpenMode::CreateNew => {
                 options.write(true).create_new(true);
             }
         }
-        Ok(Arc::new(SystemFile(open_regular(&mut options, &self.resolve(path)?)?)))
+        let flags = if mode == OpenMode::Direct { libc::O_DIRECT } else { 0 };
+        Ok(Arc::new(SystemFile(open_with(&mut options, flags, &self.resolve(path)?)?)))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -112,8 +111,12 @@ impl Disk for FileSystem {
 /// Opens a regular file, and rejects anything else. A symbolic link could point to a file that is
 /// not ours, and opening a pipe could block forever.
 pub fn open_regular(options: &mut fs::OpenOptions, path: &Path) -> io::Result<fs::File> {
+    open_with(options, 0, path)
+}
+
+fn open_with(options: &mut fs::OpenOptions, flags: i32, path: &Path) -> io::Result<fs::File> {
     let no_file = |what| Err(io::Error::new(io::ErrorKind::InvalidInput, what));
-    let file = match options.custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path) {
+    let file = match options.custom_flags(flags | libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path) {
         Err(error) if error.raw_os_error() == Some(libc::ELOOP) => {
             return no_file("it is a symbolic link, where a file should be");
         }
@@ -215,35 +218,6 @@ impl File for SystemFile {
         self.0.write_all_at(buffer, offset)
     }
 
-    fn write_vectored_at(
-        &self,
-        mut buffers: &mut [IoSlice<'_>],
-        mut offset: u64,
-    ) -> io::Result<()> {
-        while !buffers.is_empty() {
-            let count = buffers.len().min(SLICES_MAX);
-            let at = libc::off64_t::try_from(offset).map_err(|_| io::ErrorKind::InvalidInput)?;
-            let (descriptor, parts) = (self.0.as_raw_fd(), buffers.as_ptr().cast::<libc::iovec>());
-            // SAFETY: the descriptor is open as long as `self.0` lives. An IoSlice has the
-            // layout of an iovec, and `parts` points to at least `count` of them. The call
-            // only reads them.
-            match unsafe { libc::pwritev64(descriptor, parts, count as libc::c_int, at) } {
-                0 => return Err(io::ErrorKind::WriteZero.into()),
-                written if written > 0 => {
-                    IoSlice::advance_slices(&mut buffers, written as usize);
-                    offset += written as u64;
-                }
-                _ => {
-                    let error = io::Error::last_os_error();
-                    if error.kind() != io::ErrorKind::Interrupted {
-                        return Err(error);
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-
     fn write_steadily(&self, buffer: &[u8]) -> io::Result<()> {
         for (number, part) in buffer.chunks(STEADY_BYTES).enumerate() {
             let offset = (number * STEADY_BYTES) as u64;
@@ -296,22 +270,6 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("libraft-fs-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&folder);
         folder
-    }
-
-    #[test]
-    fn pieces_are_written_one_behind_the_other_however_many() {
-        let root = folder("pieces");
-        let disk = FileSystem::new(root.clone());
-        disk.create_dir(Path::new("")).unwrap();
-        let file = disk.open(Path::new("file"), OpenMode::CreateNew).unwrap();
-        let pieces: Vec<Vec<u8>> = (0..3 * SLICES_MAX).map(|i| vec![i as u8; i % 7]).collect();
-        let mut slices: Vec<IoSlice<'_>> = pieces.iter().map(|piece| IoSlice::new(piece)).collect();
-        file.write_vectored_at(&mut slices, 10).unwrap();
-        let expected = pieces.concat();
-        let mut written = vec![0xff; expected.len() + 1];
-        assert_eq!(file.read_at(&mut written, 10).unwrap(), expected.len());
-        assert!(written[..expected.len()] == expected);
-        fs::remove_dir_all(root).unwrap();
     }
 
     #[test]

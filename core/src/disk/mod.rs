@@ -4,14 +4,16 @@
 //! a simulator can lose, tear and corrupt their writes. Calls map directly to system calls, and
 //! errors are those of the operating system.
 
-use std::io::{self, IoSlice};
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+mod direct;
 pub mod file_system;
 pub mod memory;
 mod overlay;
 
+pub(crate) use direct::{DirectWriter, BLOCK_BYTES};
 pub use file_system::FileSystem;
 pub(crate) use file_system::{open_regular, sync_name};
 pub use memory::MemoryDisk;
@@ -26,6 +28,9 @@ pub enum OpenMode {
     ReadWrite,
     /// For reading and writing; the file must not exist.
     CreateNew,
+    /// For writing aligned blocks with direct I/O; the file must exist. Not every file system
+    /// supports this.
+    Direct,
 }
 
 /// A tree of files below one root. Paths are relative to it and never contain `..`.
@@ -61,12 +66,6 @@ pub trait File: Send + Sync {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
     /// Writes all of `buffer` at `offset`.
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()>;
-    /// Writes all of `buffers` consecutively at `offset`. The call may change the slices, but not
-    /// the bytes they refer to.
-    fn write_vectored_at(&self, buffers: &mut [IoSlice<'_>], offset: u64) -> io::Result<()> {
-        let pieces: Vec<&[u8]> = buffers.iter().map(|buffer| &**buffer).collect();
-        self.write_at(&pieces.concat(), offset)
-    }
     /// Writes all of `buffer` at offset 0, starting write-back in small parts as it goes. Other
     /// writers can use the disk meanwhile, and `sync` has little left to do.
     fn write_steadily(&self, buffer: &[u8]) -> io::Result<()> {

@@ -59,7 +59,7 @@ impl Disk for Overlay {
         let mut names = self.names.lock();
         let file = match mode {
             OpenMode::Read => return Ok(self.file(&names, path)?),
-            OpenMode::ReadWrite => self.file(&names, path)?,
+            OpenMode::ReadWrite | OpenMode::Direct => self.file(&names, path)?,
             OpenMode::CreateNew if self.has(&names, path)? => {
                 return Err(ErrorKind::AlreadyExists.into())
             }

@@ -8,7 +8,7 @@ use crate::types::chain::{Chain, Place};
 
 /// Batches start at multiples of this, and are padded to whole blocks. So a write never touches a
 /// block that is already durable.
-pub(super) const BLOCK_BYTES: usize = 4096;
+pub(super) const BLOCK_BYTES: usize = crate::disk::BLOCK_BYTES;
 pub(super) const BATCH_HEADER_BYTES: usize = 48;
 const MAGIC: u32 = u32::from_le_bytes(*b"RBAT");
 
@@ -55,10 +55,11 @@ impl Batch {
     /// Adds a frame; `payload` writes its content. It must copy everything except the data of
     /// entries, because the summary is made from the first piece of the payload alone.
     pub fn put(&mut self, of: FrameOf, payload: impl FnOnce(&mut Chain)) {
-        let start = self.bytes.end();
+        let (start, before) = (self.bytes.end(), self.bytes.len());
         put_frame(&mut self.bytes, of, payload);
         let mut payload = self.bytes.slices_from(start, FRAME_HEADER_BYTES);
-        self.summary.note(of, payload.next().unwrap_or_default());
+        let payload_bytes = self.bytes.len() - before - FRAME_HEADER_BYTES;
+        self.summary.note(of, payload.next().unwrap_or_default(), payload_bytes);
         let (lsn, ..) = of;
         if self.frames == 0 {
             self.first_lsn = lsn;

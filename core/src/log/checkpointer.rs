@@ -70,11 +70,11 @@ impl CheckpointPlan {
     /// Processes the records from the in-memory summary. Returns `false`, without processing any,
     /// if the file must be read instead.
     fn take_summary(&self, checkpointer: &mut Checkpointer<'_>) -> Result<bool> {
-        let Some(oldest) = self.segments.first().filter(|_| self.needed.is_empty()) else {
-            return Ok(false);
-        };
+        let Some(oldest) = self.segments.first() else { return Ok(false) };
         let summary = oldest.segment.summary();
-        let Some(summarized) = summary.frames() else { return Ok(false) };
+        let has_needed =
+            self.needed.values().flatten().all(|(lsn, ..)| summary.has_entries_of(*lsn));
+        let Some(summarized) = summary.frames().filter(|_| has_needed) else { return Ok(false) };
         let mut assembly = Assembly::default();
         for frame in frames(&summarized) {
             let file = &oldest.segment.file;

@@ -13,6 +13,7 @@ use super::segment::{CheckpointMark, Segment, SegmentFile, SegmentFiles, Segment
 use super::summary::Summary;
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
+use crate::disk::DirectWriter;
 use crate::types::error::{Code, Error, Result};
 
 /// The records that wait for the next barrier.
@@ -97,6 +98,8 @@ pub(super) struct Writer {
     pub durable_lsn: Lsn,
     /// A buffer for barriers that need several batches.
     pub scratch: Batch,
+    /// Attached to the active segment.
+    pub direct: DirectWriter,
 }
 
 /// The outcome of a barrier.
@@ -211,7 +214,7 @@ impl Writer {
         };
         header.seal(&mut batch.bytes);
         let file = &active.segment.file;
-        file.write_chain(&batch.bytes, active.end)?;
+        file.write_blocks(&mut self.direct, batch.bytes.slices(), batch.bytes.len(), active.end)?;
         let synced = if is_on(Bug::SkipTheSync) { Ok(()) } else { file.sync() };
         if synced.is_err() && !is_on(Bug::PassOverAFailedSync) {
             return synced;
@@ -239,7 +242,8 @@ impl Writer {
         let header = SegmentHeader { sequence, salt, checkpoint, bytes, previous };
         self.newest = Newest { sequence, number: file.number };
         self.newest_file.write(self.newest)?;
-        file.write(&header.encode(), 0)?;
+        self.files.attach(&mut self.direct, &file);
+        file.write_blocks(&mut self.direct, [&header.encode()[..]].into_iter(), BLOCK_BYTES, 0)?;
         let segment = Arc::new(Segment::new(header, file, Summary::of_segment(bytes)));
         self.active = Some(LiveSegment { segment, end: BLOCK_BYTES as u64, last_lsn: 0 });
         Ok(())

@@ -3,19 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::admission::Admission;
 use super::checkpoint::CheckpointState;
 use super::checkpointer::CheckpointPlan;
 use super::maintenance_job::{Checkpointed, Done, FinishedMaintenance, MaintenanceJob, Work};
 use super::segment::SegmentFile;
-use super::{Log, Lsn, FIRST_BYTES};
+use super::{Log, Lsn};
 use crate::deliberate::{is_on, Bug};
 use crate::types::error::{Code, Error, Result};
 
-/// The number of segments to keep prepared: the next one, and a spare one for hard states
-/// and compactions.
-const READY_SEGMENTS: usize = 2;
-/// Prepared segments beyond this number are deleted.
-pub(super) const READY_SEGMENTS_MAX: usize = 3;
+/// A segment is *sparse* if the entries that are still needed take no more than its size divided by
+/// this. Recycling it then costs less than a new file.
+const SPARSE_DIVISOR: u64 = 16;
+/// A new segment is zero-filled only if barriers are usually smaller than this. Filling doubles the
+/// bytes written, but saves each barrier an update of the file's metadata.
+const SMALL_BARRIER_BYTES: u64 = 16 << 10;
 /// The checkpoint is renewed when its excess bytes exceed this.
 const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
@@ -34,6 +36,8 @@ pub(super) struct Maintenance {
     /// The next checkpoint, and the size of its entries in bytes. It waits until the records that
     /// it depends on are durable.
     plan: Option<(CheckpointPlan, u64)>,
+    /// The oldest segment was found not to be sparse, and no entries were deleted since.
+    is_oldest_dense: bool,
     is_renewal_due: bool,
     /// Space was freed for checkpointing the oldest segment. Until that is done, no other job may
     /// use the space.
@@ -69,6 +73,7 @@ impl Maintenance {
             surplus,
             is_under_way: false,
             plan: None,
+            is_oldest_dense: false,
             is_renewal_due: false,
             is_checkpoint_next: false,
             starved_at: None,
@@ -84,10 +89,11 @@ impl Maintenance {
         self.is_renewal_due = true;
     }
 
-    /// Call this when less space is needed than before: an operation that failed on a full disk
-    /// may now succeed.
+    /// Call this when entries were deleted: an operation that failed on a full disk may now
+    /// succeed, and the oldest segment may be sparse.
     pub fn try_again(&mut self) {
         self.starved_at = None;
+        self.is_oldest_dense = false;
     }
 
     pub fn starve(&mut self) {
@@ -114,13 +120,13 @@ impl Log {
     /// progress at a time.
     ///
     /// Call this after every barrier and every job, and once per tick, which detects that a full
-    /// disk has space again. `idle` means that the node has no other work. The journal may then be
-    /// sealed, which requests a barrier through `wants_barrier`.
+    /// disk has space again. `idle` means that the node has no other work. The journal then shrinks
+    /// and is sealed, which requests a barrier through `wants_barrier`.
     pub fn begin_maintenance(&mut self, idle: bool) -> Option<MaintenanceJob> {
         if self.maintenance.is_under_way || self.failed.is_some() {
             return None;
         }
-        let Some(work) = self.due() else {
+        let Some(work) = self.due(idle) else {
             if idle && !self.is_sealed && !self.pending.must_sync && self.writer.is_some() {
                 self.put_seal();
             }
@@ -143,46 +149,77 @@ impl Log {
         self.maintenance.is_measure_due = true;
     }
 
-    fn due(&mut self) -> Option<Work> {
+    fn due(&mut self, idle: bool) -> Option<Work> {
         let was_measured = std::mem::take(&mut self.maintenance.was_measured);
         let measure = || (!was_measured).then_some(Work::Measure);
         if self.maintenance.is_starved() {
             return measure();
         }
         self.is_deferred = false;
+        let is_short = self.ready_bytes < self.ready_bytes_wanted();
+        self.plan_if_due(is_short, idle);
         if self.maintenance.is_checkpoint_next {
             // The freed space is reserved for this checkpoint.
             if let Some(surplus) = self.surplus() {
                 return Some(surplus);
             }
-            if let Some((plan, bytes)) = self.planned_checkpoint() {
+            if let Some((plan, bytes)) = self.take_durable_plan() {
                 return Some(Work::Checkpoint(plan, bytes));
             }
         }
-        let segment_bytes = self.segment_bytes;
-        let ready = self.ready_segments();
-        if ready == 0 && self.growth_bytes() >= segment_bytes {
-            return Some(Work::Prepare { bytes: segment_bytes });
+        // The next barrier may need a file sooner than a long job could free one.
+        let is_urgent = self.ready_bytes == 0
+            && (self.maintenance.is_renewal_due || self.maintenance.is_oldest_dense);
+        if let Some(prepare) = self.preparation().filter(|_| is_urgent) {
+            return Some(prepare);
         }
         if self.maintenance.is_renewal_due {
             return Some(Work::Renew);
         }
-        if let Some((plan, bytes)) = self.planned_checkpoint() {
+        if let Some((plan, bytes)) = self.take_durable_plan() {
             return Some(Work::Checkpoint(plan, bytes));
         }
-        if ready < READY_SEGMENTS && self.growth_bytes() >= segment_bytes {
-            return Some(Work::Prepare { bytes: segment_bytes });
+        if let Some(prepare) =
+            self.preparation().filter(|_| is_short && self.maintenance.plan.is_none())
+        {
+            return Some(prepare);
         }
-        while self.ready.len() > READY_SEGMENTS_MAX && self.release_one_segment() {}
+        while self.has_surplus(idle) && self.release_one_segment() {}
         if let Some(surplus) = self.surplus() {
             return Some(surplus);
         }
-        let is_short = ready < READY_SEGMENTS || !self.admits(0);
-        if is_short || self.maintenance.is_measure_due || !self.maintenance.garbage.is_empty() {
+        let lacks_space = is_short && self.allocatable_bytes() == 0;
+        if lacks_space
+            || self.admission(0) == Admission::Full
+            || self.maintenance.is_measure_due
+            || !self.maintenance.garbage.is_empty()
+        {
             measure()
         } else {
             None
         }
+    }
+
+    /// How much is kept prepared: the next segment, and the spare space.
+    fn ready_bytes_wanted(&self) -> u64 {
+        self.segment_bytes + self.spare_bytes()
+    }
+
+    /// The job that creates the next segment, if the journal's size and the disk allow one.
+    fn preparation(&self) -> Option<Work> {
+        let allowed = self.options.journal_bytes_max().saturating_sub(self.journal_bytes());
+        let bytes = self.segment_bytes.min(allowed).min(self.allocatable_bytes());
+        let zeroed_bytes = if self.usual_barrier_bytes < SMALL_BARRIER_BYTES { bytes } else { 0 };
+        (bytes >= self.options.first_bytes()).then_some(Work::Prepare { bytes, zeroed_bytes })
+    }
+
+    /// Whether the smallest prepared file is to be deleted. A busy log keeps its files, because
+    /// overwriting one is faster than writing a new one.
+    fn has_surplus(&self, idle: bool) -> bool {
+        let smallest = self.ready.iter().map(|file| file.bytes).min().unwrap_or(0);
+        let is_too_large = self.journal_bytes() > self.options.journal_bytes_max();
+        is_too_large && self.ready.len() > 1
+            || idle && self.ready_bytes - smallest >= self.ready_bytes_wanted()
     }
 
     fn surplus(&mut self) -> Option<Work> {
@@ -199,16 +236,27 @@ impl Log {
         true
     }
 
-    /// The checkpoint that is due, once the records that its plan depends on are durable.
-    fn planned_checkpoint(&mut self) -> Option<(CheckpointPlan, u64)> {
-        // If the disk has no room for another segment, the oldest one must be recycled.
-        let is_stuck = self.ready_segments() < READY_SEGMENTS
-            && self.growth_bytes() < self.segment_bytes
-            && self.live.len() > 1;
-        let is_due = self.live.len() > self.options.segments_max || is_stuck;
-        if self.maintenance.plan.is_none() && is_due {
-            self.maintenance.plan = Some(self.plan_checkpoint());
+    /// Plans a checkpoint of the oldest segment if the journal cannot grow any more. A sparse one
+    /// is also checkpointed in place of creating a file, and when the log is idle.
+    fn plan_if_due(&mut self, is_short: bool, idle: bool) {
+        let (Some(oldest), None, 2..) =
+            (self.live.front(), &self.maintenance.plan, self.live.len())
+        else {
+            return;
+        };
+        let has_space = self.allocatable_bytes() > 0;
+        let is_forced =
+            self.headroom_bytes() < self.options.segment_bytes || is_short && !has_space;
+        if is_forced || (is_short || idle) && has_space && !self.maintenance.is_oldest_dense {
+            let (plan, bytes) = self.plan_checkpoint();
+            let is_dense = bytes > oldest.segment.file.bytes / SPARSE_DIVISOR;
+            self.maintenance.is_oldest_dense = is_dense;
+            self.maintenance.plan = (is_forced || !is_dense).then_some((plan, bytes));
         }
+    }
+
+    /// The planned checkpoint, once the records that it depends on are durable.
+    fn take_durable_plan(&mut self) -> Option<(CheckpointPlan, u64)> {
         let durable_lsn = self.durable_lsn;
         if self.maintenance.plan.as_ref().is_some_and(|(plan, _)| plan.durable_from > durable_lsn) {
             // Request a barrier here. Entries may be refused until this checkpoint is done, so no
@@ -270,7 +318,7 @@ impl Log {
     }
 
     fn add_ready(&mut self, file: SegmentFile) {
-        if file.bytes >= self.options.segment_bytes.min(FIRST_BYTES) {
+        if self.options.suits(&file) {
             self.ready_bytes += file.bytes;
             self.ready.push_back(file);
         } else {
@@ -288,6 +336,7 @@ impl Log {
         if let Some(oldest) = self.live.pop_front() {
             self.add_ready(oldest.segment.file.clone());
         }
+        self.maintenance.is_oldest_dense = false;
         self.size_next_segment();
     }
 

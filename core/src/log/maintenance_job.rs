@@ -24,8 +24,8 @@ pub struct FinishedMaintenance {
 }
 
 pub(super) enum Work {
-    /// Create a segment file.
-    Prepare { bytes: u64 },
+    /// Create a segment file, and fill its first `zeroed_bytes`.
+    Prepare { bytes: u64, zeroed_bytes: u64 },
     /// Move the oldest segment into the checkpoint, where its entries may need this many bytes.
     Checkpoint(CheckpointPlan, u64),
     /// Rebuild the checkpoint store.
@@ -62,7 +62,9 @@ impl MaintenanceJob {
         let MaintenanceJob { work, files, checkpoint, garbage } = self;
         drop(garbage);
         let done = match work {
-            Work::Prepare { bytes } => Done::Prepared(files.create(bytes, bytes)),
+            Work::Prepare { bytes, zeroed_bytes } => {
+                Done::Prepared(files.create(bytes, zeroed_bytes))
+            }
             Work::Checkpoint(plan, bytes) => match has_space(&files, &*checkpoint, bytes) {
                 Ok(false) => Done::NoRoom,
                 Ok(true) => {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use crate::disk::Disk;
+use crate::disk::{DirectWriter, Disk};
 use crate::types::chain::Chain;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index};
@@ -86,7 +86,7 @@ const DISK_BYTES_MIN: u64 = 56 << 20;
 pub struct LogOptions {
     /// The size of a journal segment in bytes, rounded up to whole blocks; from 64 KiB to 1 GiB.
     pub segment_bytes: u64,
-    /// When more segments than this are in use, the oldest one is moved into sled and recycled.
+    /// The journal's files together have at most this many times `segment_bytes`.
     pub segments_max: usize,
     /// Bytes that must stay free on the disk. With less, proposals and appends are not admitted.
     pub free_bytes_min: u64,
@@ -146,9 +146,23 @@ impl LogOptions {
     fn fitted(mut self, bytes: u64, moving_bytes: u64) -> LogOptions {
         self.segment_bytes = self.segment_bytes.min(bytes / 16).max(SEGMENT_BYTES_MIN);
         self.segment_bytes = self.segment_bytes.next_multiple_of(BLOCK_BYTES as u64);
-        let reserve = moving_bytes + self.segment_bytes.min(FIRST_BYTES);
+        let reserve = moving_bytes + self.first_bytes();
         self.free_bytes_min = self.free_bytes_min.min(bytes / 8).max(reserve);
         self
+    }
+
+    /// The size of the smallest segment.
+    fn first_bytes(&self) -> u64 {
+        self.segment_bytes.min(FIRST_BYTES)
+    }
+
+    fn journal_bytes_max(&self) -> u64 {
+        self.segment_bytes * self.segments_max as u64
+    }
+
+    /// Whether a file can be recycled. It may have been created with other options.
+    fn suits(&self, file: &SegmentFile) -> bool {
+        (self.first_bytes()..=2 * self.segment_bytes).contains(&file.bytes)
     }
 
     fn checked(mut self) -> LogOptions {
@@ -179,6 +193,8 @@ pub struct Log {
     /// `None` while a barrier owns it.
     writer: Option<Writer>,
     barrier_bytes: u64,
+    /// A moving average of the size of recent barriers.
+    usual_barrier_bytes: u64,
     /// Bytes left in the active segment.
     room: u64,
     ready: VecDeque<SegmentFile>,
@@ -240,8 +256,8 @@ impl Log {
         }
         let options = options.fitted(all_bytes, recovered.store.spare_bytes());
         let capacity_bytes = all_bytes.saturating_sub(disk_bytes + options.free_bytes_min);
-        let first_bytes = options.segment_bytes.min(FIRST_BYTES);
-        let usable = |file: &SegmentFile| file.bytes >= first_bytes;
+        let first_bytes = options.first_bytes();
+        let usable = |file: &SegmentFile| options.suits(file);
         let (ready, surplus): (Vec<_>, Vec<_>) = recovered.free.into_iter().partition(usable);
         let mut ready = VecDeque::from(ready);
         if ready.is_empty() {
@@ -267,6 +283,7 @@ impl Log {
             newest,
             durable_lsn: recovered.last_lsn,
             scratch: Batch::new(),
+            direct: DirectWriter::default(),
         };
         let mut log = Log {
             options,
@@ -280,6 +297,7 @@ impl Log {
             spare: Some(Pending::new()),
             writer: Some(writer),
             barrier_bytes: 0,
+            usual_barrier_bytes: 0,
             room: 0,
             ready_bytes: ready.iter().map(|file| file.bytes).sum(),
             ready,
@@ -315,6 +333,7 @@ impl Log {
             let last = runs.last();
             runs.reset(last);
             drop(runs);
+            self.maintenance.try_again();
             self.put(log_id, Kind::Removed, true, |_| {});
         }
     }
@@ -458,6 +477,7 @@ impl Log {
         let empty = self.spare.take().unwrap_or_else(Pending::new);
         let pending = std::mem::replace(&mut self.pending, empty);
         self.barrier_bytes = pending.bytes();
+        self.usual_barrier_bytes = (15 * self.usual_barrier_bytes + self.barrier_bytes) / 16;
         Some(Barrier { writer, pending })
     }
 
@@ -518,18 +538,26 @@ impl Log {
 
     /// The next segment is as large as all segments in use together, within limits.
     fn size_next_segment(&mut self) {
-        let used: u64 = self.live.iter().map(|live| live.segment.file.bytes).sum();
-        let most = self.options.segment_bytes;
-        self.segment_bytes = used.clamp(most.min(FIRST_BYTES), most);
+        let options = &self.options;
+        self.segment_bytes = self.live_bytes().clamp(options.first_bytes(), options.segment_bytes);
+    }
+
+    /// The size of the segments in use.
+    fn live_bytes(&self) -> u64 {
+        self.live.iter().map(|live| live.segment.file.bytes).sum()
+    }
+
+    /// The size of the segments in use and of the prepared ones.
+    fn journal_bytes(&self) -> u64 {
+        self.live_bytes() + self.ready_bytes
     }
 
     /// After this many bytes of new log, a group should take a snapshot and compact. This is at
     /// most a quarter of the journal, which must hold the new entries, those retained for slow
-    /// followers, and the writes of other groups. The overflow goes into sled, which needs about as
-    /// much memory as the data it holds.
+    /// followers, and the writes of other groups. The overflow is written a second time, into
+    /// the checkpoint.
     pub fn compact_after_bytes(&self) -> u64 {
-        let journal_bytes = self.options.segment_bytes * self.options.segments_max as u64;
-        (self.capacity_bytes / 8).min(journal_bytes / 4).max(1)
+        (self.capacity_bytes / 8).min(self.options.journal_bytes_max() / 4).max(1)
     }
 
     /// Bytes that stay free on the disk.
@@ -568,11 +596,10 @@ impl Log {
     }
 
     pub fn status(&self) -> LogStatus {
-        let live: u64 = self.live.iter().map(|live| live.segment.file.bytes).sum();
         LogStatus {
             appended_lsn: self.appended_lsn,
             durable_lsn: self.durable_lsn,
-            journal_bytes: live + self.ready_bytes,
+            journal_bytes: self.journal_bytes(),
             checkpoint_bytes: self.maintenance.disk_bytes,
             segments: self.live.len(),
             full: self.admission(0) == Admission::Full,

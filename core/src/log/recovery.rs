@@ -140,11 +140,14 @@ impl Recovered {
             end: None,
             last_batch: None,
             sequence: 0,
+            empty: None,
         };
         for (position, segment) in segments.iter().enumerate() {
             let replayed = position >= start && {
                 let result = self.replay_segment(segment, &mut replay);
-                result.map_err(|error| self.blame_header(&unreadable, error))?
+                let is_first = replay.end.is_none();
+                let before = Some(segment.header.previous).filter(|_| is_first);
+                result.map_err(|error| self.blame_header(&unreadable, before, error))?
             };
             if !replayed {
                 self.free.push(segment.file.clone());
@@ -180,11 +183,13 @@ impl Recovered {
     }
 
     /// Finds the cause of a gap in the journal. If a file with an unreadable header holds the
-    /// missing batch, the error names that file.
-    fn blame_header(&self, unreadable: &[SegmentFile], gap: Error) -> Error {
+    /// missing batch, the error names that file. If the gap is before the first batch, its number
+    /// is not known, and `before` is the file that must hold it.
+    fn blame_header(&self, unreadable: &[SegmentFile], before: Option<u64>, gap: Error) -> Error {
         let holds_next = |file: &&SegmentFile| {
             let found = Scanner::new(file).find(None, self.next_batch);
-            matches!(found, Ok(Some((_, sequence))) if sequence == self.next_batch)
+            before == Some(file.number)
+                || matches!(found, Ok(Some((_, sequence))) if sequence == self.next_batch)
         };
         match unreadable.iter().find(holds_next) {
             Some(file) => file.corrupted(0, "the header is unreadable"),
@@ -255,7 +260,16 @@ impl Recovered {
                     _ if self.is_missing_before(segment) => self.blame_missing(segment),
                     Some(_) if are_gone => self.blame_checkpoint(segment),
                     Some((file, offset)) => file.corrupted(*offset, "later batches are intact"),
-                    None => segment.file.corrupted(batch.offset, "the records before are missing"),
+                    None => {
+                        match replay.empty.take_if(|file| file.number == segment.header.previous) {
+                            Some(file) => {
+                                file.corrupted(BLOCK_BYTES as u64, "later batches are intact")
+                            }
+                            None => segment
+                                .file
+                                .corrupted(batch.offset, "the records before are missing"),
+                        }
+                    }
                 });
             }
             let mut position = batch.offset + BATCH_HEADER_BYTES as u64;
@@ -284,6 +298,7 @@ impl Recovered {
             if let Some(end) = &mut replay.end {
                 *end = (segment.file.clone(), scanner.offset());
             }
+            replay.empty = Some(segment.file.clone());
             return Ok(false);
         };
         let end = scanner.offset();
@@ -426,6 +441,8 @@ struct Replay {
     last_batch: Option<u64>,
     /// The sequence number of the last segment that was read.
     sequence: u64,
+    /// The last segment that had no intact batch.
+    empty: Option<SegmentFile>,
 }
 
 fn begins_record(frame: &Frame<'_>) -> bool {

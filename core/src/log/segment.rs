@@ -1,7 +1,7 @@
 //! A segment: a file of the journal. It has a fixed size, is allocated before its first use,
 //! and is recycled.
 
-use std::io::{self, IoSlice};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
@@ -11,9 +11,8 @@ use super::codec::Fields;
 use super::newest::{Newest, NewestFile};
 use super::summary::Summary;
 use super::Lsn;
-use crate::disk::{Disk, File, OpenMode};
+use crate::disk::{DirectWriter, Disk, File, OpenMode};
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::types::chain::Chain;
 use crate::types::error::{Code, Error, Result};
 
 /// The folder of the journal below the log's root.
@@ -29,8 +28,9 @@ const NEW_SUFFIX: &str = ".segment.new";
 /// Bytes read at a time when a segment is scanned.
 const CHUNK_BYTES: usize = 1 << 20;
 /// Bytes written and synced at a time when a segment is zero-filled. A concurrent barrier has to
-/// wait for that sync, which for a whole segment would take tens of milliseconds.
-pub(super) const FILL_BYTES: usize = 256 << 10;
+/// wait for one such piece. Smaller pieces would delay more than one barrier in a hundred, and a
+/// whole segment would delay one for tens of milliseconds.
+pub(super) const FILL_BYTES: usize = 2 << 20;
 
 /// A journal file. All its blocks are allocated, and hold zeros or stale data from an earlier use.
 #[derive(Clone)]
@@ -214,18 +214,23 @@ impl SegmentFiles {
             Err(error) if error.raw_os_error() == Some(libc::EOPNOTSUPP) => bytes,
             result => result.map(|()| written)?,
         };
-        let zeros = vec![0; FILL_BYTES.min(written as usize)];
-        let mut offset = 0;
-        while offset < written {
-            let count = (written - offset).min(zeros.len() as u64);
-            file.write_at(&zeros[..count as usize], offset)?;
+        let mut direct = DirectWriter::default();
+        direct.attach(&*self.disk, path, &*file);
+        for offset in (0..written).step_by(FILL_BYTES) {
+            let bytes = FILL_BYTES.min((written - offset) as usize);
+            let zeros = std::iter::repeat_n(&[0; BLOCK_BYTES][..], bytes / BLOCK_BYTES);
+            direct.write(&*file, zeros, bytes, offset)?;
             file.sync()?;
-            offset += count;
         }
         let header = SegmentHeader { bytes, ..SegmentHeader::default() };
         file.write_at(&header.encode(), 0)?;
         file.sync()?;
         Ok(file)
+    }
+
+    /// Prepares `direct` for writing to `file`.
+    pub fn attach(&self, direct: &mut DirectWriter, file: &SegmentFile) {
+        direct.attach(&*self.disk, &file.path, &*file.file);
     }
 
     /// The error for a file that should exist and does not.
@@ -273,12 +278,15 @@ impl SegmentFile {
             .map_err(|error| Error::from_io("write", &self.display, &error))
     }
 
-    pub fn write_chain(&self, chain: &Chain, offset: u64) -> Result<()> {
-        let mut slices: Vec<IoSlice<'_>> = chain.slices().map(IoSlice::new).collect();
-        let written = match slices[..] {
-            [ref only] => self.file.write_at(only, offset),
-            _ => self.file.write_vectored_at(&mut slices, offset),
-        };
+    /// Writes `bytes` in whole blocks. `direct` is attached to this file.
+    pub fn write_blocks<'a>(
+        &self,
+        direct: &mut DirectWriter,
+        pieces: impl Iterator<Item = &'a [u8]>,
+        bytes: usize,
+        offset: u64,
+    ) -> Result<()> {
+        let written = direct.write(&*self.file, pieces, bytes, offset);
         written.map_err(|error| Error::from_io("write", &self.display, &error))
     }
 

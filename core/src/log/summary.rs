@@ -1,16 +1,20 @@
-//! The summary of a segment: what its records change, without the content of its entries.
+//! The summary of a segment: what its records change, without the content of large records of
+//! entries.
 //!
-//! Most entries are compacted before their segment is recycled. Then the checkpoint needs nothing
-//! but the summary of that segment. Without it, maintenance would read every byte of the journal
-//! a second time.
+//! Most entries are compacted before their segment is recycled, and a segment of tiny batches holds
+//! little but padding. In both cases the checkpoint needs nothing but the summary. Without it,
+//! maintenance would read every byte of the journal back from the disk.
 
 use std::borrow::Cow;
 
 use super::codec::{put_frame, FrameOf, Kind, Part, ENTRIES_HEADER_BYTES};
+use super::Lsn;
 use crate::types::chain::Chain;
 
 /// A summary's size is limited to its segment's size divided by this.
-const PART_OF_SEGMENT: u64 = 128;
+const PART_OF_SEGMENT: u64 = 8;
+/// A record of entries up to this size is kept whole.
+const WHOLE_BYTES_MAX: usize = 256;
 /// Limit on the size of a batch's summary.
 const BATCH_BYTES_MAX: usize = 64 << 10;
 
@@ -19,9 +23,11 @@ const BATCH_BYTES_MAX: usize = 64 << 10;
 /// The file itself must then be read.
 #[derive(Default)]
 pub(super) struct Summary {
-    /// The records as frames; a record of entries is truncated after its header. `None` if there
-    /// is no summary.
+    /// The records as frames; a large record of entries is truncated after its header. `None` if
+    /// there is no summary.
     frames: Option<Chain>,
+    /// The positions of the first and the last record that are truncated.
+    truncated: Option<(Lsn, Lsn)>,
     bytes_max: usize,
 }
 
@@ -29,29 +35,34 @@ impl Summary {
     /// The summary of an empty segment of this size.
     pub fn of_segment(segment_bytes: u64) -> Summary {
         let bytes_max = (segment_bytes / PART_OF_SEGMENT) as usize;
-        Summary { frames: Some(Chain::default()), bytes_max }
+        Summary { frames: Some(Chain::default()), truncated: None, bytes_max }
     }
 
     /// The summary of an empty batch.
     pub fn of_batch() -> Summary {
-        Summary { frames: Some(Chain::default()), bytes_max: BATCH_BYTES_MAX }
+        Summary { frames: Some(Chain::default()), truncated: None, bytes_max: BATCH_BYTES_MAX }
     }
 
     /// Resets it to the summary of an empty batch.
     pub fn clear(&mut self) {
         self.frames.get_or_insert_default().clear();
+        self.truncated = None;
     }
 
-    /// Adds a frame. If it holds entries, `payload` may end after their header.
-    pub fn note(&mut self, of: FrameOf, payload: &[u8]) {
-        let (_, _, kind, part) = of;
+    /// Adds a frame whose payload has `bytes`. If it is a large record of entries, `payload` may
+    /// end after their header.
+    pub fn note(&mut self, of: FrameOf, payload: &[u8], bytes: usize) {
+        let (lsn, _, kind, part) = of;
         let payload = match (part, kind) {
             // The next segment holds the rest of this record, so the files must be read.
             (Part::First, _) => return self.frames = None,
             // The record began in an earlier segment, and is moved together with that one.
             (Part::Middle | Part::Last, _) => return,
-            (Part::Whole, Kind::Entries) => payload.get(..ENTRIES_HEADER_BYTES),
-            (Part::Whole, _) => Some(payload),
+            (Part::Whole, Kind::Entries) if bytes > WHOLE_BYTES_MAX => {
+                self.note_truncated((lsn, lsn));
+                payload.get(..ENTRIES_HEADER_BYTES)
+            }
+            (Part::Whole, _) => payload.get(..bytes),
         };
         let Some(payload) = payload else { return self.frames = None };
         if let Some(frames) = &mut self.frames {
@@ -62,6 +73,9 @@ impl Summary {
 
     /// Adds the summary of a batch.
     pub fn add(&mut self, batch: &Summary) {
+        if let Some(truncated) = batch.truncated {
+            self.note_truncated(truncated);
+        }
         match (&mut self.frames, &batch.frames) {
             (Some(frames), Some(later)) => {
                 frames.append(later, 0);
@@ -69,6 +83,15 @@ impl Summary {
             }
             _ => self.frames = None,
         }
+    }
+
+    fn note_truncated(&mut self, (first, last): (Lsn, Lsn)) {
+        self.truncated = Some((self.truncated.map_or(first, |(first, _)| first), last));
+    }
+
+    /// Whether the record of entries at `lsn` is certain to be whole in the frames.
+    pub fn has_entries_of(&self, lsn: Lsn) -> bool {
+        self.truncated.is_none_or(|(first, last)| !(first..=last).contains(&lsn))
     }
 
     fn limit(&mut self) {

@@ -53,8 +53,10 @@ pub struct NodeOptions {
     /// segment is one of its files. Segments are smaller while the log is small, and on a small
     /// disk.
     pub segment_bytes: u64,
-    /// How many journal segments may be in use. Above that, the library moves the entries that are
-    /// still needed from the oldest segment to the checkpoint store, and reuses the segment.
+    /// The journal takes at most this many times `segment_bytes` on the disk. When it is full, the
+    /// library moves the entries that are still needed from the oldest segment to the checkpoint
+    /// store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
+    /// limit until that is done.
     pub segments_max: u64,
     /// How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
     /// disk, but at least 36 MiB. Proposals that would use this space fail with [`Code::NoSpace`].
@@ -223,13 +225,13 @@ pub struct GroupOptions {
     /// The maximum size of a proposal.
     pub proposal_bytes_max: u64,
     /// How many bytes of this node's proposals may be pending. Above that, calls fail with
-    /// [`Code::Busy`].
+    /// [`Code::Busy`]. Below it, they wait in a queue while the group is overloaded.
     pub pending_bytes_max: u64,
     /// How many calls of this node may be pending: proposals, reads and others. Above that, calls
     /// fail with [`Code::Busy`].
     pub pending_count_max: u64,
-    /// How many bytes of committed entries may wait to be applied on the leader. Above that, the
-    /// leader refuses proposals with [`Code::Busy`].
+    /// How many bytes of committed entries may wait to be applied on the leader. Above that,
+    /// proposals wait.
     pub unapplied_bytes_max: u64,
     /// How many bytes of entries the leader may send to a member before the member acknowledges
     /// them.

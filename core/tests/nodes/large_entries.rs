@@ -5,7 +5,7 @@ use std::sync::mpsc;
 use crate::support::{
     callback, group_options, members_of, node_options, recorder, Behaviour, Folder, TIMEOUT,
 };
-use libraft::{Code, Group, GroupOptions, Node, NodeOptions};
+use libraft::{Group, GroupOptions, Node, NodeOptions};
 
 /// The default limit for a proposal in bytes.
 const LARGE_BYTES: usize = 8 << 20;
@@ -44,7 +44,7 @@ fn an_entry_larger_than_the_journal_is_replicated_from_every_member() {
 }
 
 #[test]
-fn of_a_burst_larger_than_the_journal_what_fits_is_made_and_the_rest_is_asked_to_retry() {
+fn a_burst_larger_than_the_journal_waits_and_is_not_refused() {
     let folder = Folder::new();
     let groups = groups(&folder, 1);
     let (count, entry_bytes) = (200, 1 << 20);
@@ -59,11 +59,8 @@ fn of_a_burst_larger_than_the_journal_what_fits_is_made_and_the_rest_is_asked_to
         })
         .expect("the batch is accepted");
     let results = receiver.recv_timeout(TIMEOUT).expect("every batch completes");
-    let made = results.iter().take_while(|result| result.is_ok()).count();
-    assert!(made > 0, "what fits is made");
-    assert!(made < count, "more than fits was asked for");
-    for refused in &results[made..] {
-        let error = refused.as_ref().expect_err("there was no room");
-        assert_eq!((error.code, error.retriable()), (Code::Busy, true), "{error}");
+    assert_eq!(results.len(), count);
+    for result in results {
+        result.expect("it is applied");
     }
 }

@@ -49,9 +49,10 @@ pub struct libraft_node_options {
     /// segment is one of its files. Segments are smaller while the log is small, and on a small
     /// disk. By default 64 MiB; from 1 MiB to 1 GiB.
     pub segment_bytes: u64,
-    /// How many journal segments may be in use. Above that, the library moves the entries that are
-    /// still needed from the oldest segment to the checkpoint store, and reuses the segment. By
-    /// default 8; from 2 to 4,096.
+    /// The journal takes at most this many times `segment_bytes` on the disk. When it is full, the
+    /// library moves the entries that are still needed from the oldest segment to the checkpoint
+    /// store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
+    /// limit until that is done. By default 8; from 2 to 4,096.
     pub segments_max: u64,
     /// How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
     /// disk, but at least 36 MiB. Proposals that would use this space fail with
@@ -226,13 +227,14 @@ pub struct libraft_group_options {
     /// The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
     pub proposal_bytes_max: u64,
     /// How many bytes of this node's proposals may be pending. Above that, calls fail with
-    /// LIBRAFT_ERR_BUSY. By default 256 MiB; from 1 byte to 1 TiB.
+    /// LIBRAFT_ERR_BUSY. Below it, they wait in a queue while the group is overloaded. By default
+    /// 256 MiB; from 1 byte to 1 TiB.
     pub pending_bytes_max: u64,
     /// How many calls of this node may be pending: proposals, reads and others. Above that, calls
     /// fail with LIBRAFT_ERR_BUSY. By default 1,048,576; from 1 to 4,294,967,296.
     pub pending_count_max: u64,
-    /// How many bytes of committed entries may wait to be applied on the leader. Above that, the
-    /// leader refuses proposals with LIBRAFT_ERR_BUSY. By default 256 MiB.
+    /// How many bytes of committed entries may wait to be applied on the leader. Above that,
+    /// proposals wait. By default 256 MiB.
     pub unapplied_bytes_max: u64,
     /// How many bytes of entries the leader may send to a member before the member acknowledges
     /// them. By default 16 MiB; from 64 KiB to 1 TiB.

@@ -57,9 +57,10 @@ export interface NodeOptions {
    */
   segmentBytes?: number | undefined;
   /**
-   * How many journal segments may be in use. Above that, the library moves the entries that are
-   * still needed from the oldest segment to the checkpoint store, and reuses the segment. By
-   * default 8; from 2 to 4,096.
+   * The journal takes at most this many times `segmentBytes` on the disk. When it is full, the
+   * library moves the entries that are still needed from the oldest segment to the checkpoint
+   * store, and reuses the segment. A burst of more than a quarter of a segment may exceed the limit
+   * until that is done. By default 8; from 2 to 4,096.
    */
   segmentsMax?: number | undefined;
   /**
@@ -147,8 +148,9 @@ export interface GroupOptions {
   /** The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB. */
   proposalBytesMax?: number | undefined;
   /**
-   * How many bytes of this node's proposals may be pending. Above that, calls fail with `BUSY`. By
-   * default 256 MiB; from 1 byte to 1 TiB.
+   * How many bytes of this node's proposals may be pending. Above that, calls fail with `BUSY`.
+   * Below it, they wait in a queue while the group is overloaded. By default 256 MiB; from 1 byte
+   * to 1 TiB.
    */
   pendingBytesMax?: number | undefined;
   /**
@@ -157,8 +159,8 @@ export interface GroupOptions {
    */
   pendingCountMax?: number | undefined;
   /**
-   * How many bytes of committed entries may wait to be applied on the leader. Above that, the
-   * leader refuses proposals with `BUSY`. By default 256 MiB.
+   * How many bytes of committed entries may wait to be applied on the leader. Above that, proposals
+   * wait. By default 256 MiB.
    */
   unappliedBytesMax?: number | undefined;
   /**

@@ -52,9 +52,11 @@ macro_rules! open_options {
     segment_bytes: The maximum size of a journal segment. The journal holds the log of
         all groups, and a segment is one of its files. Segments are smaller while the log is
         small, and on a small disk. By default 64 MiB; from 1 MiB to 1 GiB.
-    segments_max: How many journal segments may be in use. Above that, the library moves
-        the entries that are still needed from the oldest segment to the checkpoint store,
-        and reuses the segment. By default 8; from 2 to 4,096.
+    segments_max: The journal takes at most this many times `segment_bytes` on the disk.
+        When it is full, the library moves the entries that are still needed from the oldest
+        segment to the checkpoint store, and reuses the segment. A burst of more than a
+        quarter of a segment may exceed the limit until that is done. By default 8; from 2
+        to 4,096.
     free_bytes_min: How much free space the log leaves on its disk. On a small disk it
         leaves an eighth of the disk, but at least 36 MiB. Proposals that would use this
         space fail with Code.NO_SPACE. The disk must have at least 64 MiB. By default 64
@@ -169,13 +171,13 @@ macro_rules! start_group_options {
     proposal_bytes_max: The maximum size of a proposal. By default 8 MiB; from 1 byte to
         32 MiB.
     pending_bytes_max: How many bytes of this node's proposals may be pending. Above
-        that, calls fail with Code.BUSY. By default 256 MiB; from 1 byte to 1 TiB.
+        that, calls fail with Code.BUSY. Below it, they wait in a queue while the group is
+        overloaded. By default 256 MiB; from 1 byte to 1 TiB.
     pending_count_max: How many calls of this node may be pending: proposals, reads and
         others. Above that, calls fail with Code.BUSY. By default 1,048,576; from 1 to
         4,294,967,296.
     unapplied_bytes_max: How many bytes of committed entries may wait to be applied on
-        the leader. Above that, the leader refuses proposals with Code.BUSY. By default 256
-        MiB.
+        the leader. Above that, proposals wait. By default 256 MiB.
     inflight_bytes_max: How many bytes of entries the leader may send to a member before
         the member acknowledges them. By default 16 MiB; from 64 KiB to 1 TiB.
     entry_cache_bytes: How many bytes of entries are kept in memory, for followers and

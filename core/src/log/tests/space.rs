@@ -1,6 +1,5 @@
 //! Tests with full and failing disks.
 
-use super::super::maintenance::READY_SEGMENTS_MAX;
 use super::super::*;
 use super::{entries, open, small};
 use crate::disk::MemoryDisk;
@@ -64,7 +63,6 @@ fn a_journal_that_housekeeping_does_not_keep_up_with_is_behind_and_not_full() {
         log.barrier().unwrap();
     }
     assert_eq!(log.admission(500_000), Admission::Behind);
-    assert_eq!(log.admission(500_000).refusal().map(|error| error.code), Some(Code::Busy));
     assert!(!log.status().full, "there is space on the disk");
     log.append(log_id, Record::Compact { index: next - 1, term: 1 }, true);
     log.barrier().unwrap();
@@ -85,8 +83,7 @@ fn an_entry_of_the_largest_size_finds_room_however_small_the_segments_are() {
         log.barrier().unwrap();
         log.maintain().unwrap();
     }
-    let segments = log.options.segments_max + READY_SEGMENTS_MAX;
-    assert!(log.status().journal_bytes <= (segments as u64) << 20, "{:?}", log.status());
+    assert!(log.status().journal_bytes <= 2 << 20, "{:?}", log.status());
 }
 
 #[test]

@@ -44,13 +44,12 @@ impl Forwarded {
         self.queue.push_back((id, data));
     }
 
-    /// Takes the next proposals that fit into `room_bytes` and, except for the first, into
-    /// `bytes_max`.
-    pub fn take(&mut self, room_bytes: u64, bytes_max: u64) -> (Vec<ProposalId>, Vec<Bytes>) {
+    /// Takes the next proposal, and the following ones that fit into `bytes_max` with it.
+    pub fn take(&mut self, bytes_max: u64) -> (Vec<ProposalId>, Vec<Bytes>) {
         let (mut bytes, mut count) = (0, 0);
         for (_, data) in &self.queue {
             let more = bytes + data.len() as u64;
-            if more > room_bytes || count > 0 && more > bytes_max {
+            if count > 0 && more > bytes_max {
                 break;
             }
             (bytes, count) = (more, count + 1);

@@ -48,12 +48,16 @@ struct Forwarding {
     paused_until: Tick,
 }
 
-/// Why this leader currently rejects proposals, if it does.
+/// Why this leader currently appends no proposals, if that is so. They wait, unless the disk is
+/// full.
 pub fn overload<C>(cx: &Context<C>, machine: &Machine) -> Option<Error> {
-    let is_behind = machine.unapplied_bytes() > cx.options.group.unapplied_bytes_max;
-    let message = "the leader's state machine is too far behind; try later";
-    let refusal = cx.outbox.space().admission.refusal();
-    refusal.or_else(|| is_behind.then(|| Error::rejected(Code::Busy, message)))
+    let message = "the leader's state machine is too far behind";
+    let cause = cx.outbox.space().admission.cause();
+    cause.or_else(|| lags(cx, machine).then(|| Error::rejected(Code::Busy, message)))
+}
+
+fn lags<C>(cx: &Context<C>, machine: &Machine) -> bool {
+    machine.unapplied_bytes() > cx.options.group.unapplied_bytes_max
 }
 
 impl<C> Calls<C> {

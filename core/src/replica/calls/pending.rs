@@ -120,12 +120,6 @@ impl<C> Proposals<C> {
         self.next_sequence
     }
 
-    /// An upper bound on the size of the next entry to dispatch.
-    pub fn next_bytes(&self) -> u64 {
-        let next = self.queue.front();
-        next.map_or(0, |queued| (queued.payload.len() + PROPOSAL_ID_BYTES_MAX) as u64)
-    }
-
     pub fn has_queued(&self) -> bool {
         !self.queue.is_empty()
     }

@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 
-use super::{overload, Calls};
+use super::{lags, overload, Calls};
 use crate::deliberate::{is_on, Bug};
+use crate::log::Admission;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::entry::{ProposalId, PROPOSAL_ID_BYTES_MAX};
@@ -40,8 +41,9 @@ impl<C> CallHandler<'_, C> {
     pub fn can_propose(&self) -> bool {
         let has_forwarded = !self.calls.forwarded.is_empty();
         if self.consensus.leads() {
-            let takes_entries = self.consensus.transferee().is_none() && self.append_room() > 0;
-            return takes_entries && (has_forwarded || self.may_dispatch_own());
+            return (has_forwarded || self.may_dispatch_own())
+                && self.consensus.transferee().is_none()
+                && (self.append_room() > 0 || self.is_disk_full());
         }
         let has_own = self.may_dispatch_own() || self.calls.forwarding.must_resend;
         has_forwarded || has_own && self.may_forward()
@@ -53,13 +55,17 @@ impl<C> CallHandler<'_, C> {
         proposals.has_queued() && !proposals.has_terms_below(self.consensus.term())
     }
 
+    fn is_disk_full(&self) -> bool {
+        self.cx.outbox.space().admission == Admission::Full
+    }
+
     fn may_forward(&self) -> bool {
         self.cx.now() >= self.calls.forwarding.paused_until
             && self.members.route(self.consensus.leader()).is_some()
     }
 
-    /// Dispatches the proposals that are ready. They wait while there is no leader, or while
-    /// leadership is being transferred.
+    /// Dispatches the proposals that are ready. They wait while there is no leader, while
+    /// leadership is being transferred, and while the leader is overloaded.
     pub fn propose_all(&mut self) {
         if !self.can_propose() {
             return;
@@ -68,35 +74,42 @@ impl<C> CallHandler<'_, C> {
             self.refuse_forwarded(Code::NotLeader);
             return self.forward_own();
         }
-        if let Some(error) = overload(self.cx, self.machine) {
+        if let Some(error) =
+            self.cx.outbox.space().admission.cause().filter(|_| self.is_disk_full())
+        {
             self.refuse_forwarded(error.code);
             return self
                 .calls
                 .proposals
                 .reject_queued(self.cx.outbox.completions(), || error.clone());
         }
-        let mut room_bytes = self.append_room();
-        self.append_forwarded(&mut room_bytes);
-        self.append_own(room_bytes);
+        // Neither queue may take all the room, or the other would starve under overload.
+        let room_bytes = self.append_room();
+        let is_shared = self.may_dispatch_own() && !self.calls.forwarded.is_empty();
+        let share_bytes = if is_shared { room_bytes.div_ceil(2) } else { room_bytes };
+        self.append_forwarded(share_bytes);
+        self.append_own(share_bytes);
     }
 
-    /// How many more bytes the leader may append before it waits for its disk or for a commit.
+    /// How many more bytes the leader may append before it waits for its log, its state machine or
+    /// a commit. The last entry may exceed that.
     fn append_room(&self) -> u64 {
+        if self.cx.outbox.space().admission != Admission::Admitted || lags(self.cx, self.machine) {
+            return 0;
+        }
+        let uncommitted_max = match is_on(Bug::AdmitAnyBytes) {
+            true => UNCOMMITTED_BYTES_MAX,
+            false => UNCOMMITTED_BYTES_MAX.min(self.cx.options.group.pending_bytes_max),
+        };
         let unpersisted = UNPERSISTED_BYTES_MAX.saturating_sub(self.consensus.unpersisted_bytes());
-        unpersisted.min(UNCOMMITTED_BYTES_MAX.saturating_sub(self.consensus.uncommitted_bytes()))
+        unpersisted.min(uncommitted_max.saturating_sub(self.consensus.uncommitted_bytes()))
     }
 
     fn append_own(&mut self, mut room_bytes: u64) {
         let (own, term) = (self.cx.raft_id(), self.consensus.term());
         while self.may_dispatch_own() && room_bytes > 0 {
-            let limit_bytes = uncommitted_room(self.cx, self.consensus);
             let (proposals, done) = (&mut self.calls.proposals, self.cx.outbox.completions());
-            if proposals.next_bytes() > limit_bytes {
-                let message = "the bytes of uncommitted entries reached their limit; try later";
-                return proposals.reject_queued(done, || Error::rejected(Code::Busy, message));
-            }
-            let (first, bytes_max) =
-                (proposals.next_sequence(), limit_bytes.min(LEAVING_BYTES_MAX));
+            let (first, bytes_max) = (proposals.next_sequence(), room_bytes.min(LEAVING_BYTES_MAX));
             let data = proposals.leave(own, self.calls.boot, term, own, bytes_max);
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
             if !self.consensus.append(data) {
@@ -109,14 +122,10 @@ impl<C> CallHandler<'_, C> {
         }
     }
 
-    fn append_forwarded(&mut self, room_bytes: &mut u64) {
-        while !self.calls.forwarded.is_empty() && *room_bytes > 0 {
-            let limit_bytes = uncommitted_room(self.cx, self.consensus);
-            let (ids, data) = self.calls.forwarded.take(limit_bytes, LEAVING_BYTES_MAX);
-            if ids.is_empty() {
-                return self.refuse_forwarded(Code::Busy);
-            }
-            *room_bytes = room_bytes.saturating_sub(total_bytes(&data));
+    fn append_forwarded(&mut self, mut room_bytes: u64) {
+        while !self.calls.forwarded.is_empty() && room_bytes > 0 {
+            let (ids, data) = self.calls.forwarded.take(room_bytes.min(LEAVING_BYTES_MAX));
+            room_bytes = room_bytes.saturating_sub(total_bytes(&data));
             if !self.consensus.append(data) {
                 self.refuse(&ids, Code::Busy);
             }
@@ -169,7 +178,8 @@ impl<C> CallHandler<'_, C> {
     pub fn on_forwarded(&mut self, from: RaftId, term: Term, proposals: Vec<Bytes>) {
         let group = &self.cx.options.group;
         let bytes_max = group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
-        let is_full = self.calls.forwarded.bytes() > group.pending_bytes_max;
+        let followers = (self.members.membership().members.len() as u64).saturating_sub(1).max(1);
+        let is_full = self.calls.forwarded.bytes() / followers > group.pending_bytes_max;
         let id_of = |data: &Bytes| {
             let (id, id_bytes) = ProposalId::read(data)?;
             (id.raft_id == from && (id_bytes + 1..=bytes_max).contains(&data.len())).then_some(id)
@@ -250,12 +260,10 @@ impl<C> CallHandler<'_, C> {
             used == 0 || used <= max / 2 && used.saturating_add(wanted) <= max
         };
         let is_overloaded = overload(self.cx, self.machine).is_some();
-        let limit_bytes = uncommitted_room(self.cx, self.consensus);
         let has_room = |wanted: Wanted| {
-            let can_append = !is_overloaded && limit_bytes >= wanted.bytes.max(bytes_max / 2);
             fits(proposals.count() + reads.count(), wanted.count, count_max)
                 && fits(proposals.bytes(), wanted.bytes, bytes_max)
-                && (!self.consensus.leads() || can_append)
+                && !(self.consensus.leads() && is_overloaded)
         };
         room.complete(
             self.cx.now(),
@@ -326,16 +334,6 @@ impl<C> CallHandler<'_, C> {
         if boot == self.calls.reads.boot() {
             self.calls.reads.on_refused(sequence, self.cx.now() + 1);
         }
-    }
-}
-
-/// How many more bytes the leader accepts before it refuses proposals. While nothing is
-/// uncommitted, it accepts an entry of any size.
-fn uncommitted_room<C>(cx: &Context<C>, consensus: &Consensus) -> u64 {
-    let used = consensus.uncommitted_bytes();
-    match used == 0 || is_on(Bug::AdmitAnyBytes) {
-        true => u64::MAX,
-        false => cx.options.group.pending_bytes_max.saturating_sub(used),
     }
 }
 

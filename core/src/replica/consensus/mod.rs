@@ -428,8 +428,8 @@ fn new_node<C>(
         max_inflight_msgs: flow.messages_max(),
         check_quorum: true,
         pre_vote: true,
-        // The replica enforces this limit itself. raft-rs refuses one below the size of a message.
-        max_uncommitted_size: cx.options.group.pending_bytes_max.max(flow.message_bytes_max()),
+        // The replica enforces its own limit. With `NO_LIMIT`, raft-rs would not count the bytes.
+        max_uncommitted_size: raft::NO_LIMIT / 2,
         max_committed_size_per_ready: COMMITTED_BYTES_MAX,
         ..Config::default()
     };

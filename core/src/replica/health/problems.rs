@@ -262,7 +262,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::LostState => machine.loss().cloned(),
             Problem::SecondGroup => self.health.rivals.warning(cx.now()).cloned(),
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
-            Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.refusal(),
+            Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.cause(),
             Problem::DiskHangs => {
                 let seconds = self.seconds_since(self.disk_hangs_since()?);
                 let message = format!("the disk of this node has not answered for {seconds:.1} s");

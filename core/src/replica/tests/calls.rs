@@ -232,19 +232,31 @@ fn a_wrong_number_of_results_stops_the_replica() {
 }
 
 #[test]
-fn a_machine_that_lags_makes_the_leader_busy() {
+fn proposals_wait_while_the_machine_of_the_leader_lags() {
     let mut world = World::default();
     world.add(options_with(1, &[1], |group| group.unapplied_bytes_max = 300)).unwrap();
     world.quiesce();
     let slow = world.propose(1, &"x".repeat(400));
     world.sync(1);
-    let refused = world.propose(1, "y");
-    assert_eq!(world.code(refused), (Code::Busy, Outcome::Rejected));
+    let last_index = world.status(1).last_index;
+    let waiting = world.propose(1, "y");
+    assert!(!world.is_done(waiting) && world.status(1).last_index == last_index);
     world.quiesce();
-    assert!(world.outcome(slow).is_ok());
-    let call = world.propose(1, "z");
-    world.quiesce();
-    assert!(world.outcome(call).is_ok());
+    assert!(world.outcome(slow).is_ok() && world.outcome(waiting).is_ok());
+}
+
+#[test]
+fn proposals_wait_while_the_log_of_the_leader_is_behind() {
+    let mut world = World::formed(3);
+    world.step(1, space(Admission::Behind));
+    let last_index = world.status(1).last_index;
+    let calls = [world.propose(1, "own"), world.propose(2, "forwarded")];
+    world.settle();
+    assert!(!calls.iter().any(|call| world.is_done(*call)));
+    assert_eq!(world.status(1).last_index, last_index);
+    world.step(1, space(Admission::Admitted));
+    world.settle();
+    assert!(calls.iter().all(|call| world.outcome(*call).is_ok()));
 }
 
 #[test]
@@ -263,15 +275,11 @@ fn a_caller_waiting_for_room_is_notified_when_proposals_are_accepted_again() {
     world.settle_without_machines();
     let (at_leader, at_follower) = (world.propose(1, "own"), world.propose(2, "forwarded"));
     world.settle_without_machines();
-    assert_eq!(world.code(at_leader), (Code::Busy, Outcome::Rejected));
-    assert_eq!(world.code(at_follower), (Code::Busy, Outcome::Rejected));
+    assert!(!world.is_done(at_leader) && !world.is_done(at_follower));
     let waiting = world.wait_for_room(1, Wanted::default());
     assert!(!world.is_done(waiting));
     world.settle();
-    assert!(world.outcome(waiting).is_ok());
-    let call = world.propose(1, "own, again");
-    world.settle();
-    assert!(world.outcome(call).is_ok());
+    assert!([waiting, at_leader, at_follower].iter().all(|call| world.outcome(*call).is_ok()));
 }
 
 #[test]
@@ -452,7 +460,7 @@ fn bytes_in_flight_to_a_peer_that_does_not_answer_are_bounded() {
 }
 
 #[test]
-fn proposals_beyond_the_limit_of_uncommitted_bytes_are_answered_busy() {
+fn proposals_beyond_the_limit_of_uncommitted_bytes_wait() {
     let mut world = World::default();
     for node_id in 1..=3 {
         world
@@ -461,17 +469,17 @@ fn proposals_beyond_the_limit_of_uncommitted_bytes_are_answered_busy() {
     }
     world.settle();
     world.elect(1);
-    let first = world.propose(2, &"x".repeat(900));
-    let second = world.propose(3, &"x".repeat(900));
+    let last_index = world.status(1).last_index;
+    let first = world.propose(2, &"x".repeat(1_000));
+    let second = world.propose(3, &"x".repeat(1_000));
     while let Some(position) = world.network.iter().position(|packet| packet.to == 1) {
         let packet = world.network.remove(position).unwrap();
         world.deliver(packet);
     }
-    let third = world.propose(1, "fits");
+    let third = world.propose(1, "own");
+    assert_eq!(world.status(1).last_index, last_index + 1);
     world.settle();
-    assert!(world.outcome(first).is_ok());
-    assert_eq!(world.code(second), (Code::Busy, Outcome::Rejected));
-    assert!(world.outcome(third).is_ok());
+    assert!([first, second, third].iter().all(|call| world.outcome(*call).is_ok()));
 }
 
 #[test]

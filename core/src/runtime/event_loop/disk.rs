@@ -118,7 +118,7 @@ impl Default for Space {
 }
 
 impl EventLoop {
-    /// Passes as many proposals to their replica as the log has room for, and refuses the rest.
+    /// Passes as many proposals to their replica as the disk has room for, and refuses the rest.
     pub(super) fn propose(
         &mut self,
         key: GroupKey,
@@ -126,7 +126,7 @@ impl EventLoop {
         timeout_ticks: u64,
     ) {
         let bytes: usize = proposals.iter().map(|(payload, _)| payload.len()).sum();
-        let refusal = self.log.admission(self.space.queued_bytes + bytes as u64).refusal();
+        let refusal = self.admission_of_proposals(bytes as u64).cause();
         let refused = match &refusal {
             Some(_) => proposals.split_off(self.fitting(&proposals)),
             None => Vec::new(),
@@ -140,28 +140,32 @@ impl EventLoop {
         }
     }
 
-    /// Returns how many of the leading proposals fit into the log.
+    /// Whether `bytes` more of proposals may be queued. They wait there while the log is behind.
+    fn admission_of_proposals(&self, bytes: u64) -> Admission {
+        match self.log.admission(self.space.queued_bytes + bytes) {
+            Admission::Full => Admission::Full,
+            Admission::Admitted | Admission::Behind => Admission::Admitted,
+        }
+    }
+
+    /// Returns how many of the leading proposals fit on the disk.
     fn fitting(&self, proposals: &[(Payload, Call)]) -> usize {
-        let mut bytes = self.space.queued_bytes;
+        let mut bytes = 0;
         let fits = |(payload, _): &&(Payload, Call)| {
             bytes += payload.len() as u64;
-            self.log.admits(bytes)
+            self.admission_of_proposals(bytes) == Admission::Admitted
         };
         proposals.iter().take_while(fits).count()
     }
 
     /// Returns whether the log admits the entries of a message.
     pub(super) fn admission_of(&self, envelope: &Envelope) -> Admission {
-        let bytes = entry_bytes(envelope);
-        // A leader's entries need not leave room for locally queued proposals, which can keep
-        // waiting.
-        let queued_bytes = match &envelope.body {
-            PeerMessage::Propose { .. } => self.space.queued_bytes,
-            _ => 0,
-        };
-        match bytes {
-            0 => Admission::Admitted,
-            _ => self.log.admission(queued_bytes + bytes),
+        match (entry_bytes(envelope), &envelope.body) {
+            (0, _) => Admission::Admitted,
+            (bytes, PeerMessage::Propose { .. }) => self.admission_of_proposals(bytes),
+            // A leader's entries need not leave room for locally queued proposals, which can keep
+            // waiting.
+            (bytes, _) => self.log.admission(bytes),
         }
     }
 
@@ -200,6 +204,15 @@ impl EventLoop {
         self.space.queued_bytes -= std::mem::take(&mut hosted.queued_bytes);
     }
 
+    /// Like `update_space`, but cheap enough for every turn: leaders must stop appending as soon as
+    /// the log is behind, and need not wait for a tick to resume.
+    pub(super) fn update_backpressure(&mut self) {
+        let is_behind = |admission| admission == Admission::Behind;
+        if is_behind(self.log.admission(0)) != is_behind(self.space.admission) {
+            self.update_space();
+        }
+    }
+
     /// Tells every replica when the log stops admitting entries, and when it admits them again.
     pub(super) fn update_space(&mut self) {
         if self.failure.is_some() {
@@ -218,23 +231,20 @@ impl EventLoop {
         }
         self.space.is_scarce = is_scarce;
         (self.space.admission, self.space.of_refused) = (admission, of_refused);
-        if reported(admission, of_refused) == Admission::Full {
+        if is_full(admission, of_refused) {
             let snapshots = self.node.snapshots.clone();
             self.node.background.snapshots_saved.run(move || snapshots.free_partial());
         }
         for key in self.keys_of_running_groups() {
             self.step(key, self.space_event());
         }
-        let (reported, now) = (reported(before.0, before.1), reported(admission, of_refused));
-        match now {
-            _ if now == reported => {}
-            Admission::Admitted => tracing::info!("the log accepts proposals again"),
-            Admission::Behind => {
-                tracing::warn!("the log is behind: proposals are refused until it has caught up")
-            }
-            Admission::Full => {
+        // A log that is behind only slows its callers down. Health reports it if that lasts.
+        match (is_full(before.0, before.1), is_full(admission, of_refused)) {
+            (true, false) => tracing::info!("the log accepts proposals again"),
+            (false, true) => {
                 tracing::error!("the disk is full: proposals are refused until there is space")
             }
+            _ => {}
         }
     }
 
@@ -412,12 +422,8 @@ impl EventLoop {
     }
 }
 
-/// The admission state to log. A large entry that must wait briefly is not worth a log line.
-fn reported(admission: Admission, of_refused: Admission) -> Admission {
-    match of_refused {
-        Admission::Full => Admission::Full,
-        _ => admission,
-    }
+fn is_full(admission: Admission, of_refused: Admission) -> bool {
+    admission == Admission::Full || of_refused == Admission::Full
 }
 
 /// The bytes of entries that a message may append to the log.

@@ -178,6 +178,7 @@ impl EventLoop {
         self.deliver();
         self.send();
         self.maintain_log();
+        self.update_backpressure();
         match self.next_barrier() {
             Some(barrier) => Turn::Barrier(barrier),
             None => Turn::Again,

@@ -380,7 +380,7 @@ pub const TABLE: &[Row] = &[
         Bug::AdmitAnyBytes,
         &[core(
             "replica::tests::calls",
-            "proposals_beyond_the_limit_of_uncommitted_bytes_are_answered_busy",
+            "proposals_beyond_the_limit_of_uncommitted_bytes_wait",
         )],
     ),
     row(

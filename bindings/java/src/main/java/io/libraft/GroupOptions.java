@@ -54,7 +54,7 @@ public final class GroupOptions {
 
     /**
      * How many bytes of this node's proposals may be pending. Above that, calls fail with {@link
-     * ErrorCode#BUSY}.
+     * ErrorCode#BUSY}. Below it, they wait in a queue while the group is overloaded.
      *
      * @param pendingBytesMax By default 256 MiB; from 1 byte to 1 TiB.
      * @return this
@@ -77,8 +77,8 @@ public final class GroupOptions {
     }
 
     /**
-     * How many bytes of committed entries may wait to be applied on the leader. Above that, the
-     * leader refuses proposals with {@link ErrorCode#BUSY}.
+     * How many bytes of committed entries may wait to be applied on the leader. Above that,
+     * proposals wait.
      *
      * @param unappliedBytesMax By default 256 MiB.
      * @return this

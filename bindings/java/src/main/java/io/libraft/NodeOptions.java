@@ -127,8 +127,10 @@ public final class NodeOptions {
     }
 
     /**
-     * How many journal segments may be in use. Above that, the library moves the entries that are
-     * still needed from the oldest segment to the checkpoint store, and reuses the segment.
+     * The journal takes at most this many times {@code segmentBytes} on the disk. When it is full,
+     * the library moves the entries that are still needed from the oldest segment to the checkpoint
+     * store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
+     * limit until that is done.
      *
      * @param segmentsMax By default 8; from 2 to 4,096.
      * @return this

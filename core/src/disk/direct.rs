@@ -1,0 +1,141 @@
+//! Writes whole blocks with direct I/O, which saves the copy into the page cache and the write-back
+//! from it.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::{Disk, File, OpenMode};
+
+/// Direct I/O needs offsets, lengths and addresses that are multiples of this.
+pub const BLOCK_BYTES: usize = 4096;
+/// The most bytes in one write. This is the size of a huge page, whose memory is contiguous, so
+/// that the device gets a few large requests instead of many small ones.
+const BUFFER_BYTES_MAX: usize = 2 << 20;
+
+/// Writes to one file at a time, through an aligned buffer. If the file cannot be opened for direct
+/// I/O, it is written through the page cache. Either way, the data is durable only after
+/// [`File::sync`], and every reader of the file sees it.
+#[derive(Default)]
+pub(crate) struct DirectWriter {
+    buffer: Vec<u8>,
+    /// Where the aligned part of `buffer` begins, and its length.
+    start: usize,
+    capacity: usize,
+    direct: Option<Arc<dyn File>>,
+}
+
+impl DirectWriter {
+    /// From now on, `write` is called with `file`, which is open at `path`.
+    pub fn attach(&mut self, disk: &dyn Disk, path: &Path, file: &dyn File) {
+        self.direct = None;
+        // The name may belong to another file by now.
+        let is_same = |direct: &Arc<dyn File>| matches!((direct.inode(), file.inode()), (Ok(found), Ok(held)) if found == held);
+        self.direct = disk.open(path, OpenMode::Direct).ok().filter(is_same);
+    }
+
+    /// Writes `pieces` consecutively. `offset` and their total length, `bytes`, are whole blocks.
+    pub fn write<'a>(
+        &mut self,
+        file: &dyn File,
+        pieces: impl Iterator<Item = &'a [u8]>,
+        bytes: usize,
+        mut offset: u64,
+    ) -> io::Result<()> {
+        debug_assert!(bytes % BLOCK_BYTES == 0 && offset % BLOCK_BYTES as u64 == 0);
+        self.reserve(bytes);
+        let mut filled = 0;
+        for mut piece in pieces {
+            while !piece.is_empty() {
+                if filled == self.capacity {
+                    self.flush(file, filled, offset)?;
+                    offset += std::mem::take(&mut filled) as u64;
+                }
+                let (now, later) = piece.split_at(piece.len().min(self.capacity - filled));
+                self.buffer[self.start + filled..][..now.len()].copy_from_slice(now);
+                (piece, filled) = (later, filled + now.len());
+            }
+        }
+        self.flush(file, filled, offset)
+    }
+
+    fn flush(&mut self, file: &dyn File, bytes: usize, offset: u64) -> io::Result<()> {
+        let blocks = &self.buffer[self.start..][..bytes];
+        match self.direct.as_ref().map(|direct| direct.write_at(blocks, offset)) {
+            // This device needs a larger alignment, or the file system has only accepted the flag.
+            Some(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => self.direct = None,
+            Some(written) => return written,
+            None => {}
+        }
+        file.write_at(blocks, offset)
+    }
+
+    /// Grows the buffer, so that a node that writes little holds little memory.
+    fn reserve(&mut self, bytes: usize) {
+        let capacity = bytes.next_power_of_two().clamp(BLOCK_BYTES, BUFFER_BYTES_MAX);
+        if capacity <= self.capacity {
+            return;
+        }
+        let alignment = if capacity == BUFFER_BYTES_MAX { capacity } else { BLOCK_BYTES };
+        self.buffer = vec![0; capacity + alignment];
+        let address = self.buffer.as_ptr().addr();
+        (self.start, self.capacity) = (address.next_multiple_of(alignment) - address, capacity);
+        if capacity == BUFFER_BYTES_MAX {
+            let aligned = self.buffer[self.start..].as_mut_ptr().cast();
+            // SAFETY: the range is part of `buffer`. The first advice changes nothing but the size
+            // of its pages. The second replaces pages that an earlier allocation has touched by
+            // fresh ones, which hold zeros, as the buffer does now. Both are only optimizations.
+            unsafe {
+                libc::madvise(aligned, capacity, libc::MADV_HUGEPAGE);
+                libc::madvise(aligned, capacity, libc::MADV_DONTNEED);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::FileSystem;
+
+    fn disk(name: &str) -> FileSystem {
+        let name = format!("libraft-direct-{}-{name}", std::process::id());
+        let disk = FileSystem::new(std::env::temp_dir().join(name));
+        disk.create_dir(Path::new("")).unwrap();
+        disk
+    }
+
+    fn content(file: &dyn File) -> Vec<u8> {
+        let mut bytes = vec![0; file.len().unwrap() as usize];
+        assert_eq!(file.read_at(&mut bytes, 0).unwrap(), bytes.len());
+        bytes
+    }
+
+    #[test]
+    fn a_reader_of_the_page_cache_sees_every_write_whatever_its_size() {
+        let (disk, path) = (disk("sizes"), Path::new("file"));
+        let file = disk.open(path, OpenMode::CreateNew).unwrap();
+        let mut writer = DirectWriter::default();
+        writer.attach(&disk, path, &*file);
+        for blocks in [1, 3, BUFFER_BYTES_MAX / BLOCK_BYTES, 1_100] {
+            let bytes: Vec<u8> =
+                (0..blocks * BLOCK_BYTES).map(|at| (at / 7 + blocks) as u8).collect();
+            writer.write(&*file, bytes.chunks(1_001), bytes.len(), BLOCK_BYTES as u64).unwrap();
+            assert!(content(&*file)[BLOCK_BYTES..] == bytes, "{blocks} blocks");
+        }
+        disk.delete_dir(Path::new("")).unwrap();
+    }
+
+    #[test]
+    fn a_file_that_has_taken_the_name_is_not_written() {
+        let (disk, path) = (disk("replaced"), Path::new("file"));
+        let file = disk.open(path, OpenMode::CreateNew).unwrap();
+        disk.delete(path).unwrap();
+        let other = disk.open(path, OpenMode::CreateNew).unwrap();
+        let mut writer = DirectWriter::default();
+        writer.attach(&disk, path, &*file);
+        writer.write(&*file, [&[7; BLOCK_BYTES][..]].into_iter(), BLOCK_BYTES, 0).unwrap();
+        assert_eq!((content(&*file).len(), content(&*other).len()), (BLOCK_BYTES, 0));
+        disk.delete_dir(Path::new("")).unwrap();
+    }
+}
