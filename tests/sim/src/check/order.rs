@@ -19,17 +19,9 @@ pub fn exists(operations: &[Operation]) -> bool {
     while let Some(event) = events.get(at) {
         let number = event.operation;
         let operation = &operations[number];
-        if event.is_end {
-            // This operation has completed, so it must have taken effect before this
-            // point: backtrack.
-            let Some((last, before)) = order.pop() else { return false };
-            happened.flip(last);
-            value = before;
-            events.reinsert(last);
-            at = events.after_call(last);
-            continue;
-        }
-        if operation.saw == value {
+        // An operation that has completed must have taken effect before this point.
+        let mut is_dead_end = event.is_end;
+        if !event.is_end && operation.saw == value {
             let after = operation.puts.unwrap_or(value);
             happened.flip(number);
             if tried.insert((happened.clone(), after)) {
@@ -40,6 +32,21 @@ pub fn exists(operations: &[Operation]) -> bool {
                 continue;
             }
             happened.flip(number);
+            is_dead_end = after == value;
+        }
+        if is_dead_end {
+            // An operation that leaves the value unchanged can always come first. So if no order
+            // follows it, none does without it. Otherwise n concurrent reads would take 2^n steps.
+            loop {
+                let Some((last, before)) = order.pop() else { return false };
+                happened.flip(last);
+                events.reinsert(last);
+                at = events.after_call(last);
+                if std::mem::replace(&mut value, before) != before {
+                    break;
+                }
+            }
+            continue;
         }
         at = events.after_call(number);
     }
@@ -152,6 +159,15 @@ mod tests {
                 left.insert(place, number);
                 found
             })
+    }
+
+    #[test]
+    fn many_concurrent_reads_are_not_tried_in_every_order() {
+        let read = |call, saw| Operation { call, called: 0, ended: Some(9), saw, puts: None };
+        let mut operations: Vec<Operation> = (0..100).map(|call| read(call, 0)).collect();
+        assert!(exists(&operations));
+        operations.push(read(100, 1));
+        assert!(!exists(&operations));
     }
 
     #[test]
