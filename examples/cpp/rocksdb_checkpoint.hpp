@@ -7,10 +7,13 @@
 
 #include <rocksdb/db.h>
 
+#include <cstdint>
 #include <filesystem>
 #include <libraft.hpp>
 #include <memory>
 #include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 namespace kv {
@@ -46,16 +49,34 @@ class RocksCheckpoint : public libraft::CheckpointStore {
   libraft::Result<void> write(const std::vector<Range> &deleted,
                               const std::vector<Put> &puts) override {
     rocksdb::WriteBatch batch;
-    for (const Range &keys : deleted)
+    for (const Range &keys : deleted) {
       result(batch.DeleteRange(slice(keys.start), slice(keys.end))).value();
+      deleted_.emplace_back(keys.start.string(), keys.end.string());
+    }
     for (const Put &put : puts) result(batch.Put(slice(put.key), slice(put.value))).value();
     return result(db_->Write({}, &batch));
   }
 
   // The batches of an earlier process are durable already: RocksDB flushes them when it opens.
-  libraft::Result<void> sync() override { return result(db_->SyncWAL()); }
+  libraft::Result<void> sync() override {
+    result(db_->SyncWAL()).value();
+    free_deleted();
+    return {};
+  }
 
  private:
+  // RocksDB frees space when later writes cause a compaction. Once a long log is compacted, hardly
+  // anything is written here, so the space would stay in use.
+  void free_deleted() {
+    for (const auto &[start, end] : std::exchange(deleted_, {})) {
+      const rocksdb::Range keys(start, end);
+      std::uint64_t file_bytes = 0;
+      // A failure only delays this, and must not fail the sync.
+      if (db_->GetApproximateSizes(&keys, 1, &file_bytes).ok() && file_bytes >= 1 << 20)
+        db_->CompactRange({}, &keys.start, &keys.limit).PermitUncheckedError();
+    }
+  }
+
   static rocksdb::Slice slice(libraft::bytes_view bytes) {
     return {bytes.text().data(), bytes.size()};
   }
@@ -70,6 +91,8 @@ class RocksCheckpoint : public libraft::CheckpointStore {
   }
 
   std::unique_ptr<rocksdb::DB> db_;
+  // The ranges deleted since the last sync. `write` and `sync` never run at the same time.
+  std::vector<std::pair<std::string, std::string>> deleted_;
 };
 
 }  // namespace kv
