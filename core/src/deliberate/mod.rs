@@ -189,6 +189,8 @@ bugs! {
     RefuseStateFromBeforeItJoined,
     /// The log that a peer needs after its snapshot is compacted during the transfer.
     DropThePinOfASnapshot,
+    /// The entries from before a restart do not count toward `snapshot_log_bytes`.
+    ForgetTheSizeOfTheLog,
     /// A received snapshot is recorded as restored before the state machine has restored it.
     RecordARestoreBeforeItIsDone,
 

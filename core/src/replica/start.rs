@@ -106,7 +106,7 @@ impl<C> Starter<'_, C> {
         initial_members::check_start(&cx.options.group, membership, &log, (commit, last_index))?;
         machine.resume(cx, (commit, last_index), interrupted);
         let stored = cx.options.stored_snapshot.take().filter(|_| interrupted.is_none());
-        snapshots.start(cx, &mut log, stored);
+        snapshots.start(cx, &mut log, commit, stored)?;
         members.connect(cx);
         let hard_state = HardState { commit, ..term_and_vote(group) };
         let consensus =
@@ -195,7 +195,7 @@ impl<C> Starter<'_, C> {
         cx.meta.last_user_index = backup.and_then(|backup| backup.last_user_index);
         cx.sync_meta();
         log.reset(index, term);
-        snapshots.on_log_replaced(index);
+        snapshots.on_log_replaced(cx, index);
         members.connect(cx);
         let membership = members.membership();
         Consensus::start(cx, log, Start { hard_state, applied: index, membership })

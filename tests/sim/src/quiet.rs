@@ -1,11 +1,43 @@
 //! Requirements for idle groups, where no new snapshot can hide a defect.
 
+use libraft::ids::Index;
+
 use crate::event::SECOND;
+use crate::node::Node;
 use crate::observation::Judge;
 use crate::persistent_faults::Damage;
 use crate::world::{Plan, World};
 
+/// What an entry counts toward `snapshot_log_bytes` in addition to its data.
+const ENTRY_OVERHEAD_BYTES: u64 = 32;
+
 impl World {
+    /// Reports a member whose log exceeds a limit. Every node has just been restarted, so this
+    /// depends on what it knows about the log of its earlier runs.
+    pub fn not_compacted(&self) -> Option<String> {
+        self.groups.iter().find_map(|plan| {
+            let nodes = self.member_nodes(plan.options.group_id).ok()?;
+            nodes.into_iter().find_map(|node| self.excess_of_log(node, plan))
+        })
+    }
+
+    fn excess_of_log(&self, node: &Node, Plan { options, .. }: &Plan) -> Option<String> {
+        let status = self.status_on(node.index, options.group_id)?;
+        let stepped = &node.running.as_ref()?.stepped;
+        let held = stepped.held(options.group_id)?;
+        let low: Index = status.snapshot_index.max(held.compacted_index) + 1;
+        let high = status.applied_index.min(held.last_index) + 1;
+        let entries = if low < high { stepped.read_log(held, low, high).ok()? } else { Vec::new() };
+        let sizes = entries.iter().map(|entry| entry.data.len() as u64 + ENTRY_OVERHEAD_BYTES);
+        let (count, bytes) = (entries.len() as u64, sizes.sum::<u64>());
+        (count >= options.snapshot_entries || bytes >= options.snapshot_log_bytes).then(|| {
+            let (place, group_id) = (node.place(), options.group_id);
+            format!(
+                "{place} has {count} entries of {bytes} bytes of group {group_id} in no snapshot"
+            )
+        })
+    }
+
     /// Replaces a node by a new one, which then loses its snapshots. It gets a snapshot from before
     /// it joined, in several attempts, and later the same one again.
     pub fn join_and_lose_state(&mut self, node: usize, judge: &mut dyn Judge) {

@@ -26,7 +26,7 @@ use crate::types::ids::{Index, RaftId, Term};
 const CONTEXTS_MAX: usize = 8;
 /// Limit on the bytes of one disk read.
 const READ_BYTES_MAX: u64 = 4 << 20;
-/// Limit on the bytes of one read when scanning for configuration entries.
+/// Limit on the bytes of one read when the log is scanned.
 pub const SCAN_BYTES_MAX: u64 = 1 << 20;
 
 pub struct ReplicaStorage {
@@ -288,11 +288,23 @@ impl ReplicaStorage {
         to: Index,
         mut visit: impl FnMut(&Entry) -> Result<(), Error>,
     ) -> Result<(), Error> {
+        let is_configuration = |entry: &&Entry| entry.entry_type != EntryType::EntryNormal;
+        self.scan(from, to, |entries| {
+            entries.iter().filter(is_configuration).try_for_each(&mut visit)
+        })
+    }
+
+    /// Visits the entries in `(from, to]`, in order and in pieces. Blocks while it reads the disk.
+    pub fn scan(
+        &self,
+        from: Index,
+        to: Index,
+        mut visit: impl FnMut(&[Entry]) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let mut next = from + 1;
         while next <= to {
             let entries = self.read_now(next, to + 1, SCAN_BYTES_MAX)?;
-            let is_configuration = |entry: &&Entry| entry.entry_type != EntryType::EntryNormal;
-            entries.iter().filter(is_configuration).try_for_each(&mut visit)?;
+            visit(&entries)?;
             next += entries.len() as u64;
         }
         Ok(())

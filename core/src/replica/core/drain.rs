@@ -39,6 +39,7 @@ impl<C> Replica<C> {
             self.begin_with_first_snapshot()?;
             self.accept_offered_state();
             self.feed_machine();
+            self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
             self.with_snapshots(|snapshots| snapshots.take_if_due());
             self.with_calls(|calls| calls.complete_waiters());
         }
@@ -152,7 +153,7 @@ impl<C> Replica<C> {
     fn commit(&mut self, entries: &[Entry]) -> Result<()> {
         let Some(last) = entries.last() else { return Ok(()) };
         self.machine.on_committed(entries);
-        self.snapshots.on_committed(entries);
+        self.snapshots.on_committed(&mut self.cx, entries);
         for entry in entries {
             if entry.entry_type != EntryType::EntryNormal {
                 self.apply_configuration(entry)?;
@@ -259,7 +260,7 @@ impl<C> Replica<C> {
         let SnapshotMeta { snapshot, index, term, membership } = meta.clone();
         let record = Record::Reset { index, term, membership, snapshot, hard_state };
         let ticket = self.members.reset(&mut self.cx, meta, record)?;
-        self.snapshots.on_log_replaced(index);
+        self.snapshots.on_log_replaced(&mut self.cx, index);
         self.calls.on_snapshot(&mut self.cx.outbox, term);
         Ok(ticket)
     }

@@ -250,7 +250,10 @@ impl<C> Replica<C> {
         match self.machine.on_opened(&mut self.cx, consensus, &self.members, applied)? {
             Opened::Waiting => {}
             Opened::Restoring { index } => self.snapshots.on_restoring(index),
-            Opened::Resumed { snapshot_wanted } => self.on_state_ready(snapshot_wanted),
+            Opened::Resumed { snapshot_wanted } => {
+                self.with_snapshots(|snapshots| snapshots.on_resumed());
+                self.on_state_ready(snapshot_wanted);
+            }
         }
         Ok(())
     }

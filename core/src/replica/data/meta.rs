@@ -51,6 +51,19 @@ struct MetaRecord {
     expects_empty_machine: bool,
     #[prost(uint64, tag = "17")]
     released_index: u64,
+    #[prost(message, repeated, tag = "18")]
+    log_marks: Vec<LogMark>,
+    #[prost(uint64, tag = "19")]
+    snapshot_unix_seconds: u64,
+}
+
+/// A committed entry, and a running total of the bytes of log up to it.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct LogMark {
+    #[prost(uint64, tag = "1")]
+    pub index: Index,
+    #[prost(uint64, tag = "2")]
+    pub total_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -117,6 +130,11 @@ pub struct Meta {
     /// The index up to which the log was last dropped without a snapshot, until a state is
     /// restored: see `machine/released_log.rs`.
     pub released_index: Index,
+    /// The size of the log, in ascending order: see `snapshots/log_size.rs`.
+    pub log_marks: Vec<LogMark>,
+    /// When the last snapshot was taken or installed while `snapshot_interval_ms` was set; 0 if
+    /// that is unknown.
+    pub snapshot_unix_seconds: u64,
 }
 
 impl Meta {
@@ -183,6 +201,8 @@ impl Meta {
             is_contested: self.is_contested,
             expects_empty_machine: self.expects_empty_machine,
             released_index: self.released_index,
+            log_marks: self.log_marks.clone(),
+            snapshot_unix_seconds: self.snapshot_unix_seconds,
         };
         record.encode_to_vec().into()
     }
@@ -210,7 +230,9 @@ impl Meta {
             .iter()
             .map(|one| Ok((uuid(&one.formation)?, RaftId::new(one.raft_id))));
         let forgotten = forgotten.collect::<Result<BTreeMap<Uuid, RaftId>>>()?;
-        if record.raft_id == 0 && forgotten.is_empty() {
+        let ascends =
+            |a: &LogMark, b: &LogMark| a.index < b.index && a.total_bytes <= b.total_bytes;
+        if record.raft_id == 0 && forgotten.is_empty() || !record.log_marks.is_sorted_by(ascends) {
             return Err(damaged());
         }
         Ok(Meta {
@@ -232,6 +254,8 @@ impl Meta {
             is_contested: record.is_contested,
             expects_empty_machine: record.expects_empty_machine,
             released_index: record.released_index,
+            log_marks: record.log_marks,
+            snapshot_unix_seconds: record.snapshot_unix_seconds,
         })
     }
 }
@@ -354,6 +378,8 @@ mod tests {
             is_contested: true,
             expects_empty_machine: true,
             released_index: 7,
+            log_marks: vec![LogMark { index: 3, total_bytes: 40 }],
+            snapshot_unix_seconds: 1_700_000_000,
         };
         assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);
         let formed = Meta { formation: Uuid([9; 16]), ..meta };

@@ -27,6 +27,8 @@ pub struct ReplicaOptions {
     /// earlier in this boot; 1 if there was none. See
     /// [`Replica::next_sequence`](crate::replica::Replica::next_sequence).
     pub first_sequence: u64,
+    /// The Unix time at which the replica is opened; 0 if it is unknown. It only dates snapshots.
+    pub unix_seconds: u64,
     /// A random number, from which the first election timeout is drawn.
     pub jitter: u64,
 }

@@ -1,7 +1,6 @@
 //! How much of the log is retained before the newest snapshot.
 
-use std::collections::VecDeque;
-
+use super::log_size::LogSize;
 use super::transfers::Transfers;
 use super::RETRY_ELECTIONS;
 use crate::replica::consensus::Consensus;
@@ -13,44 +12,37 @@ use crate::types::ids::{Index, RaftId};
 /// The limit on the log that a transfer pins when disk space is low, unless snapshots are taken by
 /// size.
 const PINNED_BYTES_MAX: u64 = 1 << 30;
-/// The distance between two marks, in bytes of log.
-const MARK_BYTES: u64 = 64 << 10;
 
 #[derive(Default)]
 pub struct Compaction {
-    /// The bytes of all entries that were committed since the start.
-    total_bytes: u64,
-    /// Indexes with the `total_bytes` up to each, ascending. They bound the size of the log that is
-    /// retained for lagging followers, which a number of entries does not.
-    marks: VecDeque<(Index, u64)>,
-    /// Every index up to here is followed by more log than is retained.
-    surplus_index: Index,
     pins: Vec<Pin>,
+    /// A compaction is due, but could not be carried out yet.
+    is_deferred: bool,
 }
 
 /// Keeps the log that a member needs after its snapshot, until it has caught up.
 struct Pin {
     member: RaftId,
     index: Index,
-    /// The `total_bytes` when the transfer began.
+    /// The [`LogSize::total_bytes`] when the transfer began.
     total_bytes: u64,
     /// When the member was last seen to make progress.
     moved_at: Tick,
 }
 
 impl Compaction {
-    pub fn on_log_grown(&mut self, last_index: Index, bytes: u64) {
-        debug_assert!(self.marks.back().is_none_or(|(index, _)| *index < last_index));
-        self.total_bytes += bytes;
-        if self.marks.back().is_none_or(|(_, marked)| self.total_bytes - marked >= MARK_BYTES) {
-            self.marks.push_back((last_index, self.total_bytes));
-        }
+    pub fn defer(&mut self) {
+        self.is_deferred = true;
+    }
+
+    pub fn take_deferred(&mut self) -> bool {
+        std::mem::take(&mut self.is_deferred)
     }
 
     /// The snapshot at `index` is being sent to a member.
-    pub fn pin(&mut self, member: RaftId, index: Index, now: Tick) {
+    pub fn pin(&mut self, member: RaftId, index: Index, size: &LogSize, now: Tick) {
         self.unpin(member);
-        self.pins.push(Pin { member, index, total_bytes: self.total_bytes, moved_at: now });
+        self.pins.push(Pin { member, index, total_bytes: size.total_bytes(), moved_at: now });
     }
 
     pub fn unpin(&mut self, member: RaftId) {
@@ -68,34 +60,23 @@ impl Compaction {
         cx: &Context<C>,
         consensus: &Consensus,
         machine: &Machine,
+        size: &LogSize,
         transfers: &Transfers,
         may_grow: bool,
     ) -> Index {
         let (group, snapshot_index) = (&cx.options.group, consensus.log().snapshot_index());
         let retained = if cx.outbox.space().refuses_entries() { 0 } else { group.retained_entries };
         let mut index = snapshot_index.saturating_sub(retained);
-        // Without a limit, this drops all marks.
-        self.drop_marks(group.snapshot_log_bytes);
+        // A number of entries does not bound their size.
         if group.snapshot_log_bytes > 0 {
-            index = index.max(self.surplus_index.min(snapshot_index));
+            index = index.max(size.last_followed_by(group.snapshot_log_bytes).min(snapshot_index));
         }
         if cx.has_on_disk_machine() {
             index = index.min(machine.synced_index());
         }
-        self.release_pins(cx, consensus, transfers, index, may_grow);
+        self.release_pins(cx, consensus, size, transfers, index, may_grow);
         let pinned = self.pins.iter().map(|pin| pin.index);
         pinned.fold(index.min(machine.submitted()), Index::min)
-    }
-
-    /// Drops the marks that are followed by at least `bytes_max` of log.
-    fn drop_marks(&mut self, bytes_max: u64) {
-        while let Some(&(index, marked)) = self.marks.front() {
-            if self.total_bytes - marked < bytes_max {
-                break;
-            }
-            self.surplus_index = index;
-            self.marks.pop_front();
-        }
     }
 
     /// Releases the pins of members that have caught up or must do without. Without pins, the log
@@ -105,6 +86,7 @@ impl Compaction {
         &mut self,
         cx: &Context<C>,
         consensus: &Consensus,
+        size: &LogSize,
         transfers: &Transfers,
         index: Index,
         may_grow: bool,
@@ -125,7 +107,7 @@ impl Compaction {
             let moves = cx.clock.since(pin.moved_at) < cx.clock.elections(RETRY_ELECTIONS);
             match matched >= pin.index {
                 true => may_grow && moves && matched < index,
-                false => may_grow && moves || self.total_bytes - pin.total_bytes <= bytes_max,
+                false => may_grow && moves || size.total_bytes() - pin.total_bytes <= bytes_max,
             }
         });
     }

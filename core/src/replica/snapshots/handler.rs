@@ -38,9 +38,10 @@ impl<C> SnapshotHandler<'_, C> {
         if schedule.is_taking() || !self.machine.is_restore_durable(&self.cx.outbox) {
             return;
         }
-        let is_due = schedule.is_due(self.cx, self.machine.submitted());
+        let is_due = schedule.is_due(self.cx, &self.snapshots.log_size, self.machine.submitted());
         if is_due || schedule.is_requested() {
             if let Some(meta) = self.identify_state() {
+                self.snapshots.log_size.mark_end();
                 self.snapshots.schedule.begin(self.cx, meta, is_due);
             }
         }
@@ -83,7 +84,7 @@ impl<C> SnapshotHandler<'_, C> {
         let membership = Membership::from_bytes(&meta.membership);
         let Some(membership) = membership.ok().filter(|_| meta.index >= index_min) else { return };
         self.consensus.log_mut().set_snapshot(&meta);
-        self.snapshots.schedule.on_adopted(meta.index);
+        self.snapshots.schedule.on_adopted(self.cx, meta.index);
         if meta.index >= self.cx.meta.state_since {
             self.machine.trust_state(self.cx);
         }
@@ -91,8 +92,27 @@ impl<C> SnapshotHandler<'_, C> {
         self.compact();
     }
 
+    /// The state machine has started from its own state. The node may have stopped between its last
+    /// snapshot and the compaction.
+    pub fn on_resumed(&mut self) {
+        let snapshot_index = self.consensus.log().snapshot_index();
+        if self.machine.has_state() && self.machine.applied() >= snapshot_index {
+            self.snapshots.compaction.defer();
+        }
+    }
+
+    /// Called in every drain, once raft-rs has handed out the entries that the snapshot covers.
+    pub fn compact_if_deferred(&mut self) {
+        let is_handed_out = self.machine.applying() >= self.machine.submitted();
+        if is_handed_out && self.snapshots.compaction.take_deferred() {
+            self.compact();
+        }
+    }
+
     /// The state machine was restored from a received snapshot.
     pub fn on_restored(&mut self, meta: &SnapshotMeta) {
+        let index = meta.index.max(self.snapshots.last_index());
+        self.snapshots.schedule.restart_from(self.cx, index);
         if std::mem::take(&mut self.cx.meta.released_index) != 0 {
             self.cx.record_meta();
         }
@@ -113,10 +133,10 @@ impl<C> SnapshotHandler<'_, C> {
 
     /// Compacts the log as far as the newest snapshot allows.
     pub fn compact(&mut self) {
-        let Snapshots { schedule, compaction, transfers, .. } = &mut *self.snapshots;
+        let Snapshots { schedule, log_size, compaction, transfers, .. } = &mut *self.snapshots;
         let may_grow = !self.cx.outbox.space().is_scarce && !schedule.is_backing_off(self.cx.now());
         let mut index =
-            compaction.target(self.cx, self.consensus, self.machine, transfers, may_grow);
+            compaction.target(self.cx, self.consensus, self.machine, log_size, transfers, may_grow);
         if (1..self.machine.applying()).contains(&index) && is_on(Bug::CompactBeyondTheApplied) {
             index = self.machine.applying();
         }
@@ -128,6 +148,7 @@ impl<C> SnapshotHandler<'_, C> {
 
     fn compact_to(&mut self, index: Index) {
         let Some(term) = self.consensus.log_mut().compact(index) else { return };
+        self.snapshots.log_size.on_compacted(index);
         // The membership is recorded first, since the entry that contains it may be compacted.
         self.members.record(&mut self.cx.outbox, self.machine.applying());
         self.cx.outbox.record(Record::Compact { index, term });
@@ -146,8 +167,10 @@ impl<C> SnapshotHandler<'_, C> {
         let group = &self.cx.options.group;
         let is_twice = |limit: u64, value: u64| limit > 0 && value / 2 >= limit;
         let entries = self.machine.applying().saturating_sub(self.machine.submitted());
+        let (size, snapshot_index) = (&self.snapshots.log_size, self.snapshots.last_index());
+        let bytes = size.bytes_between(snapshot_index, self.machine.applying());
         let is_long = is_twice(group.snapshot_entries, entries)
-            || is_twice(group.snapshot_log_bytes, self.snapshots.schedule.bytes_since())
+            || is_twice(group.snapshot_log_bytes, bytes)
             || group.snapshot_entries == 0 && group.snapshot_log_bytes == 0;
         // Unless a majority has passed the entry, a skip is the only repair.
         let report = Roster::new(self.cx, self.consensus, self.members).leader_report();
@@ -201,7 +224,8 @@ impl<C> SnapshotHandler<'_, C> {
             return self.consensus.report_snapshot(to, false);
         }
         if !is_on(Bug::DropThePinOfASnapshot) {
-            self.snapshots.compaction.pin(to, snapshot.index, self.cx.now());
+            let Snapshots { compaction, log_size, .. } = &mut *self.snapshots;
+            compaction.pin(to, snapshot.index, log_size, self.cx.now());
         }
         self.send_state(to, term, snapshot.snapshot);
     }

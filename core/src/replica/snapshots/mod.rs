@@ -1,10 +1,12 @@
 //! The snapshots that a replica takes and sends, and the log compaction that they allow.
 //!
 //! [`Schedule`] says when to take one, [`Compaction`] how much log to keep, and [`Transfers`] which
-//! members are being sent one. A received snapshot is restored by `machine/`.
+//! members are being sent one. The first two rely on [`LogSize`]. A received snapshot is restored
+//! by `machine/`.
 
 mod compaction;
 mod handler;
+mod log_size;
 mod schedule;
 mod transfers;
 
@@ -12,12 +14,12 @@ use raft::eraftpb::Entry;
 
 use self::compaction::Compaction;
 pub use self::handler::SnapshotHandler;
+use self::log_size::LogSize;
 use self::schedule::Schedule;
 pub use self::schedule::Taken;
 use self::transfers::Transfers;
 use super::consensus::ReplicaStorage;
 use super::context::Context;
-use super::data::entry::entry_bytes;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
 use crate::types::error::{Error, Result};
@@ -29,6 +31,7 @@ const RETRY_ELECTIONS: u64 = 5;
 
 pub struct Snapshots<C> {
     schedule: Schedule<C>,
+    log_size: LogSize,
     compaction: Compaction,
     transfers: Transfers,
     /// The snapshot with which a new member begins, until raft-rs can be restarted with it.
@@ -42,6 +45,7 @@ impl<C> Snapshots<C> {
     pub fn new(first_sequence: u64) -> Snapshots<C> {
         Snapshots {
             schedule: Schedule::new(first_sequence),
+            log_size: LogSize::default(),
             compaction: Compaction::default(),
             transfers: Transfers::default(),
             first: None,
@@ -49,23 +53,28 @@ impl<C> Snapshots<C> {
         }
     }
 
-    /// The replica starts with `log`. `stored` is the newest snapshot in the store, if it has a
-    /// state that is not about to be replaced.
+    /// The replica starts with `log`, which is committed up to `commit_index`. `stored` is the
+    /// newest snapshot in the store, if it has a state that is not about to be replaced.
+    ///
+    /// **Errors**: those of reading the log.
     pub fn start(
         &mut self,
         cx: &Context<C>,
         log: &mut ReplicaStorage,
+        commit_index: Index,
         stored: Option<SnapshotMeta>,
-    ) {
-        self.schedule.start(log.compacted_index(), log.last_log_index());
-        let Some(stored) = stored else { return };
+    ) -> Result<()> {
+        self.log_size = LogSize::recover(cx, log, commit_index)?;
+        self.schedule.start(cx, log.compacted_index());
+        let Some(stored) = stored else { return Ok(()) };
         if cx.has_on_disk_machine() {
             // The node may have stopped before the copy of the state could be replaced.
             self.schedule.replace_stored_state();
         } else if log.term_of(stored.index) == Some(stored.term) {
-            self.schedule.start(stored.index, log.last_log_index());
+            self.schedule.set_last_index(stored.index);
             log.set_snapshot(&stored);
         }
+        Ok(())
     }
 
     /// The index of the last snapshot, taken or installed.
@@ -124,11 +133,8 @@ impl<C> Snapshots<C> {
         self.schedule.take_calls()
     }
 
-    pub fn on_committed(&mut self, entries: &[Entry]) {
-        let Some(last) = entries.last() else { return };
-        let bytes = entries.iter().map(entry_bytes).sum();
-        self.schedule.on_log_grown(bytes);
-        self.compaction.on_log_grown(last.index, bytes);
+    pub fn on_committed(&mut self, cx: &mut Context<C>, entries: &[Entry]) {
+        self.log_size.on_committed(cx, entries);
     }
 
     /// Completes the calls for the snapshot that was being taken.
@@ -145,8 +151,9 @@ impl<C> Snapshots<C> {
         self.schedule.set_last_index(index);
     }
 
-    pub fn on_log_replaced(&mut self, index: Index) {
-        self.schedule.start(index, index);
+    pub fn on_log_replaced(&mut self, cx: &mut Context<C>, index: Index) {
+        self.log_size.reset(index);
+        self.schedule.restart_from(cx, index);
     }
 
     pub fn on_out_of_space(&mut self, index: Index, error: &Error) {

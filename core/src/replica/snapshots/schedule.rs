@@ -1,5 +1,8 @@
 //! When a snapshot is taken, and the calls that wait for one.
+//!
+//! Every trigger is measured from the last snapshot that has succeeded, and survives a restart.
 
+use super::log_size::LogSize;
 use super::RETRY_ELECTIONS;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
@@ -19,10 +22,9 @@ pub struct Schedule<C> {
     /// Calls for the next snapshot, and for how many ticks that could not begin.
     calls: Vec<C>,
     waited_ticks: u64,
-    /// The index and the time of the last snapshot, and the bytes of log since.
+    /// The index of the last snapshot, and when that is `snapshot_interval_ms` old.
     last_index: Index,
-    last_at: Tick,
-    bytes_since: u64,
+    expires_at: Tick,
     /// A snapshot at this index or later is needed.
     wanted: Option<Index>,
     /// The store holds a state that an on-disk state machine has taken over. A snapshot with only
@@ -42,8 +44,6 @@ struct Taking<C> {
     meta: SnapshotMeta,
     calls: Vec<C>,
     begun_at: Tick,
-    /// The bytes of log that it covers.
-    bytes: u64,
     /// It was due, and not only requested.
     was_due: bool,
     /// The need that it is to satisfy, which remains if it fails.
@@ -65,8 +65,7 @@ impl<C> Schedule<C> {
             calls: Vec::new(),
             waited_ticks: 0,
             last_index: 0,
-            last_at: 0,
-            bytes_since: 0,
+            expires_at: 0,
             wanted: None,
             has_redundant_state: false,
             failure: None,
@@ -75,11 +74,24 @@ impl<C> Schedule<C> {
         }
     }
 
-    /// The last snapshot is at `index`, and the log ends at `last_log_index`.
-    pub fn start(&mut self, index: Index, last_log_index: Index) {
-        self.last_index = index;
-        // The size of the log is not known, only whether a snapshot would free anything.
-        self.bytes_since = u64::from(last_log_index > index);
+    /// The replica starts, and its last snapshot is at `index` or later. If the age of that is
+    /// unknown, or the system's clock was set back, it counts as old.
+    pub fn start(&mut self, cx: &Context<C>, index: Index) {
+        let taken_at = cx.meta.snapshot_unix_seconds;
+        let age_seconds = unix_seconds(cx).checked_sub(taken_at).filter(|_| taken_at > 0);
+        let age_ms = age_seconds.map_or(u64::MAX, |seconds| seconds.saturating_mul(1000));
+        let remaining_ms = cx.options.group.snapshot_interval_ms.saturating_sub(age_ms);
+        (self.last_index, self.expires_at) = (index, cx.now() + cx.clock.ticks(remaining_ms));
+    }
+
+    /// A snapshot at `index` was taken or installed just now.
+    pub fn restart_from(&mut self, cx: &mut Context<C>, index: Index) {
+        let interval_ms = cx.options.group.snapshot_interval_ms;
+        (self.last_index, self.expires_at) = (index, cx.now() + cx.clock.ticks(interval_ms));
+        if interval_ms > 0 {
+            cx.meta.snapshot_unix_seconds = unix_seconds(cx);
+            cx.record_meta();
+        }
     }
 
     pub fn last_index(&self) -> Index {
@@ -88,10 +100,6 @@ impl<C> Schedule<C> {
 
     pub fn set_last_index(&mut self, index: Index) {
         self.last_index = index;
-    }
-
-    pub fn bytes_since(&self) -> u64 {
-        self.bytes_since
     }
 
     pub fn next_sequence(&self) -> u64 {
@@ -140,10 +148,6 @@ impl<C> Schedule<C> {
         self.has_redundant_state = true;
     }
 
-    pub fn on_log_grown(&mut self, bytes: u64) {
-        self.bytes_since += bytes;
-    }
-
     pub fn next_id(&mut self, cx: &Context<C>) -> Uuid {
         self.next_sequence += 1;
         snapshot_id(
@@ -155,7 +159,7 @@ impl<C> Schedule<C> {
     }
 
     /// Whether a snapshot at `index` should be taken without a request.
-    pub fn is_due(&self, cx: &Context<C>, index: Index) -> bool {
+    pub fn is_due(&self, cx: &Context<C>, size: &LogSize, index: Index) -> bool {
         if self.is_backing_off(cx.now()) {
             return false;
         }
@@ -169,15 +173,15 @@ impl<C> Schedule<C> {
         }
         let group = &cx.options.group;
         let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
-        let age_ms = cx.clock.milliseconds(cx.clock.since(self.last_at));
-        let is_due = reaches(group.snapshot_log_bytes, self.bytes_since)
+        let bytes = size.bytes_between(self.last_index, index);
+        let is_due = reaches(group.snapshot_log_bytes, bytes)
             || reaches(group.snapshot_entries, entries)
-            || reaches(group.snapshot_interval_ms, age_ms);
+            || group.snapshot_interval_ms > 0 && cx.now() >= self.expires_at;
         let limits = [group.snapshot_entries, group.snapshot_log_bytes, group.snapshot_interval_ms];
         let is_automatic = limits.iter().any(|limit| *limit > 0);
         // If the log is full, a snapshot may be the only way to make room.
-        let is_urgent = is_automatic && self.bytes_since > 0 && cx.outbox.space().refuses_entries()
-            || reaches(group.snapshot_log_bytes, self.bytes_since / 2);
+        let is_urgent = is_automatic && cx.outbox.space().refuses_entries()
+            || reaches(group.snapshot_log_bytes, bytes / 2);
         is_urgent || is_due && cx.now() >= self.rest_until
     }
 
@@ -185,14 +189,11 @@ impl<C> Schedule<C> {
         debug_assert!(self.taking.is_none(), "one snapshot is taken at a time");
         let SnapshotMeta { snapshot, index, term, membership } = meta.clone();
         cx.outbox.submit(MachineWork::TakeSnapshot { snapshot, index, term, membership });
-        let (calls, bytes) =
-            (std::mem::take(&mut self.calls), std::mem::take(&mut self.bytes_since));
-        let wanted = self.wanted.take();
+        let (calls, wanted) = (std::mem::take(&mut self.calls), self.wanted.take());
         self.taking = Some(Taking {
             meta,
             calls,
             begun_at: cx.now(),
-            bytes,
             was_due,
             wanted,
             has_met_damage: false,
@@ -201,10 +202,9 @@ impl<C> Schedule<C> {
 
     /// Completes the calls for the snapshot that was being taken.
     pub fn finish(&mut self, cx: &mut Context<C>, result: Result<SnapshotTaken>) -> Option<Taken> {
-        let Taking { meta, calls, begun_at, bytes, was_due, wanted, has_met_damage } =
+        let Taking { meta, calls, begun_at, was_due, wanted, has_met_damage } =
             self.taking.take()?;
         let (group, now, duration_ticks) = (cx.group_id(), cx.now(), cx.clock.since(begun_at));
-        self.last_at = now;
         if cx.options.machine_kind == MachineKind::InMemory {
             self.rest_until = now + 9 * duration_ticks;
         }
@@ -224,7 +224,6 @@ impl<C> Schedule<C> {
         if self.failure.as_ref().is_none_or(|last| last.code != error.code) {
             tracing::warn!(group, "a snapshot could not be taken: {error}");
         }
-        self.bytes_since += bytes;
         self.want(wanted);
         if was_due || wanted.is_some() {
             let message = format!("snapshots fail, so the log is not compacted: {}", error.message);
@@ -238,8 +237,9 @@ impl<C> Schedule<C> {
     }
 
     /// The snapshot at `index` has become the newest one.
-    pub fn on_adopted(&mut self, index: Index) {
-        (self.last_index, self.has_redundant_state) = (index, false);
+    pub fn on_adopted(&mut self, cx: &mut Context<C>, index: Index) {
+        self.has_redundant_state = false;
+        self.restart_from(cx, index);
     }
 
     /// Time does not count while a snapshot is saved or restored, which has limits of its own.
@@ -257,5 +257,13 @@ impl<C> Schedule<C> {
     pub fn take_calls(&mut self) -> Vec<C> {
         let running = self.taking.iter_mut().flat_map(|taking| taking.calls.drain(..));
         running.chain(self.calls.drain(..)).collect()
+    }
+}
+
+/// The Unix time; 0 if it is unknown. It is early if ticks were missed.
+fn unix_seconds<C>(cx: &Context<C>) -> u64 {
+    match cx.options.unix_seconds {
+        0 => 0,
+        opened_at => opened_at + cx.clock.milliseconds(cx.now()) / 1000,
     }
 }

@@ -8,6 +8,7 @@ mod formation;
 mod fuzz;
 mod handover;
 mod initial_members;
+mod log_limits;
 mod members;
 mod messages;
 mod problems;

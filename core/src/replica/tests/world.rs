@@ -205,6 +205,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
         machine_kind: MachineKind::InMemory,
         initial_state: None,
         first_sequence: 1,
+        unix_seconds: 1_700_000_000,
         jitter: node_id,
     }
 }

@@ -463,6 +463,7 @@ fn replica_options(
         }),
         initial_state: None,
         first_sequence,
+        unix_seconds: node.system.unix_seconds(),
         jitter,
     }
 }

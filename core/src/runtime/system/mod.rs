@@ -28,7 +28,7 @@ use crate::wire::{Intent, PeerInfo};
 pub trait System: Send + Sync {
     fn now(&self) -> Instant;
 
-    /// Unix time in seconds, for display only; 0 if unknown.
+    /// Unix time in seconds; 0 if unknown. It may jump, so safety never depends on it.
     fn unix_seconds(&self) -> u64 {
         0
     }

@@ -438,6 +438,7 @@ pub const TABLE: &[Row] = &[
     row(Bug::RecoverWithAnOldMembership, &[core("replica::tests::recovery", "entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit")]),
     row(Bug::IgnoreTheVersionOfASnapshot, &[core("replica::tests::returning", "an_old_program_is_refused_when_it_joins_by_a_snapshot")]),
     row(Bug::OfferLeadershipBlindly, &[core("replica::tests::handover", "an_unhealthy_leader_passes_over_a_member_whose_machine_has_failed"), worlds(200)]),
+    row(Bug::ForgetTheSizeOfTheLog, &[core("replica::tests::log_limits", "the_log_stays_within_its_limits_however_often_the_replica_restarts")]),
     row(Bug::KeepTheLogOfAFailedMachine, &[core("replica::tests::released_log", "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start"), worlds(200)]),
     row(
         Bug::KeepASickLeader,

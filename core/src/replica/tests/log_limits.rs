@@ -1,0 +1,209 @@
+//! The limits of the log hold across restarts and failed snapshots.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
+
+use raft::eraftpb::Entry;
+
+use super::handover::{live, machine_fails};
+use super::world::{options_with, Reader, World};
+use crate::log::{EntryReader, Record};
+use crate::machine::MachineKind;
+use crate::options::GroupOptions;
+use crate::replica::{Event, MachineWork, Replica, ReplicaOptions};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{Index, NodeId};
+
+const KINDS: [MachineKind; 3] =
+    [MachineKind::InMemory, MachineKind::Concurrent, MachineKind::OnDisk];
+
+fn alone(machine_kind: MachineKind, change: impl FnOnce(&mut GroupOptions)) -> World {
+    let mut world = World::default();
+    world.add(ReplicaOptions { machine_kind, ..options_with(1, &[1], change) }).unwrap();
+    world.quiesce();
+    world
+}
+
+fn write(world: &mut World, count: usize, bytes: usize) {
+    for _ in 0..count {
+        world.propose(1, &"x".repeat(bytes));
+        world.quiesce();
+        world.sync_machine(1);
+        world.quiesce();
+    }
+}
+
+fn restart(world: &mut World, node_id: NodeId) {
+    world.crash(node_id);
+    world.restart(node_id).unwrap();
+    world.quiesce();
+}
+
+fn log_bytes(world: &World, node_id: NodeId) -> usize {
+    world.node(node_id).durable.entries.iter().map(|entry| entry.data.len()).sum()
+}
+
+#[test]
+fn the_log_stays_within_its_limits_however_often_the_replica_restarts() {
+    // Each limit allows 20 entries after the snapshot, and at most as many before it.
+    let limits: [fn(&mut GroupOptions); 3] = [
+        |group| group.snapshot_log_bytes = 20_000,
+        |group| (group.snapshot_log_bytes, group.retained_entries) = (20_000, 1_000_000),
+        |group| (group.snapshot_entries, group.retained_entries) = (20, 20),
+    ];
+    for (kind, (number, limit)) in KINDS
+        .into_iter()
+        .flat_map(|kind| limits.into_iter().enumerate().map(move |numbered| (kind, numbered)))
+    {
+        for entries_per_run in [1, 7, 15] {
+            let mut world = alone(kind, limit);
+            for run in 0..120 / entries_per_run {
+                write(&mut world, entries_per_run, 1_000);
+                restart(&mut world, 1);
+                let bytes = log_bytes(&world, 1);
+                assert!(bytes <= 42_000, "{kind:?}, limit {number}, run {run}: {bytes} bytes");
+            }
+            assert_eq!(world.applied(1).len(), 120 / entries_per_run * entries_per_run);
+        }
+    }
+}
+
+#[test]
+fn a_restart_does_not_cause_a_snapshot_that_is_not_due() {
+    let mut world = alone(MachineKind::InMemory, |group| {
+        (group.snapshot_log_bytes, group.retained_entries) = (20_000, 1_000_000);
+        group.snapshot_interval_ms = 60_000;
+    });
+    write(&mut world, 45, 1_000);
+    let taken = world.node(1).store.len();
+    assert_eq!(taken, 2);
+    (0..10).for_each(|_| restart(&mut world, 1));
+    assert_eq!(world.node(1).store.len(), taken);
+}
+
+#[test]
+fn the_age_of_a_snapshot_includes_earlier_runs_and_the_time_between_them() {
+    for kind in KINDS {
+        let mut world = alone(kind, |group| group.snapshot_interval_ms = 60_000);
+        for minute in 0..2 {
+            write(&mut world, 1, 10);
+            let written = world.status(1).applied_index;
+            // The node runs for 10 s, and is down for 15 s.
+            for _ in 0..2 {
+                live(&mut world, 100, &[], &[]);
+                world.node_mut(1).options.unix_seconds += 25;
+                restart(&mut world, 1);
+            }
+            live(&mut world, 99, &[], &[]);
+            assert!(world.status(1).snapshot_index < written, "{kind:?}, minute {minute}");
+            live(&mut world, 1, &[], &[]);
+            assert!(world.status(1).snapshot_index >= written, "{kind:?}, minute {minute}");
+            world.sync_machine(1);
+            world.quiesce();
+            world.node_mut(1).options.unix_seconds += 10;
+            restart(&mut world, 1);
+        }
+    }
+}
+
+#[test]
+fn a_clock_that_was_set_back_does_not_postpone_a_snapshot() {
+    let mut world = alone(MachineKind::InMemory, |group| group.snapshot_interval_ms = 60_000);
+    write(&mut world, 1, 10);
+    world.node_mut(1).options.unix_seconds -= 86_400;
+    restart(&mut world, 1);
+    assert_eq!(world.node(1).store.len(), 1);
+}
+
+fn fail_snapshot(world: &mut World) {
+    let work = world.node_mut(1).work.pop_front();
+    assert!(matches!(work, Some(MachineWork::TakeSnapshot { .. })));
+    let result = Err(Error::rejected(Code::SaveFailed, "no memory"));
+    world.step(1, Event::SnapshotTaken { result });
+}
+
+#[test]
+fn a_requested_snapshot_that_fails_does_not_postpone_the_next_automatic_one() {
+    let mut world = alone(MachineKind::InMemory, |group| group.snapshot_interval_ms = 20_000);
+    write(&mut world, 1, 10);
+    live(&mut world, 100, &[], &[]);
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    fail_snapshot(&mut world);
+    live(&mut world, 100, &[], &[]);
+    assert_eq!(world.node(1).store.len(), 1);
+}
+
+#[test]
+fn a_snapshot_that_failed_before_a_restart_is_repeated_without_further_writes() {
+    for kind in KINDS {
+        let mut world = alone(kind, |group| group.snapshot_log_bytes = 1_000);
+        world.propose(1, &"x".repeat(1_000));
+        world.sync(1);
+        world.work(1);
+        fail_snapshot(&mut world);
+        restart(&mut world, 1);
+        world.sync_machine(1);
+        world.quiesce();
+        assert_eq!(log_bytes(&world, 1), 0, "{kind:?}");
+    }
+}
+
+#[test]
+fn a_compaction_that_a_power_cut_has_undone_is_repeated() {
+    let mut world = alone(MachineKind::InMemory, |group| group.snapshot_log_bytes = 1_000);
+    world.propose(1, &"x".repeat(1_000));
+    world.sync(1);
+    while world.work(1) {}
+    let mut unsynced = world.node(1).unsynced.iter().flat_map(|(_, records)| records);
+    assert!(unsynced.any(|record| matches!(record, Record::Compact { .. })));
+    restart(&mut world, 1);
+    assert_eq!((log_bytes(&world, 1), world.node(1).store.len()), (0, 1));
+}
+
+#[test]
+fn a_state_machine_that_fails_after_every_restart_does_not_make_the_log_grow() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let options = options_with(node_id, &[1, 2, 3], |group| group.snapshot_log_bytes = 10_000);
+        world.add(options).unwrap();
+    }
+    live(&mut world, 5, &[], &[]);
+    for _ in 0..10 {
+        machine_fails(&mut world, 3);
+        for _ in 0..8 {
+            world.propose(1, &"x".repeat(1_000));
+            live(&mut world, 2, &[], &[3]);
+        }
+        assert!(log_bytes(&world, 3) <= 30_000, "{} bytes", log_bytes(&world, 3));
+        world.crash(3);
+        world.restart(3).unwrap();
+    }
+}
+
+struct CountingReader(Reader, AtomicU64);
+
+impl EntryReader for CountingReader {
+    fn read(&self, low: Index, high: Index, bytes_max: u64) -> Result<Vec<Entry>> {
+        let entries = self.0.read(low, high, bytes_max)?;
+        self.1.fetch_add(entries.len() as u64, Ordering::Relaxed);
+        Ok(entries)
+    }
+}
+
+#[test]
+fn a_start_reads_little_of_a_long_log_to_measure_it() {
+    let mut world = alone(MachineKind::InMemory, |group| {
+        group.retained_entries = 1_000_000;
+    });
+    write(&mut world, 100, 100_000);
+    // A start also looks for configuration entries, after the last recorded membership.
+    let (index, node) = (world.status(1).last_index, world.node_mut(1));
+    node.durable.membership.0 = index;
+    let node = world.node(1);
+    assert!(node.durable.entries.len() > 100);
+    let reader = Arc::new(CountingReader(Reader(node.log.clone()), AtomicU64::new(0)));
+    let recovered = node.durable.recovered();
+    Replica::<u64>::open(node.options.clone(), Some(&recovered), reader.clone()).unwrap();
+    assert!(reader.1.load(Ordering::Relaxed) <= 11, "{:?} entries were read", reader.1);
+}
