@@ -93,6 +93,10 @@ bugs! {
     /// Leadership is offered to a member regardless of its reported health and of earlier failed
     /// transfers.
     OfferLeadershipBlindly,
+    /// A snapshot begins as soon as it is due, even on a leader and on all members at once.
+    SaveOutOfTurn,
+    /// A member accepts the leadership while a snapshot pauses its state machine.
+    LeadWhileSaving,
     /// A member whose state machine has failed never compacts its log.
     KeepTheLogOfAFailedMachine,
     /// Every heartbeat response makes the leader resend all entries that a lagging member lacks.

@@ -58,6 +58,15 @@ impl Behaviour {
         }
     }
 
+    /// Where callbacks are slow, every save may be too, so that members take turns.
+    pub fn maybe_save_slowly(&self, run: &NodeRun) {
+        let once_in = if self.slow_once_in % 2 == 0 { self.slow_once_in.min(1) } else { 0 };
+        if !run.is_over() && Behaviour::draw(run, once_in, "slow saves") {
+            let length = run.hub.core().random.between(200, 1_500);
+            sleep(run, Duration::from_millis(length));
+        }
+    }
+
     pub fn fails(&self, run: &NodeRun) -> bool {
         run.is_over() || Behaviour::draw(run, self.failing_once_in, "failing callbacks")
     }

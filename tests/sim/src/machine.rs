@@ -248,7 +248,15 @@ impl RegisterMachine {
     }
 
     fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
+        let (place, group_id, is_snapshot) =
+            (self.run.place, self.group_id, !writer.is_comparison());
+        let report = |is_saving| {
+            self.run.observe(move |see| see(&Observation::Saving { place, group_id, is_saving }))
+        };
+        report(is_snapshot);
         self.maybe_block();
+        self.behaviour.maybe_save_slowly(&self.run);
+        report(false);
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }

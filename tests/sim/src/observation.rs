@@ -113,6 +113,8 @@ pub enum Observation<'a> {
     ConfirmsRead { place: Place, group_id: GroupId, term: Term, to: RaftId, context: Bytes },
     /// A replica sends its vote to a candidate.
     GrantsVote { place: Place, group_id: GroupId, term: Term, to: RaftId },
+    /// A replica asks for votes because its leader has transferred the leadership to it.
+    TakesOver { place: Place, group_id: GroupId, term: Term },
     /// A group was stopped on a node, and its data deleted there if `removed`.
     Stopped { place: Place, group_id: GroupId, removed: bool },
 
@@ -125,6 +127,8 @@ pub enum Observation<'a> {
     /// A state machine was saved. `hash` is the hash of its state, and `applied` is the last entry
     /// that it applied. `content` is the hash of all bytes that it writes.
     Saved { place: Place, group_id: GroupId, applied: Index, hash: u64, content: String },
+    /// An in-memory state machine enters or leaves `save_snapshot`, other than for a comparison.
+    Saving { place: Place, group_id: GroupId, is_saving: bool },
     /// A state machine's state was replaced by a saved one. `content` is the hash of all
     /// bytes that it read.
     Restored { place: Place, group_id: GroupId, applied: Index, hash: u64, content: String },

@@ -104,6 +104,13 @@ impl fmt::Display for Observation<'_> {
                     to.raw()
                 )
             }
+            Observation::TakesOver { place, group_id, term } => {
+                write!(f, "{place} takes over group {group_id} in term {term}")
+            }
+            Observation::Saving { place, group_id, is_saving } => {
+                let what = if *is_saving { "enters" } else { "leaves" };
+                write!(f, "{place} {what} `save_snapshot` of group {group_id}")
+            }
             Observation::Stopped { place, group_id, removed } => {
                 let how = if *removed { "removes" } else { "stops" };
                 write!(f, "{place} {how} group {group_id}")

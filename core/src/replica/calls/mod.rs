@@ -96,6 +96,11 @@ impl<C> Calls<C> {
         self.proposals.has_overdue()
     }
 
+    /// Whether proposals of a term before `term` are unsettled, and so hold back the next ones.
+    pub fn has_proposals_before(&self, term: Term) -> bool {
+        self.proposals.has_terms_below(term)
+    }
+
     /// Called once per election timeout.
     pub fn sample(&mut self) {
         self.proposals.sample();

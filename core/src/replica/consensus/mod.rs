@@ -116,6 +116,11 @@ impl Consensus {
         self.node.raft.state == StateRole::Leader
     }
 
+    /// Whether this replica has asked for votes in its current term.
+    pub fn is_candidate(&self) -> bool {
+        self.node.raft.state == StateRole::Candidate
+    }
+
     /// Whether this replica leads, or has heard from its leader within an election timeout.
     pub fn is_in_lease(&self) -> bool {
         self.node.raft.election_elapsed < self.node.raft.election_timeout()

@@ -40,9 +40,9 @@ impl<C> Replica<C> {
             self.accept_offered_state();
             self.feed_machine();
             self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
-            self.with_snapshots(|snapshots| snapshots.take_if_due());
             self.with_calls(|calls| calls.complete_waiters());
         }
+        self.take_snapshot_if_due();
         if let Some(consensus) = self.phase.consensus_mut() {
             self.members.refresh(&mut self.cx.outbox, consensus, self.machine.applying());
             consensus.finish_drain(&mut self.cx.outbox, self.machine.applying());
@@ -50,6 +50,14 @@ impl<C> Replica<C> {
         }
         self.cx.outbox.assert_sync_has_records();
         Ok(())
+    }
+
+    fn take_snapshot_if_due(&mut self) {
+        let is_in_service = !self.diagnosis().is_out_of_service();
+        let need = self.snapshot_handler().filter(|_| is_in_service).and_then(|mut it| it.need());
+        if self.health_handler().admit_snapshot(need) {
+            self.with_snapshots(|snapshots| snapshots.begin());
+        }
     }
 
     /// Passes pending work to raft-rs and handles its readies. Returns whether there is more to do.
@@ -140,7 +148,7 @@ impl<C> Replica<C> {
                     self.diagnosis().report_for(RaftId::new(message.to)).write(&mut message)
                 }
                 MessageType::MsgHeartbeatResponse => {
-                    self.diagnosis().own_report().write(&mut message)
+                    self.diagnosis().report_to_leader(message.term).write(&mut message)
                 }
                 _ => {}
             }

@@ -97,6 +97,7 @@ impl<C> Replica<C> {
             }
 
             // Snapshots.
+            Event::SnapshotPauseEnded => self.snapshots.on_pause_ended(&self.cx),
             Event::SnapshotTaken { result } => {
                 if let Some(taken) = self.snapshots.on_taken(&mut self.cx, result) {
                     self.with_snapshots(|snapshots| snapshots.on_taken(taken));
@@ -266,6 +267,7 @@ impl<C> Replica<C> {
 
     fn on_applied(&mut self, results: Vec<Bytes>) -> Result<()> {
         if let Some(batch) = self.machine.on_applied(&results)? {
+            self.snapshots.on_applied(&self.cx);
             self.calls.on_applied(&mut self.cx.outbox, &batch, results, self.machine.applied());
             self.finish_internal_batches();
         }
@@ -556,7 +558,7 @@ impl<C> Replica<C> {
         let lacks_room =
             !message.entries.is_empty() && self.cx.outbox.space().admission != Admission::Admitted;
         let is_unfit = message.get_msg_type() == MessageType::MsgTimeoutNow
-            && !self.diagnosis().may_campaign();
+            && !self.health_handler().accept_offer(message.term);
         match self.phase.consensus_mut() {
             Some(consensus) if !is_redundant && !lacks_room && !is_unfit => consensus.step(message),
             _ => {}

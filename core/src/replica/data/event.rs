@@ -118,6 +118,9 @@ pub enum Event<C> {
     MachineFailed {
         error: Error,
     },
+    /// The state machine applies entries again, while its snapshot is still being stored. Implied
+    /// by [`Event::SnapshotTaken`].
+    SnapshotPauseEnded,
     /// The oldest outstanding `MachineWork::TakeSnapshot` is done.
     SnapshotTaken {
         result: Result<SnapshotTaken>,

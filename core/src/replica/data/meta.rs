@@ -55,6 +55,8 @@ struct MetaRecord {
     log_marks: Vec<LogMark>,
     #[prost(uint64, tag = "19")]
     snapshot_unix_seconds: u64,
+    #[prost(bool, tag = "20")]
+    has_long_pauses: bool,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -135,6 +137,8 @@ pub struct Meta {
     /// When the last snapshot was taken or installed while `snapshot_interval_ms` was set; 0 if
     /// that is unknown.
     pub snapshot_unix_seconds: u64,
+    /// The last snapshot paused the state machine for long: see `snapshots/pause.rs`.
+    pub has_long_pauses: bool,
 }
 
 impl Meta {
@@ -203,6 +207,7 @@ impl Meta {
             released_index: self.released_index,
             log_marks: self.log_marks.clone(),
             snapshot_unix_seconds: self.snapshot_unix_seconds,
+            has_long_pauses: self.has_long_pauses,
         };
         record.encode_to_vec().into()
     }
@@ -256,6 +261,7 @@ impl Meta {
             released_index: record.released_index,
             log_marks: record.log_marks,
             snapshot_unix_seconds: record.snapshot_unix_seconds,
+            has_long_pauses: record.has_long_pauses,
         })
     }
 }
@@ -380,6 +386,7 @@ mod tests {
             released_index: 7,
             log_marks: vec![LogMark { index: 3, total_bytes: 40 }],
             snapshot_unix_seconds: 1_700_000_000,
+            has_long_pauses: true,
         };
         assert_eq!(Meta::from_bytes(&meta.to_bytes()).unwrap(), meta);
         let formed = Meta { formation: Uuid([9; 16]), ..meta };

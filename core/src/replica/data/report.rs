@@ -3,7 +3,7 @@
 
 use raft::eraftpb::Message;
 
-use crate::types::ids::{Index, RaftId, NUMBER_LIMIT};
+use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_SNAPSHOT_TURNS, NUMBER_LIMIT};
 
 /// Why a member should not lead. If there are several reasons, it reports the first. The numbers
 /// are those on the wire.
@@ -27,8 +27,10 @@ pub enum Impairment {
     SnapshotsFail = 12,
     /// The snapshot that it must restore is temporarily unreadable.
     RestoreDelayed = 13,
+    /// A snapshot pauses its state machine: see `health/turns.rs`.
+    Saving = 14,
     /// A reason that only a newer libraft knows.
-    Other = 14,
+    Other = 15,
 }
 
 impl Impairment {
@@ -48,6 +50,7 @@ impl Impairment {
             Lags,
             SnapshotsFail,
             RestoreDelayed,
+            Saving,
         ];
         let found = known.into_iter().find(|impairment| *impairment as u64 == number);
         found.or((number != 0).then_some(Other))
@@ -80,6 +83,7 @@ impl Impairment {
             Impairment::Lags => "is behind",
             Impairment::SnapshotsFail => "cannot save snapshots",
             Impairment::RestoreDelayed => "cannot read the snapshot that it is to restore",
+            Impairment::Saving => "is saving a snapshot",
             Impairment::Other => "reports a problem that this version of libraft does not know",
         }
     }
@@ -108,6 +112,44 @@ impl MemberSet {
     }
 }
 
+/// How long a snapshot keeps a state machine from applying entries. The numbers are those on the
+/// wire.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PauseLength {
+    #[default]
+    Unknown = 0,
+    Short = 1,
+    Long = 2,
+}
+
+/// What a member reports about its next snapshot.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SnapshotOutlook {
+    /// The snapshot is due, and has not begun.
+    pub wants_turn: bool,
+    pub pause: PauseLength,
+    /// How far the member is on the way from its last snapshot to the next, from 0 to 100.
+    pub due_percent: u8,
+}
+
+/// The outlook shares a field with the feature level, which has the lower bits.
+const FEATURE_LEVEL_BITS: u32 = 32;
+
+impl SnapshotOutlook {
+    fn to_bits(self) -> u64 {
+        u64::from(self.due_percent) | (self.pause as u64) << 8 | u64::from(self.wants_turn) << 10
+    }
+
+    fn from_bits(bits: u64) -> SnapshotOutlook {
+        let pause = match bits >> 8 & 3 {
+            1 => PauseLength::Short,
+            2 => PauseLength::Long,
+            _ => PauseLength::Unknown,
+        };
+        SnapshotOutlook { wants_turn: bits >> 10 & 1 != 0, pause, due_percent: bits as u8 }
+    }
+}
+
 /// What a member reports about itself in each heartbeat response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
@@ -131,14 +173,27 @@ pub struct MemberReport {
     pub configured_index: Index,
     /// The `machine_version` of its program; `None` if its libraft is too old to report it.
     pub machine_version: Option<u64>,
+    pub outlook: SnapshotOutlook,
 }
 
 impl MemberReport {
+    /// The report as a libraft with `feature_level` understands it.
+    pub fn at_level(mut self, feature_level: u32) -> MemberReport {
+        if feature_level < FEATURE_LEVEL_SNAPSHOT_TURNS {
+            self.outlook = SnapshotOutlook::default();
+            if self.impairment == Some(Impairment::Saving) {
+                self.impairment = Some(Impairment::MachineStuck);
+            }
+        }
+        self
+    }
+
     pub fn write(self, answer: &mut Message) {
         answer.index = self.applied_index;
         answer.reject = self.refuses_entries;
         answer.priority = self.priority;
-        answer.log_term = u64::from(self.feature_level);
+        answer.log_term =
+            u64::from(self.feature_level) | self.outlook.to_bits() << FEATURE_LEVEL_BITS;
         answer.reject_hint = self.failed_index;
         answer.commit_term = self.impairment.map_or(0, |impairment| impairment as u64)
             | (u64::from(self.is_unavailable) * IS_UNAVAILABLE)
@@ -153,13 +208,14 @@ impl MemberReport {
             applied_index: answer.index,
             refuses_entries: answer.reject,
             priority: answer.priority,
-            feature_level: u32::try_from(answer.log_term).unwrap_or(0),
+            feature_level: answer.log_term as u32,
             failed_index: answer.reject_hint,
             impairment: Impairment::from_number(answer.commit_term % IS_UNAVAILABLE),
             is_unavailable: answer.commit_term & IS_UNAVAILABLE != 0,
             unreachable: MemberSet(answer.commit_term >> IMPAIRMENT_BITS),
             configured_index: answer.commit,
             machine_version: answer.request_snapshot.checked_sub(1),
+            outlook: SnapshotOutlook::from_bits(answer.log_term >> FEATURE_LEVEL_BITS),
         }
     }
 }
@@ -183,6 +239,8 @@ pub struct LeaderReport {
     /// A majority of the voters has the membership as of `commit_index` on disk: see
     /// `members/roster.rs`.
     pub is_confirmed: bool,
+    /// The member may take the snapshot for which it has asked: see `health/turns.rs`.
+    pub has_turn: bool,
     /// The voter that is to campaign when the leader has given up its vote, or [`RaftId::NONE`].
     pub successor: RaftId,
     /// A member whose state machine has failed may compact its log up to here: see
@@ -197,6 +255,7 @@ const IS_UNHEARD: u64 = 2;
 const IS_STALLED: u64 = 4;
 const IS_LEFT_BEHIND: u64 = 8;
 const IS_CONFIRMED: u64 = 16;
+const HAS_TURN: u64 = 32;
 const FLAG_BITS: u32 = 8;
 
 impl LeaderReport {
@@ -210,6 +269,7 @@ impl LeaderReport {
             | flag(self.is_stalled, IS_STALLED)
             | flag(self.is_left_behind, IS_LEFT_BEHIND)
             | flag(self.is_confirmed, IS_CONFIRMED)
+            | flag(self.has_turn, HAS_TURN)
             | self.unlinked.0 << FLAG_BITS;
         heartbeat.priority = i64::try_from(self.successor.raw()).unwrap_or(0);
         heartbeat.request_snapshot = self.released_index;
@@ -226,6 +286,7 @@ impl LeaderReport {
             is_stalled: has(IS_STALLED),
             is_left_behind: has(IS_LEFT_BEHIND),
             is_confirmed: has(IS_CONFIRMED),
+            has_turn: has(HAS_TURN),
             successor: u64::try_from(heartbeat.priority).map_or(RaftId::NONE, RaftId::new),
             released_index: heartbeat.request_snapshot,
             unlinked: MemberSet(heartbeat.commit_term >> FLAG_BITS),

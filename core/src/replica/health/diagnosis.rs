@@ -2,17 +2,18 @@
 
 use super::quorum::Quorum;
 use super::Health;
+use crate::deliberate::{is_on, Bug};
 use crate::replica::calls::Calls;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::replica::data::report::{LeaderReport, MemberReport, MemberSet};
+use crate::replica::data::report::{LeaderReport, MemberReport, MemberSet, SnapshotOutlook};
 use crate::replica::machine::{released_log, Machine};
 use crate::replica::members::removal::Removal;
 use crate::replica::members::{Changes, Members, Phase, Reports, Roster};
 use crate::replica::snapshots::Snapshots;
 use crate::types::error::{Code, Error, Outcome, Result};
-use crate::types::ids::{Index, RaftId};
+use crate::types::ids::{Index, RaftId, Term};
 
 /// An unhealthy replica campaigns only after this many election timeouts without a leader. No other
 /// member has won by then, and this one may have the only complete log.
@@ -140,6 +141,7 @@ impl<'a, C> Diagnosis<'a, C> {
             || self.health.handover.is_stopping()
             || self.log_refuses_since().is_some()
             || self.machine_stuck_since().is_some()
+            || self.is_saving() && !is_on(Bug::LeadWhileSaving)
             || self.machine.loss().is_some();
         let (clock, led_at) = (self.cx.clock, self.health.symptoms.led_at);
         is_able && (!is_unwell || clock.since(led_at) >= clock.elections(LAST_RESORT_ELECTIONS))
@@ -151,7 +153,7 @@ impl<'a, C> Diagnosis<'a, C> {
         failed.filter(|_| self.phase.is_running())
     }
 
-    /// What this replica reports about itself in heartbeat responses.
+    /// What this replica reports about itself, apart from its next snapshot.
     pub fn own_report(&self) -> MemberReport {
         let (options, outbox) = (&self.cx.options, &self.cx.outbox);
         let is_cut_off =
@@ -173,7 +175,16 @@ impl<'a, C> Diagnosis<'a, C> {
                 0
             },
             machine_version: Some(options.group.machine_version),
+            outlook: SnapshotOutlook::default(),
         }
+    }
+
+    /// What this replica tells the leader of `term` in a heartbeat response.
+    pub fn report_to_leader(&self, term: Term) -> MemberReport {
+        let of_leader =
+            self.members.peers().leader_report_in(term).map_or(0, |it| it.feature_level);
+        let report = MemberReport { outlook: self.outlook(), ..self.own_report() };
+        report.at_level(of_leader.min(report.feature_level))
     }
 
     /// What this leader tells a member in its heartbeats.
@@ -191,11 +202,12 @@ impl<'a, C> Diagnosis<'a, C> {
             is_unheard: has_led_for_long && !reports.answers(member),
             is_stalled: self.is_stalled(&reports),
             is_confirmed,
+            has_turn: self.health.turns.has_turn(member),
             is_left_behind: released_log::is_left_behind(&self.cx.meta, &reports, member),
             successor: self
                 .health
                 .handover
-                .successor_of_leaving_leader(&reports)
+                .successor_of_leaving_leader(&reports, &self.health.turns)
                 .unwrap_or(RaftId::NONE),
             released_index: released_log::released_index(&self.cx.meta, &reports, member),
             unlinked: quorum.unlinked_from(member),

@@ -1,5 +1,5 @@
 //! Leadership transfer: on request, to a voter with a higher priority, and from a leader that
-//! cannot serve.
+//! cannot serve or is about to pause for a snapshot.
 //!
 //! Heartbeats need neither the disk nor the state machine. Without a transfer, a leader whose disk
 //! hangs would lead forever and stall its group. If no other voter is healthy, the leader stays: an
@@ -16,6 +16,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::turns::{Successor, Turns};
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::Tick;
@@ -42,6 +43,8 @@ pub struct Handover<C> {
     leaving_in: Term,
     /// A term without a leader. This replica campaigns as soon as it may, unless that term is over.
     leaderless_term: Option<Term>,
+    /// The term and the time of an offer that has arrived during a short pause for a snapshot.
+    deferred_offer: Option<(Term, Tick)>,
 }
 
 /// A transfer that a caller has asked for.
@@ -75,6 +78,8 @@ enum Reason {
     },
     /// Members that lag, or are new, would get no snapshot, or one of a state that differs.
     Snapshots,
+    /// It is about to pause for a snapshot: see `turns.rs`.
+    Pause(Successor),
     /// Another voter has a priority above this one.
     Outranked {
         priority: i64,
@@ -90,6 +95,7 @@ impl<C> Handover<C> {
             offered_to: None,
             leaving_in: 0,
             leaderless_term: None,
+            deferred_offer: None,
         }
     }
 
@@ -109,21 +115,31 @@ impl<C> Handover<C> {
     }
 
     /// The voter that is to follow this leader, if the change in progress takes its vote.
-    pub fn successor_of_leaving_leader(&self, roster: &Roster<'_>) -> Option<RaftId> {
+    pub fn successor_of_leaving_leader(
+        &self,
+        roster: &Roster<'_>,
+        turns: &Turns,
+    ) -> Option<RaftId> {
         roster.own_member().filter(|own| own.role() != ConfiguredRole::Voter)?;
-        self.successor(roster, Reason::Leaving)
+        self.successor(roster, turns, Reason::Leaving)
+    }
+
+    /// Whether a voter could take over before this leader pauses.
+    pub fn has_successor(&self, roster: &Roster<'_>, turns: &Turns, wanted: Successor) -> bool {
+        self.successor(roster, turns, Reason::Pause(wanted)).is_some()
     }
 
     /// The best voter that can take over and is not affected by the same `reason`. Voters are
-    /// ranked by fewest ignored offers, then known good health, then highest priority, and then
-    /// longest log.
-    fn successor(&self, roster: &Roster<'_>, reason: Reason) -> Option<RaftId> {
+    /// ranked by fewest ignored offers, then known good health and no snapshot due, then highest
+    /// priority, before a pause then the most recent snapshot, and then longest log.
+    fn successor(&self, roster: &Roster<'_>, turns: &Turns, reason: Reason) -> Option<RaftId> {
         let rank = |member: &Member| {
             let id = member.raft_id();
-            let peer = roster.peers().get(id).filter(|_| roster.can_take_over(id))?;
+            let peer = roster.peers().get(id).filter(|_| can_take_over(roster, turns, id))?;
             let is_blind = || is_on(Bug::OfferLeadershipBlindly);
             let report = roster.report_of_peer(id);
             let is_well = report.is_some_and(|report| report.impairment.is_none() || is_blind());
+            let is_idle = is_well && !peer.reported.outlook.wants_turn;
             let suits = match reason {
                 Reason::Leaving | Reason::LogFull => true,
                 Reason::DiskHangs { since } => peer.acknowledged_at >= Some(since),
@@ -131,8 +147,12 @@ impl<C> Handover<C> {
                     !has_state && is_well || peer.reported.applied_index > applied
                 }
                 Reason::Snapshots => is_well,
-                Reason::Outranked { priority } => is_well && peer.reported.priority > priority,
+                Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
+                // A preferred member that has handed over for its snapshot must take that first.
+                Reason::Outranked { priority } => is_idle && peer.reported.priority > priority,
             };
+            let is_before_pause = matches!(reason, Reason::Pause(_));
+            let recency = Reverse(is_before_pause.then_some(peer.reported.outlook.due_percent));
             let offers = self.offers.get(&id).filter(|_| !is_blind());
             let is_due = offers.is_none_or(|offers| {
                 roster.clock.since(offers.last_at)
@@ -140,18 +160,30 @@ impl<C> Handover<C> {
             });
             let ignored = Reverse(offers.map_or(0, |offers| offers.count));
             let matched = roster.consensus.matched(id)?;
-            (suits && is_due).then_some((ignored, is_well, peer.reported.priority, matched, id))
+            (suits && is_due).then_some((
+                ignored,
+                is_well,
+                is_idle,
+                peer.reported.priority,
+                recency,
+                matched,
+                id,
+            ))
         };
         let others = roster.membership().voters().filter(|voter| voter.raft_id() != roster.own_id);
         others.filter_map(rank).max().map(|(.., raft_id)| raft_id)
     }
 }
 
+fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {
+    roster.can_take_over(voter) && !turns.is_about_to_save(roster, voter)
+}
+
 impl Offers {
     fn pause_elections(&self, reason: Reason) -> u64 {
         2u64.saturating_pow(self.count).min(match reason {
             Reason::Leaving => 0,
-            Reason::Outranked { .. } => PAUSE_ELECTIONS_MAX,
+            Reason::Outranked { .. } | Reason::Pause(_) => PAUSE_ELECTIONS_MAX,
             _ => URGENT_PAUSE_ELECTIONS_MAX,
         })
     }
@@ -180,7 +212,10 @@ impl<C> HealthHandler<'_, C> {
             consensus.abort_transfer();
         }
         let Some((reason, roster)) = self.reason().zip(self.diagnosis().roster()) else { return };
-        let Some(successor) = self.health.handover.successor(&roster, reason) else { return };
+        let Some(successor) = self.health.handover.successor(&roster, &self.health.turns, reason)
+        else {
+            return;
+        };
         if reason != Reason::Leaving && is_on(Bug::KeepASickLeader) {
             return;
         }
@@ -209,6 +244,8 @@ impl<C> HealthHandler<'_, C> {
             Some(Reason::Machine { applied: machine.applied(), has_state })
         } else if cannot_save || machine.comparisons().is_outvoted(self.cx.raft_id()) {
             Some(Reason::Snapshots)
+        } else if let Some(successor) = diagnosis.successor_for_pause() {
+            Some(Reason::Pause(successor))
         } else {
             let is_outranked =
                 self.members.peers().any_reports(|report| report.priority > priority);
@@ -221,11 +258,39 @@ impl<C> HealthHandler<'_, C> {
         let what = "leadership is being transferred to another node";
         match (reason, self.diagnosis().failure().or_else(|| self.diagnosis().warning())) {
             (Reason::Leaving, _) => {}
+            (Reason::Pause(_), _) => {
+                tracing::info!(group, node, "{what}: this node is about to save a snapshot");
+            }
             (Reason::Outranked { .. }, _) | (_, None) => {
                 tracing::info!(group, node, "{what}: it has a higher priority");
             }
             (_, Some(why)) => tracing::warn!(group, node, "{what}: {why}"),
         }
+    }
+
+    /// The leader of `term` offers its place. Returns whether this replica takes it now. After a
+    /// short pause for a snapshot it does so later: the leader accepts no proposals meanwhile.
+    pub fn accept_offer(&mut self, term: Term) -> bool {
+        let may_campaign = self.diagnosis().may_campaign();
+        if may_campaign && self.diagnosis().is_paused() && !is_on(Bug::LeadWhileSaving) {
+            self.health.handover.deferred_offer = Some((term, self.cx.now()));
+            return false;
+        }
+        may_campaign
+    }
+
+    /// The term in which this replica is to campaign now, if any.
+    fn take_term_to_take_over(&mut self) -> Option<Term> {
+        let Handover { leaderless_term, deferred_offer, .. } = self.health.handover;
+        leaderless_term.or(deferred_offer.map(|(term, _)| term))?;
+        let diagnosis = self.diagnosis();
+        let (is_saving, is_free) =
+            (diagnosis.is_saving(), diagnosis.may_campaign() && !diagnosis.is_paused());
+        let handover = &mut self.health.handover;
+        // By then the leader has withdrawn its offer.
+        handover.deferred_offer.take_if(|(_, at)| is_saving || self.cx.clock.has_lasted(*at));
+        let offered = handover.deferred_offer.take_if(|_| is_free).map(|(term, _)| term);
+        offered.max(handover.leaderless_term.take_if(|_| is_free))
     }
 
     /// Campaigns as soon as this replica may, unless `term` is over by then.
@@ -251,12 +316,10 @@ impl<C> HealthHandler<'_, C> {
 
     /// Takes the next step of each kind of transfer that is due. Called in every drain.
     pub fn drive_transfers(&mut self) {
-        let leaderless_term = self.health.handover.leaderless_term;
-        let takes_over_in = leaderless_term.filter(|_| self.diagnosis().may_campaign());
+        let takes_over_in = self.take_term_to_take_over();
         let Some(consensus) = self.phase.consensus_mut() else { return };
-        let handover = &mut self.health.handover;
+        let (handover, turns) = (&mut self.health.handover, &self.health.turns);
         if let Some(term) = takes_over_in {
-            handover.leaderless_term = None;
             consensus.take_over(term);
         }
         if !consensus.leads() {
@@ -264,9 +327,10 @@ impl<C> HealthHandler<'_, C> {
         }
         let roster = Roster::new(self.cx, consensus, self.members);
         let is_leaving = roster.membership().is_joint()
-            && handover.successor_of_leaving_leader(&roster).is_some();
+            && handover.successor_of_leaving_leader(&roster, turns).is_some();
         let requested = handover.requested.as_mut();
-        let target = requested.and_then(|it| it.waits_for.take_if(|to| roster.can_take_over(*to)));
+        let target =
+            requested.and_then(|it| it.waits_for.take_if(|to| can_take_over(&roster, turns, *to)));
         // The next regular heartbeats would name the successor too late.
         let term = consensus.term();
         if is_leaving && std::mem::replace(&mut handover.leaving_in, term) != term {

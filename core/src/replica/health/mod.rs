@@ -11,11 +11,13 @@ mod problems;
 mod quorum;
 mod rivals;
 mod status;
+mod turns;
 
 pub use self::diagnosis::Diagnosis;
 use self::handover::Handover;
 pub use self::problems::{Condition, ConditionKey};
 use self::rivals::Rivals;
+use self::turns::Turns;
 use super::calls::{overload, Calls};
 use super::consensus::Leadership;
 use super::context::Context;
@@ -32,6 +34,7 @@ pub struct Health<C> {
     symptoms: Symptoms,
     announced: Announced,
     handover: Handover<C>,
+    turns: Turns,
     rivals: Rivals,
 }
 
@@ -65,6 +68,7 @@ impl<C> Health<C> {
             symptoms: Symptoms::default(),
             announced: Announced::default(),
             handover: Handover::new(),
+            turns: Turns::default(),
             rivals: Rivals::default(),
         }
     }
@@ -105,6 +109,7 @@ impl<C> HealthHandler<'_, C> {
             self.cx.outbox.emit(GroupEvent::Warning);
         }
         self.hand_over_if_needed();
+        self.give_turns();
     }
 
     fn check_machine(&mut self) {

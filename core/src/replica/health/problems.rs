@@ -144,6 +144,7 @@ impl<C> Diagnosis<'_, C> {
             (self.has(Problem::LogFull), Impairment::LogFull),
             (self.has(Problem::DiskHangs), Impairment::DiskHangs),
             (self.has(Problem::LogBehind), Impairment::LogBehind),
+            (self.is_saving(), Impairment::Saving),
             (self.has(Problem::MachineStuck), Impairment::MachineStuck),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
             (self.roster().is_some_and(|roster| self.lags(&roster)), Impairment::Lags),
@@ -325,6 +326,7 @@ impl<C> Diagnosis<'_, C> {
     fn describe_stuck_machine(&self) -> Option<String> {
         let what = match () {
             () if self.is_restoring() => "has been restoring a snapshot",
+            () if self.is_saving() => "has been saving a snapshot",
             () if self.machine.is_open() => "has applied nothing",
             () => "has been opening",
         };

@@ -2,7 +2,7 @@
 
 use raft::eraftpb::Message;
 
-use super::schedule::Taken;
+use super::schedule::{Need, Taken};
 use super::Snapshots;
 use crate::deliberate::{is_on, Bug};
 use crate::log::Record;
@@ -26,25 +26,31 @@ pub struct SnapshotHandler<'a, C> {
 }
 
 impl<C> SnapshotHandler<'_, C> {
-    /// Begins a snapshot if one is due or requested.
-    pub fn take_if_due(&mut self) {
+    /// The need for a snapshot that is due or requested, if one could begin.
+    pub fn need(&mut self) -> Option<Need> {
         self.serve_new_member();
         if let Some(index) = self.consensus.log_mut().take_snapshot_wanted() {
             self.want_for_member(index);
         }
-        let schedule = &mut self.snapshots.schedule;
+        let Snapshots { schedule, log_size, .. } = &mut *self.snapshots;
         // raft-rs may have asked again while a suitable snapshot was being written.
         schedule.satisfy(self.consensus.log().snapshot_index());
-        if schedule.is_taking() || !self.machine.is_restore_durable(&self.cx.outbox) {
-            return;
+        let is_ready = self.machine.has_state() && self.machine.is_restore_durable(&self.cx.outbox);
+        if schedule.is_taking() || !is_ready {
+            return None;
         }
-        let is_due = schedule.is_due(self.cx, &self.snapshots.log_size, self.machine.submitted());
-        if is_due || schedule.is_requested() {
-            if let Some(meta) = self.identify_state() {
-                self.snapshots.log_size.mark_end();
-                self.snapshots.schedule.begin(self.cx, meta, is_due);
-            }
-        }
+        let automatic = schedule.need(self.cx, log_size, self.machine.submitted());
+        automatic.max(schedule.is_requested().then_some(Need::Pressing))
+    }
+
+    /// Begins the snapshot that is needed, unless the state cannot be identified yet.
+    pub fn begin(&mut self) {
+        let Some(meta) = self.identify_state() else { return };
+        let Snapshots { schedule, log_size, pause, .. } = &mut *self.snapshots;
+        let is_due = schedule.need(self.cx, log_size, self.machine.submitted()).is_some();
+        log_size.mark_end();
+        pause.begin(self.cx.now());
+        schedule.begin(self.cx, meta, is_due);
     }
 
     /// The snapshot for a member must contain the newest membership: raft-rs refuses one that does

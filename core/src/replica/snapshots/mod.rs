@@ -1,12 +1,13 @@
 //! The snapshots that a replica takes and sends, and the log compaction that they allow.
 //!
 //! [`Schedule`] says when to take one, [`Compaction`] how much log to keep, and [`Transfers`] which
-//! members are being sent one. The first two rely on [`LogSize`]. A received snapshot is restored
-//! by `machine/`.
+//! members are being sent one. The first two rely on [`LogSize`]. [`Pause`] measures how long one
+//! blocks the state machine. A received snapshot is restored by `machine/`.
 
 mod compaction;
 mod handler;
 mod log_size;
+mod pause;
 mod schedule;
 mod transfers;
 
@@ -15,11 +16,13 @@ use raft::eraftpb::Entry;
 use self::compaction::Compaction;
 pub use self::handler::SnapshotHandler;
 use self::log_size::LogSize;
+use self::pause::Pause;
 use self::schedule::Schedule;
-pub use self::schedule::Taken;
+pub use self::schedule::{Need, Taken};
 use self::transfers::Transfers;
 use super::consensus::ReplicaStorage;
 use super::context::Context;
+use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
 use crate::types::error::{Error, Result};
@@ -31,6 +34,7 @@ const RETRY_ELECTIONS: u64 = 5;
 
 pub struct Snapshots<C> {
     schedule: Schedule<C>,
+    pause: Pause,
     log_size: LogSize,
     compaction: Compaction,
     transfers: Transfers,
@@ -45,6 +49,7 @@ impl<C> Snapshots<C> {
     pub fn new(first_sequence: u64) -> Snapshots<C> {
         Snapshots {
             schedule: Schedule::new(first_sequence),
+            pause: Pause::default(),
             log_size: LogSize::default(),
             compaction: Compaction::default(),
             transfers: Transfers::default(),
@@ -101,6 +106,35 @@ impl<C> Snapshots<C> {
         SnapshotActivity { is_saving: self.schedule.is_taking(), recipients }
     }
 
+    pub fn is_sending(&self) -> bool {
+        self.transfers.recipients().next().is_some()
+    }
+
+    /// Whether the state machine applies no further entries until it has done its part of a
+    /// snapshot.
+    pub fn is_pausing(&self) -> bool {
+        self.pause.is_active()
+    }
+
+    /// Whether a state machine at `applied` has reached the snapshot that is being taken.
+    pub fn has_reached(&self, applied: Index) -> bool {
+        self.schedule.taking_index().is_some_and(|index| applied >= index)
+    }
+
+    pub fn pause_length(&self, cx: &Context<C>) -> PauseLength {
+        self.pause.length(cx)
+    }
+
+    /// The length of the last pause; 0 if there was none since the start.
+    pub fn pause_ticks(&self) -> u64 {
+        self.pause.last_ticks()
+    }
+
+    /// How close a routine snapshot at `index` is to being due, from 0 to 100.
+    pub fn due_percent(&self, cx: &Context<C>, index: Index) -> u8 {
+        self.schedule.due_percent(cx, &self.log_size, index)
+    }
+
     /// The snapshot with which this new member is about to begin.
     pub fn first(&self) -> Option<Uuid> {
         self.first.as_ref().map(|first| first.snapshot)
@@ -137,12 +171,21 @@ impl<C> Snapshots<C> {
         self.log_size.on_committed(cx, entries);
     }
 
+    pub fn on_applied(&mut self, cx: &Context<C>) {
+        self.pause.on_applied(cx.now());
+    }
+
+    pub fn on_pause_ended(&mut self, cx: &Context<C>) {
+        self.pause.end(&cx.clock);
+    }
+
     /// Completes the calls for the snapshot that was being taken.
     pub fn on_taken(
         &mut self,
         cx: &mut Context<C>,
         result: Result<SnapshotTaken>,
     ) -> Option<Taken> {
+        self.pause.on_taken(cx, result.is_ok());
         self.schedule.finish(cx, result)
     }
 

@@ -2,6 +2,8 @@
 //!
 //! Every trigger is measured from the last snapshot that has succeeded, and survives a restart.
 
+use std::ops::Range;
+
 use super::log_size::LogSize;
 use super::RETRY_ELECTIONS;
 use crate::machine::MachineKind;
@@ -34,9 +36,23 @@ pub struct Schedule<C> {
     failure: Option<Error>,
     /// After a failure, no snapshot is due before this tick.
     retry_at: Tick,
-    /// An in-memory state machine is blocked while it is saved. Only urgent snapshots are due
-    /// before this tick, so that saving takes at most a tenth of the time.
-    rest_until: Tick,
+    /// An in-memory state machine is blocked while it is saved. No routine snapshot is due in this
+    /// period, so that saving takes at most a tenth of the time.
+    rest: Range<Tick>,
+    /// The entries that were applied in that period.
+    rested_entries: u64,
+}
+
+/// How long a snapshot can be put off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Need {
+    /// It may wait for other members.
+    Routine,
+    /// It was requested, or the log is full or twice as long as the options allow. It waits only
+    /// for a leadership transfer.
+    Pressing,
+    /// A member needs it from this replica, or the store does.
+    Immediate,
 }
 
 /// The snapshot that is being taken.
@@ -70,7 +86,8 @@ impl<C> Schedule<C> {
             has_redundant_state: false,
             failure: None,
             retry_at: 0,
-            rest_until: 0,
+            rest: 0..0,
+            rested_entries: 0,
         }
     }
 
@@ -112,6 +129,11 @@ impl<C> Schedule<C> {
 
     pub fn is_taking(&self) -> bool {
         self.taking.is_some()
+    }
+
+    /// The index of the snapshot that is being taken.
+    pub fn taking_index(&self) -> Option<Index> {
+        self.taking.as_ref().map(|taking| taking.meta.index)
     }
 
     pub fn is_requested(&self) -> bool {
@@ -158,31 +180,55 @@ impl<C> Schedule<C> {
         )
     }
 
-    /// Whether a snapshot at `index` should be taken without a request.
-    pub fn is_due(&self, cx: &Context<C>, size: &LogSize, index: Index) -> bool {
+    /// The need for a snapshot at `index`, apart from requests.
+    pub fn need(&mut self, cx: &Context<C>, size: &LogSize, index: Index) -> Option<Need> {
         if self.is_backing_off(cx.now()) {
-            return false;
+            return None;
         }
-        let is_wanted = self.wanted.is_some_and(|wanted| wanted <= index);
-        if self.has_redundant_state || is_wanted || self.failure.is_some() {
-            return true;
+        if self.has_redundant_state || self.wanted.is_some_and(|wanted| wanted <= index) {
+            return Some(Need::Immediate);
         }
-        let entries = index.saturating_sub(self.last_index);
+        let (entries, repeat) =
+            (index.saturating_sub(self.last_index), self.failure.as_ref().map(|_| Need::Routine));
         if entries == 0 {
-            return false;
+            return repeat;
         }
-        let group = &cx.options.group;
+        let (group, bytes) = (&cx.options.group, size.bytes_between(self.last_index, index));
         let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
-        let bytes = size.bytes_between(self.last_index, index);
-        let is_due = reaches(group.snapshot_log_bytes, bytes)
-            || reaches(group.snapshot_entries, entries)
-            || group.snapshot_interval_ms > 0 && cx.now() >= self.expires_at;
         let limits = [group.snapshot_entries, group.snapshot_log_bytes, group.snapshot_interval_ms];
         let is_automatic = limits.iter().any(|limit| *limit > 0);
         // If the log is full, a snapshot may be the only way to make room.
-        let is_urgent = is_automatic && cx.outbox.space().refuses_entries()
-            || reaches(group.snapshot_log_bytes, bytes / 2);
-        is_urgent || is_due && cx.now() >= self.rest_until
+        if is_automatic && cx.outbox.space().refuses_entries()
+            || reaches(group.snapshot_log_bytes, bytes / 2)
+        {
+            return Some(Need::Pressing);
+        }
+        if self.rest.contains(&cx.now()) && repeat.is_none() {
+            self.rested_entries = entries;
+            return None;
+        }
+        if reaches(group.snapshot_entries, entries / 2) && entries / 2 >= self.rested_entries {
+            return Some(Need::Pressing);
+        }
+        let is_due = reaches(group.snapshot_log_bytes, bytes)
+            || reaches(group.snapshot_entries, entries)
+            || group.snapshot_interval_ms > 0 && cx.now() >= self.expires_at;
+        is_due.then_some(Need::Routine).or(repeat)
+    }
+
+    /// How close a routine snapshot at `index` is to being due, from 0 to 100.
+    pub fn due_percent(&self, cx: &Context<C>, size: &LogSize, index: Index) -> u8 {
+        let (group, now) = (&cx.options.group, cx.now());
+        let percent = |value: u64, limit: u64| value.saturating_mul(100).checked_div(limit);
+        let interval_ticks = cx.clock.ticks(group.snapshot_interval_ms);
+        let of_limits = [
+            percent(index.saturating_sub(self.last_index), group.snapshot_entries),
+            percent(size.bytes_between(self.last_index, index), group.snapshot_log_bytes),
+            percent((now + interval_ticks).saturating_sub(self.expires_at), interval_ticks),
+        ];
+        let of_rest = percent(now - self.rest.start, self.rest.end - self.rest.start);
+        let nearest = of_limits.into_iter().flatten().max().unwrap_or(0);
+        nearest.min(of_rest.unwrap_or(100)).min(100) as u8
     }
 
     pub fn begin(&mut self, cx: &mut Context<C>, meta: SnapshotMeta, was_due: bool) {
@@ -206,7 +252,7 @@ impl<C> Schedule<C> {
             self.taking.take()?;
         let (group, now, duration_ticks) = (cx.group_id(), cx.now(), cx.clock.since(begun_at));
         if cx.options.machine_kind == MachineKind::InMemory {
-            self.rest_until = now + 9 * duration_ticks;
+            (self.rest, self.rested_entries) = (now..now + 9 * duration_ticks, 0);
         }
         let completion =
             |taken: SnapshotTaken| Completion { index: taken.index, ..Completion::default() };

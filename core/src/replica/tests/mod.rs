@@ -24,4 +24,5 @@ mod snapshots;
 mod tombstone;
 mod torn;
 mod transcript;
+mod turns;
 mod world;

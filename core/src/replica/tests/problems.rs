@@ -252,7 +252,8 @@ fn a_leader_whose_snapshots_fail_lets_a_member_lead_that_can_send_one() {
             .unwrap();
     }
     live(&mut world, 5, &[], &[]);
-    world.propose(1, &"a".repeat(100));
+    // At twice the limit, the leader does not let a follower save first.
+    world.propose(1, &"a".repeat(200));
     world.settle_without_machines();
     world.work(1);
     world.node_mut(1).work.clear();

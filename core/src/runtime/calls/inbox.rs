@@ -113,6 +113,8 @@ pub(crate) enum MachineAnswer {
     /// An on-disk state machine is durable up to this index.
     Synced(Index),
     SyncFailed(Error),
+    /// The state machine has done its part of a snapshot.
+    SnapshotPauseEnded,
     SnapshotTaken(Result<SnapshotTaken>),
     StateHashed(Result<StateHash>),
     Restored {
@@ -152,6 +154,7 @@ impl MachineAnswer {
             MachineAnswer::RestoredNewest(result) => result.is_err(),
             MachineAnswer::SyncFailed(_) => true,
             MachineAnswer::Synced(_)
+            | MachineAnswer::SnapshotPauseEnded
             | MachineAnswer::SnapshotTaken(_)
             | MachineAnswer::StateHashed(_)
             | MachineAnswer::StateLost { .. }

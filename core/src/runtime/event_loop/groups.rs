@@ -176,6 +176,7 @@ impl EventLoop {
             }
             MachineAnswer::SyncFailed(error) => Event::MachineFailed { error },
             MachineAnswer::Synced(index) => Event::MachineSynced { index },
+            MachineAnswer::SnapshotPauseEnded => Event::SnapshotPauseEnded,
             MachineAnswer::SnapshotTaken(result) => Event::SnapshotTaken { result },
             MachineAnswer::StateHashed(result) => Event::StateHashed { result },
             MachineAnswer::RestoreDelayed(error) => Event::RestoreDelayed { error },

@@ -47,7 +47,7 @@ impl MachineSnapshots {
     }
 
     fn hash_beside_apply(&self, queue: &Arc<MachineQueue>) {
-        prepare(queue, &self.saves, |queue, prepared| {
+        prepare(queue, &self.saves, None, |queue, prepared| {
             let result = prepared
                 .and_then(|prepared| save(StateHasher::default(), queue, prepared))
                 .and_then(|(hasher, saved)| saved.map(|()| hasher.finish()));

@@ -48,7 +48,7 @@ impl MachineSnapshots {
         point: SnapshotPoint,
     ) {
         let store = self.store.clone();
-        prepare(queue, &self.saves, move |queue, prepared| {
+        prepare(queue, &self.saves, None, move |queue, prepared| {
             let result = prepared
                 .and_then(|prepared| save(store.begin(point)?, queue, prepared))
                 .and_then(|(writer, saved)| writer.finish(saved));

@@ -30,7 +30,7 @@ impl MachineSnapshots {
         point: SnapshotPoint,
     ) {
         let block_sizes = self.store.block_sizes();
-        prepare(queue, &self.sends, move |_, prepared| {
+        prepare(queue, &self.sends, None, move |_, prepared| {
             let source = prepared.map(|prepared| Source::Live(prepared, block_sizes));
             transfer.send_live(point, source);
         });

@@ -37,7 +37,7 @@ impl MachineSnapshots {
         let reply = Reply::new(move |saved: MachineResult<Saved>| {
             let queue = queue_of_reply;
             let writer = writer.take_back();
-            queue.answered(None);
+            queue.answered(Some(MachineAnswer::SnapshotPauseEnded));
             jobs.run(move || {
                 let saved =
                     saved.map(drop).map_err(|error| save_failed("save_snapshot", &queue, &error));
@@ -52,12 +52,17 @@ impl MachineSnapshots {
     /// keeps applying entries.
     fn take_beside_apply(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         let store = self.store.clone();
-        prepare(queue, &self.saves, move |queue, prepared| {
-            let result = prepared
-                .and_then(|prepared| save(store.begin(point)?, queue, prepared))
-                .and_then(|(writer, saved)| writer.finish(saved));
-            queue.notify_event_loop(taken(result));
-        });
+        prepare(
+            queue,
+            &self.saves,
+            Some(MachineAnswer::SnapshotPauseEnded),
+            move |queue, prepared| {
+                let result = prepared
+                    .and_then(|prepared| save(store.begin(point)?, queue, prepared))
+                    .and_then(|(writer, saved)| writer.finish(saved));
+                queue.notify_event_loop(taken(result));
+            },
+        );
     }
 
     /// The state machine makes its own state durable, so nothing is stored here. The log records

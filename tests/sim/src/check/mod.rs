@@ -22,6 +22,7 @@ mod linearizability;
 mod logs;
 mod machines;
 mod order;
+mod pauses;
 mod reads;
 mod state;
 #[cfg(test)]
@@ -35,6 +36,7 @@ use entries::{electorate_in, EntryKind};
 use histories::{Formed, Histories, History};
 use logs::Logs;
 use machines::Machines;
+use pauses::Pauses;
 use reads::Reads;
 use state::Position;
 use transfers::Transfers;
@@ -58,6 +60,7 @@ pub struct Checks {
     transfers: Transfers,
     calls: Calls,
     reads: Reads,
+    pauses: Pauses,
     /// A forced change names these nodes, so they may vote without the state.
     forced: BTreeSet<(GroupId, NodeId)>,
 }
@@ -84,6 +87,7 @@ impl Checks {
         self.elections.all_ended(place);
         self.commits.all_ended(place);
         self.machines.all_ended(place);
+        self.pauses.all_ended(place);
     }
 
     /// Called when a group at this place restarts or stops.
@@ -91,6 +95,7 @@ impl Checks {
         let history = self.histories.of(place, group_id);
         self.elections.ended(place, history);
         self.commits.ended(place, history);
+        self.pauses.ended(place, group_id);
     }
 
     fn appended(&mut self, place: Place, group_id: GroupId, lsn: Lsn, record: &Record) -> Verdict {
@@ -303,6 +308,7 @@ impl Judge for Checks {
             Observation::Status { place, group_id, status, voters } => {
                 let history = self.histories.of(*place, *group_id);
                 self.histories.require_votes_retained(*place, history, status)?;
+                self.pauses.status(*place, status)?;
                 self.commits.status(*place, history, status, voters, &self.logs)?;
                 self.elections.status(*place, history, status, &self.logs, &self.commits)
             }
@@ -317,6 +323,14 @@ impl Judge for Checks {
                     let vote = libraft::log::HardState { term: *term, vote: *to, commit: 0 };
                     self.elections.promised(*place, history, vote);
                 }
+                Ok(())
+            }
+            Observation::TakesOver { place, group_id, term } => {
+                self.pauses.takes_over(*place, *group_id, *term);
+                Ok(())
+            }
+            Observation::Saving { place, group_id, is_saving } => {
+                self.pauses.saving(*place, *group_id, *is_saving);
                 Ok(())
             }
             Observation::Stopped { place, group_id, .. } => {

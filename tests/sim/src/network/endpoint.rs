@@ -320,6 +320,11 @@ impl Endpoint {
         } else if message.get_msg_type() == MessageType::MsgRequestVoteResponse && !message.reject {
             let told = Observation::GrantsVote { place, group_id, term: message.term, to };
             self.run.observe(move |see| see(&told));
+        } else if message.get_msg_type() == MessageType::MsgRequestVote
+            && message.context == raft::CAMPAIGN_TRANSFER
+        {
+            let told = Observation::TakesOver { place, group_id, term: message.term };
+            self.run.observe(move |see| see(&told));
         }
     }
 

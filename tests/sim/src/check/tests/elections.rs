@@ -96,3 +96,20 @@ fn a_term_never_goes_back_while_a_replica_runs_nor_below_what_is_durable() {
     trial.crash(3, 1);
     breaks("term", trial.says(3, &second));
 }
+
+#[test]
+fn a_transfer_does_not_give_the_leadership_to_a_member_that_is_saving() {
+    let mut trial = Trial::begun();
+    let (place, group_id) = (place(1), GROUP);
+    let take_over = |trial: &mut Trial, term, is_saving| {
+        trial.see(Observation::Saving { place, group_id, is_saving }).unwrap();
+        trial.see(Observation::TakesOver { place, group_id, term }).unwrap();
+        for node in [1, 2] {
+            trial.vote(node, term, 1).unwrap();
+            trial.sync(node);
+        }
+        trial.leads(1, term)
+    };
+    take_over(&mut trial, 2, false).unwrap();
+    breaks("saving leader", take_over(&mut trial, 3, true));
+}
