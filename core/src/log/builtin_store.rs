@@ -1,22 +1,40 @@
-//! The default checkpoint store. sled does not recover from an error and seldom returns space, so
-//! this store replaces it with a copy, the next generation, when that is needed.
+//! The default checkpoint store: a tree (sled), and value files for the entries.
+//!
+//! sled does not recover from an error and seldom returns space, so the tree is replaced with a
+//! copy, the next generation, when that is needed. All generations share the value files.
 
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::checkpoint::{space_for, Changes, CheckpointState, CheckpointStore, Visit};
+use super::checkpoint::{
+    is_chunk_key, is_later_part, space_for, Changes, CheckpointState, CheckpointStore, KeyRange,
+    Visit,
+};
 use super::generation::{self, CheckpointFolder};
 use super::segment::CheckpointMark;
+use super::value_files::{Reference, ValueFiles};
+use crate::disk::Disk;
 use crate::os::lock::{Mutex, RwLock};
 use crate::types::error::Result;
 
+/// Larger values of entries go into the value files.
+const INLINE_BYTES_MAX: usize = 256;
 /// sled normally takes up to this multiple of its live bytes on disk.
 const AMPLIFICATION_MAX: u64 = 3;
+/// `discard` deletes about this many rows in one batch.
+const DISCARD_ROWS: usize = 4096;
+/// Garbage collection copies about this many bytes in one call, and in one batch.
+const COLLECT_BYTES: u64 = 64 << 20;
+const COLLECT_BATCH_BYTES: u64 = 4 << 20;
+const HIGHEST_KEY: &[u8] = &[u8::MAX];
 
 pub(super) struct BuiltinStore {
     folder: Arc<dyn CheckpointFolder>,
+    disk: Arc<dyn Disk>,
     current: RwLock<Generation>,
-    /// The size of all keys and values.
-    live_bytes: Mutex<u64>,
+    /// Held during I/O. Readers do not need it.
+    space: Mutex<Space>,
 }
 
 #[derive(Clone)]
@@ -27,63 +45,163 @@ struct Generation {
     renewed_bytes: u64,
 }
 
+struct Space {
+    values: ValueFiles,
+    /// The size of all keys and rows in the tree.
+    tree_bytes: u64,
+}
+
+impl Space {
+    fn recount(&mut self, tree: &dyn CheckpointStore) -> Result<()> {
+        let (mut tree_bytes, mut live_bytes) = (0, BTreeMap::new());
+        tree.scan(&[], HIGHEST_KEY, &mut |key, row| {
+            tree_bytes += (key.len() + row.len()) as u64;
+            if let Some(reference) = reference_in(key, row) {
+                *live_bytes.entry(reference.file).or_default() += u64::from(reference.length);
+            }
+            Ok(true)
+        })?;
+        self.tree_bytes = tree_bytes;
+        self.values.recount(&live_bytes);
+        Ok(())
+    }
+}
+
+fn reference_in(key: &[u8], row: &[u8]) -> Option<Reference> {
+    Reference::decode(row).filter(|_| is_chunk_key(key))
+}
+
+/// A short value that could be mistaken for a reference goes into a value file too.
+fn belongs_in_file(key: &[u8], value: &[u8]) -> bool {
+    is_chunk_key(key) && (value.len() > INLINE_BYTES_MAX || Reference::decode(value).is_some())
+}
+
 impl BuiltinStore {
-    /// Opens the generation that holds what `mark` requires.
+    /// Opens the generation that holds what `mark` requires. The value files are on `disk`.
     pub fn open(
         folder: Arc<dyn CheckpointFolder>,
+        disk: Arc<dyn Disk>,
+        segment_bytes: u64,
         mark: CheckpointMark,
     ) -> Result<(Arc<dyn CheckpointStore>, CheckpointState)> {
         let (number, tree, state) = generation::open(&*folder, mark)?;
-        let live_bytes = Mutex::new(bytes_in(&*tree, &[], &[u8::MAX])?);
+        let values = ValueFiles::open(Arc::clone(&disk), segment_bytes)?;
+        let mut space = Space { values, tree_bytes: 0 };
+        space.recount(&*tree)?;
         let current = RwLock::new(Generation { number, tree, renewed_bytes: 0 });
-        Ok((Arc::new(BuiltinStore { folder, current, live_bytes }), state))
+        Ok((Arc::new(BuiltinStore { folder, disk, current, space: Mutex::new(space) }), state))
     }
 
     fn tree(&self) -> Arc<dyn CheckpointStore> {
         Arc::clone(&self.current.read().tree)
     }
-}
 
-fn bytes_in(tree: &dyn CheckpointStore, low: &[u8], high: &[u8]) -> Result<u64> {
-    let mut bytes = 0;
-    tree.scan(low, high, &mut |key, value| {
-        bytes += (key.len() + value.len()) as u64;
-        Ok(true)
-    })?;
-    Ok(bytes)
+    fn value<'a>(&self, key: &[u8], row: &'a [u8]) -> Result<Cow<'a, [u8]>> {
+        match reference_in(key, row) {
+            Some(reference) => reference.read(&*self.disk).map(Cow::Owned),
+            None => Ok(Cow::Borrowed(row)),
+        }
+    }
+
+    /// Copies the live values of these files to the active file.
+    fn evacuate(&self, files: &BTreeSet<u64>) -> Result<()> {
+        let mut next = Some(Vec::new());
+        while let Some(low) = next.take() {
+            let mut changes = Changes::default();
+            self.tree().scan(&low, HIGHEST_KEY, &mut |key, row| {
+                if changes.bytes as u64 >= COLLECT_BATCH_BYTES {
+                    next = Some(key.to_vec());
+                } else if reference_in(key, row).is_some_and(|at| files.contains(&at.file)) {
+                    changes.put(key.to_vec(), self.value(key, row)?.into_owned());
+                }
+                Ok(next.is_none())
+            })?;
+            self.apply(changes)?;
+        }
+        self.space.lock().values.release_files(files);
+        Ok(())
+    }
 }
 
 impl CheckpointStore for BuiltinStore {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.tree().get(key)
+        let row = self.tree().get(key)?;
+        row.map(|row| self.value(key, &row).map(Cow::into_owned)).transpose()
     }
 
     fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()> {
-        self.tree().scan(low, high, visit)
+        self.tree().scan(low, high, &mut |key, row| visit(key, &self.value(key, row)?))
     }
 
-    fn apply(&self, changes: Changes) -> Result<()> {
-        let tree = self.tree();
-        let (mut added, mut removed) = (0, 0);
-        for (low, high) in &changes.deleted_ranges {
-            removed += bytes_in(&*tree, low, high)?;
+    fn first_key(&self, low: &[u8], high: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.tree().first_key(low, high)
+    }
+
+    fn apply(&self, mut changes: Changes) -> Result<()> {
+        let (tree, mut space) = (self.tree(), self.space.lock());
+        // By key, because ranges may overlap, and a reference must be released only once.
+        let mut replaced = BTreeMap::new();
+        let ranges = changes.deleted_ranges.iter().map(|(low, high)| (low, high));
+        for (low, high) in ranges.chain(changes.values.keys().map(|key| (key, key))) {
+            tree.scan(low, high, &mut |key, row| {
+                replaced.insert(key.to_vec(), (row.len(), reference_in(key, row)));
+                Ok(true)
+            })?;
         }
-        for (key, value) in &changes.values {
-            removed += bytes_in(&*tree, key, key)?;
-            added += value.as_ref().map_or(0, |value| (key.len() + value.len()) as u64);
+        let large = changes
+            .values
+            .iter_mut()
+            .filter_map(|(key, value)| value.as_mut().filter(|value| belongs_in_file(key, value)));
+        // The tree may write a reference to the disk at any time, so the value is synced first.
+        space.values.append(large.collect())?;
+        for (key, row) in &changes.values {
+            space.tree_bytes += row.as_ref().map_or(0, |row| (key.len() + row.len()) as u64);
         }
+        // If this fails, both the old and the new values stay referenced until the next renewal.
         tree.apply(changes)?;
-        let mut live_bytes = self.live_bytes.lock();
-        *live_bytes = (*live_bytes + added).saturating_sub(removed);
+        for (key, (row_bytes, reference)) in replaced {
+            space.tree_bytes = space.tree_bytes.saturating_sub((key.len() + row_bytes) as u64);
+            if let Some(reference) = reference {
+                space.values.release(reference);
+            }
+        }
         Ok(())
     }
 
+    /// sled deletes each key separately, so one batch would need memory and disk space in
+    /// proportion to the log.
+    fn discard(&self, ranges: Vec<KeyRange>) -> Result<()> {
+        let (mut changes, mut rows) = (Changes::default(), 0);
+        for (low, high) in ranges {
+            let mut next = Some(low);
+            while let Some(low) = next.take() {
+                self.tree().scan(&low, &high, &mut |key, _| {
+                    if rows >= DISCARD_ROWS && !is_later_part(key) {
+                        next = Some(key.to_vec());
+                    } else {
+                        changes.delete(key.to_vec());
+                        rows += 1;
+                    }
+                    Ok(next.is_none())
+                })?;
+                if next.is_some() {
+                    rows = 0;
+                    self.apply(std::mem::take(&mut changes))?;
+                    self.sync()?;
+                }
+            }
+        }
+        self.apply(changes)
+    }
+
     fn sync(&self) -> Result<()> {
-        self.tree().sync()
+        self.tree().sync()?;
+        self.space.lock().values.delete_unreferenced();
+        Ok(())
     }
 
     fn disk_bytes(&self) -> Result<u64> {
-        self.tree().disk_bytes()
+        Ok(self.tree().disk_bytes()? + self.space.lock().values.disk_bytes())
     }
 
     fn close(&self) -> Result<()> {
@@ -105,15 +223,16 @@ impl CheckpointStore for BuiltinStore {
     fn excess_bytes(&self) -> Result<u64> {
         let Generation { tree, renewed_bytes, .. } = self.current.read().clone();
         let bytes = tree.disk_bytes()?;
-        // A renewal that gained little is not repeated until the store has doubled.
+        // A renewal that gained little is not repeated until the tree has doubled.
         if bytes <= 2 * renewed_bytes {
             return Ok(0);
         }
-        Ok(bytes.saturating_sub(*self.live_bytes.lock() * AMPLIFICATION_MAX))
+        Ok(bytes.saturating_sub(self.space.lock().tree_bytes * AMPLIFICATION_MAX))
     }
 
     fn renew(&self, available_bytes: u64) -> Result<bool> {
-        if space_for(*self.live_bytes.lock(), self.spare_bytes()) > available_bytes {
+        let mut space = self.space.lock();
+        if space_for(space.tree_bytes, self.spare_bytes()) > available_bytes {
             return Ok(false);
         }
         let old = self.current.read().clone();
@@ -125,6 +244,39 @@ impl CheckpointStore for BuiltinStore {
         *self.current.write() = Generation { number, tree, renewed_bytes };
         // If the old generation cannot be closed or deleted now, the next recovery deletes it.
         let _ = old.tree.close().and_then(|()| self.folder.delete(old.number));
+        space.recount(&*self.tree())?;
+        space.values.delete_unreferenced();
         Ok(true)
+    }
+
+    fn garbage_collection_bytes(&self) -> Option<u64> {
+        let space = self.space.lock();
+        if space.values.unreferenced().next().is_some() {
+            return Some(0);
+        }
+        space.values.sparse().first().map(|(_, bytes)| space_for(*bytes, self.spare_bytes()))
+    }
+
+    fn collect_garbage(&self, available_bytes: u64) -> Result<()> {
+        // Deleting comes first: it needs no space, and may make copying unnecessary.
+        if self.space.lock().values.unreferenced().next().is_some() {
+            return self.sync();
+        }
+        let (mut files, mut bytes) = (BTreeSet::new(), 0);
+        for (number, live_bytes) in self.space.lock().values.sparse() {
+            bytes += live_bytes;
+            if bytes > COLLECT_BYTES && !files.is_empty()
+                || space_for(bytes, self.spare_bytes()) > available_bytes
+            {
+                break;
+            }
+            files.insert(number);
+        }
+        if files.is_empty() {
+            return Ok(());
+        }
+        self.space.lock().values.seal();
+        self.evacuate(&files)?;
+        self.sync()
     }
 }

@@ -12,7 +12,7 @@ use crate::types::error::{Error, Result};
 use crate::types::ids::Index;
 use raft::eraftpb::Entry;
 
-/// Limit on the size of a value, so that sled never stores one in a separate file.
+/// Limit on the size of a value of a chunk. Key-value stores are made for small values.
 const VALUE_BYTES_MAX: usize = 64 << 10;
 
 /// An ordered key-value store. The required methods are those of any such store; the provided
@@ -47,6 +47,11 @@ pub(super) trait CheckpointStore: Send + Sync {
         Ok(first)
     }
 
+    /// Deletes ranges of chunks. Unlike `apply` it need not be atomic, except for each chunk.
+    fn discard(&self, ranges: Vec<KeyRange>) -> Result<()> {
+        self.apply(Changes { deleted_ranges: ranges, ..Changes::default() })
+    }
+
     /// Bytes that must be free on the log's disk, in addition to the data, before anything is
     /// written to the store.
     fn spare_bytes(&self) -> u64 {
@@ -68,15 +73,28 @@ pub(super) trait CheckpointStore: Send + Sync {
     fn renew(&self, _available_bytes: u64) -> Result<bool> {
         Ok(true)
     }
+
+    /// The free bytes that `collect_garbage` needs on the log's disk. `None` if it is not due.
+    fn garbage_collection_bytes(&self) -> Option<u64> {
+        None
+    }
+
+    /// Frees some of the space of deleted values, and uses at most `available_bytes` for that.
+    fn collect_garbage(&self, _available_bytes: u64) -> Result<()> {
+        Ok(())
+    }
 }
+
+/// The lowest and the highest key of a range, both inclusive.
+pub(super) type KeyRange = (Vec<u8>, Vec<u8>);
 
 pub(super) type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool> + 'a;
 
 /// A batch of changes to a store, which applies `deleted_ranges` first and then `values`.
 #[derive(Default)]
 pub(super) struct Changes {
-    /// The lowest and the highest key of each range, both inclusive. Ranges may overlap.
-    pub deleted_ranges: Vec<(Vec<u8>, Vec<u8>)>,
+    /// Ranges may overlap.
+    pub deleted_ranges: Vec<KeyRange>,
     /// A value to put, or `None` to delete.
     pub values: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     pub bytes: usize,
@@ -193,6 +211,15 @@ fn chunk_key(log_id: LogId, first: Index, part: u32) -> Vec<u8> {
     key
 }
 
+pub(super) fn is_chunk_key(key: &[u8]) -> bool {
+    key.first() == Some(&ENTRIES_TAG)
+}
+
+/// Whether a chunk's key belongs to the same chunk as the key before it.
+pub(super) fn is_later_part(key: &[u8]) -> bool {
+    !key.ends_with(&[0; 4])
+}
+
 fn first_in(key: &[u8]) -> Option<Index> {
     let bytes = key.get(9..17)?.try_into().ok()?;
     Some(!Index::from_be_bytes(bytes))
@@ -228,7 +255,8 @@ pub(super) fn chunk_at(
         if belongs {
             bytes.extend_from_slice(part);
         }
-        Ok(belongs)
+        // A short part is the last one. Stopping here saves reading the next chunk.
+        Ok(belongs && part.len() == VALUE_BYTES_MAX)
     })?;
     let Some(first) = found else { return Ok(None) };
     let bytes = Bytes::from(bytes);

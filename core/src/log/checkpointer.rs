@@ -22,8 +22,9 @@ use crate::types::ids::Index;
 
 /// Entries go into the checkpoint in chunks of about this size.
 const CHUNK_BYTES: usize = 56 << 10;
-/// Changes are applied in atomic batches of about this size.
-const CHANGES_BYTES: usize = 512 << 10;
+/// Changes are applied in atomic batches of about half a segment, up to this size. Each batch with
+/// entries costs a sync.
+const CHANGES_BYTES_MAX: u64 = 4 << 20;
 
 /// What to move into the checkpoint. Entries that later records overwrote or compacted are left
 /// out, so the plan must not run before those records are durable.
@@ -193,7 +194,7 @@ impl Checkpointer<'_> {
             }
         }
         self.group(log_id).is_changed = true;
-        if self.changes.bytes + self.chunk_bytes >= CHANGES_BYTES {
+        if (self.changes.bytes + self.chunk_bytes) as u64 >= CHANGES_BYTES_MAX.min(file.bytes / 2) {
             self.commit(record.lsn)?;
         }
         Ok(())

@@ -7,6 +7,7 @@ use super::admission::Admission;
 use super::checkpoint::CheckpointState;
 use super::checkpointer::CheckpointPlan;
 use super::maintenance_job::{Checkpointed, Done, FinishedMaintenance, MaintenanceJob, Work};
+use super::reclaim::Reclaim;
 use super::segment::SegmentFile;
 use super::{Log, Lsn};
 use crate::deliberate::{is_on, Bug};
@@ -31,6 +32,7 @@ pub(super) struct Maintenance {
     pub available_bytes: u64,
     /// Large buffers. The next job frees them, because freeing can be slow.
     pub garbage: Vec<Vec<u8>>,
+    pub reclaim: Reclaim,
     surplus: Vec<SegmentFile>,
     is_under_way: bool,
     /// The next checkpoint, and the size of its entries in bytes. It waits until the records that
@@ -70,6 +72,7 @@ impl Maintenance {
             disk_bytes,
             available_bytes: 0,
             garbage: Vec::new(),
+            reclaim: Reclaim::default(),
             surplus,
             is_under_way: false,
             plan: None,
@@ -107,6 +110,7 @@ impl Maintenance {
     }
 
     fn set_checkpoint(&mut self, checkpointed: Checkpointed) {
+        self.reclaim.on_written(&checkpointed);
         self.state = checkpointed.state;
         self.disk_bytes = checkpointed.disk_bytes;
         self.generation = checkpointed.generation;
@@ -126,7 +130,7 @@ impl Log {
         if self.maintenance.is_under_way || self.failed.is_some() {
             return None;
         }
-        let Some(work) = self.due(idle) else {
+        let Some(work) = self.reclaim_or(|log| log.due(idle)) else {
             if idle && !self.is_sealed && !self.pending.must_sync && self.writer.is_some() {
                 self.put_seal();
             }
@@ -300,6 +304,17 @@ impl Log {
                 self.maintenance.failures = 0;
                 self.maintenance.is_checkpoint_next = false;
                 self.recycle(plan);
+            }
+            Done::Reclaimed(Ok((lsn, checkpointed))) => {
+                self.maintenance.reclaim.forget_up_to(lsn);
+                // A renewal that is due after an error stays due.
+                let is_renewal_due = self.maintenance.is_renewal_due;
+                self.maintenance.set_checkpoint(checkpointed);
+                self.maintenance.is_renewal_due |= is_renewal_due;
+            }
+            Done::Reclaimed(Err(error)) => {
+                self.maintenance.reclaim.suspend();
+                return self.retry_checkpoint(error);
             }
             Done::Renewed(Ok(checkpointed)) => self.maintenance.set_checkpoint(checkpointed),
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::checkpoint::{damaged, space_for, CheckpointState, CheckpointStore};
 use super::checkpointer::CheckpointPlan;
+use super::reclaim::{self, Deletion};
 use super::segment::{SegmentFile, SegmentFiles};
+use super::Lsn;
 use crate::types::error::Result;
 
 /// A piece of maintenance that may block: preparing a segment, moving entries into sled,
@@ -28,6 +30,8 @@ pub(super) enum Work {
     Prepare { bytes: u64, zeroed_bytes: u64 },
     /// Move the oldest segment into the checkpoint, where its entries may need this many bytes.
     Checkpoint(CheckpointPlan, u64),
+    /// Delete entries from the checkpoint, and free their space.
+    Reclaim(Vec<Deletion>),
     /// Rebuild the checkpoint store.
     Renew,
     /// Delete files that are not needed.
@@ -39,6 +43,8 @@ pub(super) enum Work {
 pub(super) enum Done {
     Prepared(Result<SegmentFile>),
     Checkpointed(CheckpointPlan, Result<Checkpointed>),
+    /// The deletions are done up to this position.
+    Reclaimed(Result<(Lsn, Checkpointed)>),
     Renewed(Result<Checkpointed>),
     /// The disk has no room for the job, so it was not started.
     NoRoom,
@@ -54,6 +60,8 @@ pub(super) struct Checkpointed {
     pub disk_bytes: u64,
     /// See [`CheckpointStore::excess_bytes`].
     pub excess_bytes: u64,
+    /// See [`CheckpointStore::garbage_collection_bytes`].
+    pub garbage_collection_bytes: Option<u64>,
     pub generation: u64,
 }
 
@@ -76,6 +84,10 @@ impl MaintenanceJob {
                 }
                 Err(error) => Done::Checkpointed(plan, Err(error)),
             },
+            Work::Reclaim(deletions) => Done::Reclaimed(
+                reclaim::run(&*checkpoint, &files, &deletions)
+                    .and_then(|(lsn, state)| Ok((lsn, checkpointed(&*checkpoint, state)?))),
+            ),
             Work::Renew => match renew(&*checkpoint, &files).transpose() {
                 None => Done::NoRoom,
                 Some(renewed) => Done::Renewed(renewed),
@@ -93,7 +105,9 @@ impl MaintenanceJob {
 
 fn checkpointed(store: &dyn CheckpointStore, state: CheckpointState) -> Result<Checkpointed> {
     let (disk_bytes, excess_bytes) = (store.disk_bytes()?, store.excess_bytes()?);
-    Ok(Checkpointed { state, disk_bytes, excess_bytes, generation: store.generation() })
+    let (garbage_collection_bytes, generation) =
+        (store.garbage_collection_bytes(), store.generation());
+    Ok(Checkpointed { state, disk_bytes, excess_bytes, garbage_collection_bytes, generation })
 }
 
 /// Whether there is room to write `bytes` into the checkpoint. Check before sled writes, because

@@ -36,12 +36,14 @@ mod newest;
 mod pairing;
 mod program_store;
 mod reader;
+mod reclaim;
 pub mod record;
 mod recovery;
 mod segment;
 mod sled_checkpoint;
 mod state;
 mod summary;
+mod value_files;
 
 pub use admission::Admission;
 pub use journal::{Barrier, FinishedBarrier};
@@ -60,6 +62,7 @@ use index::{GroupIndex, Location};
 use journal::{LiveSegment, Pending, PendingRun, Writer};
 use maintenance::Maintenance;
 use reader::Reader;
+use reclaim::{Deletion, Reclaim};
 use segment::{CheckpointMark, SegmentFile, SegmentFiles};
 use sled_checkpoint::SledCheckpoints;
 
@@ -111,7 +114,12 @@ pub enum CheckpointPlace {
 
 impl CheckpointPlace {
     /// Opens the checkpoint, and recovers the log on `disk`.
-    fn recover(&self, disk: Arc<dyn Disk>, random: u64) -> Result<recovery::Recovered> {
+    fn recover(
+        &self,
+        disk: Arc<dyn Disk>,
+        random: u64,
+        segment_bytes: u64,
+    ) -> Result<recovery::Recovered> {
         let folder: Arc<dyn CheckpointFolder> = match self {
             CheckpointPlace::Program(store) => return store.recover(disk, random),
             CheckpointPlace::ProgramReadOnly(store) => return store.inspect(disk),
@@ -121,7 +129,9 @@ impl CheckpointPlace {
             }
             CheckpointPlace::Files => Arc::new(FileCheckpoints::new(Arc::clone(&disk))),
         };
-        recovery::recover(disk, |mark| BuiltinStore::open(folder, mark))
+        recovery::recover(Arc::clone(&disk), |mark| {
+            BuiltinStore::open(folder, disk, segment_bytes, mark)
+        })
     }
 }
 
@@ -241,7 +251,8 @@ impl Log {
     /// `PermissionDenied`; `WrongIdentity` if the checkpoint store is not the one of this log.
     pub fn open(disk: Arc<dyn Disk>, options: LogOptions) -> Result<(Log, Vec<RecoveredGroup>)> {
         let options = options.checked();
-        let recovered = options.checkpoint.recover(disk, options.salt_seed)?;
+        let recovered =
+            options.checkpoint.recover(disk, options.salt_seed, options.segment_bytes)?;
         let newest = recovered.newest();
         let newest_file = recovered.files.open_newest(newest)?;
         let files = Arc::new(recovered.files);
@@ -310,6 +321,7 @@ impl Log {
             files,
         };
         log.maintenance.available_bytes = log.files.available_bytes()?;
+        log.maintenance.reclaim = Reclaim::new(recovered.deletions, &*log.checkpoint);
         log.size_next_segment();
         Ok((log, recovered.groups.into_values().collect()))
     }
@@ -333,7 +345,7 @@ impl Log {
             let last = runs.last();
             runs.reset(last);
             drop(runs);
-            self.maintenance.try_again();
+            self.note_deletion(log_id, Index::MAX);
             self.put(log_id, Kind::Removed, true, |_| {});
         }
     }
@@ -385,11 +397,11 @@ impl Log {
                 match &record {
                     Record::Compact { index, .. } => {
                         group.lock().compact(*index);
-                        self.maintenance.try_again();
+                        self.note_deletion(log_id, *index);
                     }
                     Record::Reset { index, .. } => {
                         group.lock().reset(*index);
-                        self.maintenance.try_again();
+                        self.note_deletion(log_id, Index::MAX);
                     }
                     _ => {}
                 }
@@ -399,6 +411,12 @@ impl Log {
             }
         }
         self.appended_lsn
+    }
+
+    /// Notes that the next record deletes the entries of a log up to `index`.
+    fn note_deletion(&mut self, log_id: LogId, index: Index) {
+        self.maintenance.reclaim.add(Deletion { lsn: self.appended_lsn + 1, log_id, index });
+        self.maintenance.try_again();
     }
 
     /// Clears a log's in-memory index, so that its next entry leaves a gap.

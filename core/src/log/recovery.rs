@@ -12,6 +12,7 @@ use super::codec::{self, decode_change, entries_header, frames, Change, Frame, K
 use super::index::{FrameAt, GroupIndex, Location};
 use super::journal::LiveSegment;
 use super::newest::Newest;
+use super::reclaim::Deletion;
 use super::record::{LogId, RecoveredGroup};
 use super::segment::{CheckpointMark, Found, Scanner, Segment, SegmentFile, SegmentFiles};
 use super::summary::Summary;
@@ -19,6 +20,7 @@ use super::Lsn;
 use crate::deliberate::{is_on, Bug};
 use crate::disk::Disk;
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Index;
 
 /// Everything that was recovered.
 pub(super) struct Recovered {
@@ -38,6 +40,8 @@ pub(super) struct Recovered {
     pub is_sealed: bool,
     pub store: Arc<dyn CheckpointStore>,
     pub state: CheckpointState,
+    /// The replayed records that delete entries.
+    pub deletions: Vec<Deletion>,
 }
 
 /// Recovers a log. This completes or rolls back a change that a crash interrupted, and makes the
@@ -77,6 +81,7 @@ pub(super) fn recover(
         is_sealed: true,
         store,
         state,
+        deletions: Vec::new(),
     };
     recovered.load_groups()?;
     recovered.replay(segments, unreadable)?;
@@ -348,6 +353,12 @@ impl Recovered {
     fn replay_record(&mut self, record: &RawRecord<'_>, location: Location) -> Option<()> {
         let log_id = record.log_id;
         let change = decode_change(record.kind, &record.payload)?;
+        let deleted = match &change {
+            Change::Compact { index, .. } => Some(*index),
+            Change::Reset { .. } | Change::Removed => Some(Index::MAX),
+            _ => None,
+        };
+        self.deletions.extend(deleted.map(|index| Deletion { lsn: record.lsn, log_id, index }));
         match &change {
             Change::Seal => return Some(()),
             Change::Created { group_id } => {

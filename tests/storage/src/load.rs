@@ -169,6 +169,10 @@ impl Load {
                 self.node.disk.set_tight(self.is_tight);
                 Ok(())
             }
+            980..=981 => {
+                self.node.disk.refuse_values_once();
+                Ok(())
+            }
             _ => self.poll_until_idle(),
         }
     }

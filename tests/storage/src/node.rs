@@ -50,6 +50,7 @@ impl Node {
         let disk = Arc::new(TightDisk {
             disk: FileSystem::new(directory.log_directory()),
             is_tight: AtomicBool::new(false),
+            refuses_values: AtomicBool::new(false),
         });
         let checkpoint = match ExternalStore::open(root)? {
             Some(store) => {
@@ -100,16 +101,26 @@ impl Node {
 pub struct TightDisk {
     disk: FileSystem,
     is_tight: AtomicBool,
+    refuses_values: AtomicBool,
 }
 
 impl TightDisk {
     pub fn set_tight(&self, is_tight: bool) {
         self.is_tight.store(is_tight, Ordering::Relaxed);
     }
+
+    /// The next write to a value file finds the disk full. The log then renews sled.
+    pub fn refuse_values_once(&self) {
+        self.refuses_values.store(true, Ordering::Relaxed);
+    }
 }
 
 impl Disk for TightDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        let writes_values = mode == OpenMode::ReadWrite && path.starts_with("values");
+        if writes_values && self.refuses_values.swap(false, Ordering::Relaxed) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         self.disk.open(path, mode)
     }
 

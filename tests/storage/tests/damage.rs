@@ -130,9 +130,10 @@ fn victims(recorder: &Recorder, directory: &Path, number: usize, seed: u64) -> O
 }
 
 /// The kinds of files that a directory has, and how many of a hundred trials damage one.
-const KINDS: [(&str, u64); 11] = [
-    ("segment", 33),
-    ("sled db", 25),
+const KINDS: [(&str, u64); 12] = [
+    ("segment", 28),
+    ("sled db", 18),
+    ("values", 12),
     ("sled conf", 4),
     ("sled snap", 4),
     ("manifest", 8),
@@ -158,6 +159,7 @@ fn kind_of(path: &str) -> &'static str {
         (_, "db") => "sled db",
         _ if name.starts_with("snap.") => "sled snap",
         _ if name.ends_with(".segment") => "segment",
+        _ if name.ends_with(".values") => "values",
         _ => "other",
     }
 }

@@ -18,7 +18,7 @@ const SAMPLES: u64 = 64;
 const MIB: u64 = 1 << 20;
 /// Buffers of the journal, sled's index and buffers (twice while a new generation is made), and the
 /// buffers of a move.
-const MEMORY_BYTES_MAX: u64 = 640 * MIB;
+const MEMORY_BYTES_MAX: u64 = 200 * MIB;
 /// Opening reads the journal and the checkpoint. Even a busy host needs no longer than this.
 const OPEN_MS_MAX: u64 = 30_000;
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -51,7 +51,7 @@ fn what_is_written_through_a_log_leaves_directory_memory_and_opening_as_they_wer
 }
 
 fn check(sample: &Sample) {
-    let allowed = 4 * LIVE_BYTES + sample.journal_bytes;
+    let allowed = 3 * LIVE_BYTES + sample.journal_bytes;
     assert!(sample.directory_bytes <= allowed, "more than {allowed} bytes: {sample:?}");
     assert!(sample.memory_bytes <= MEMORY_BYTES_MAX, "too much memory: {sample:?}");
     assert!(sample.open_ms <= OPEN_MS_MAX, "opening takes too long: {sample:?}");
@@ -88,7 +88,7 @@ fn draw(path: &Path, samples: &[Sample]) {
     let panels = [
         Panel {
             title: "directory, MiB",
-            bound: Some(((4 * LIVE_BYTES + journal) / MIB) as f64),
+            bound: Some(((3 * LIVE_BYTES + journal) / MIB) as f64),
             curves: vec![
                 curve("all of it", BLUE, |sample| sample.directory_bytes / MIB),
                 curve("live entries", GREEN, |sample| sample.live_bytes / MIB),

@@ -184,6 +184,7 @@ struct Counts {
     snapshots: usize,
     segments_reused: usize,
     writes_to_store: usize,
+    writes_of_values: usize,
     renewals: usize,
     syncs: usize,
 }
@@ -216,6 +217,7 @@ impl Counts {
                     let path = paths.get(file).map_or("", String::as_str);
                     let is_external = path.starts_with(external_store::FOLDER);
                     self.writes_to_store += usize::from(is_external || path.ends_with("/db"));
+                    self.writes_of_values += usize::from(path.ends_with(".values"));
                     let is_use = *offset == 0 && data.starts_with(b"LRJOURNL");
                     self.segments_reused += usize::from(is_use);
                 }
@@ -248,9 +250,7 @@ impl Counts {
             && self.snapshots > 50
             && self.segments_reused > 60
             && self.writes_to_store > 150
-            // How much sled grows depends on when its threads write, not on the seed. So there may
-            // be two renewals or many.
-            && (self.renewals > 0 || external_store::is_chosen())
+            && (self.writes_of_values > 50 && self.renewals > 0 || external_store::is_chosen())
             && self.syncs > 1000;
         assert!(enough, "too little happened: {self:?}");
     }

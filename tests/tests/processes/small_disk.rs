@@ -54,21 +54,26 @@ fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
         let other = node.start_group(keeps_all, Counter::default()).unwrap();
         other.wait_ready(TIMEOUT).wait().unwrap();
         let until = Instant::now() + TIMEOUT;
-        while !node.status().unwrap().full {
-            assert!(Instant::now() < until, "the disk is never full: {:?}", node.status());
-            let (sender, receiver) = mpsc::channel();
-            other
-                .propose(&[b'x'; 100_000])
-                .on_complete(move |result| sender.send(result.is_ok()).unwrap())
-                .unwrap();
-            receiver.recv_timeout(TIMEOUT).unwrap();
-        }
-        let group = node.start_group(alone(), Counter::default()).unwrap();
-        while group.status().unwrap().warning.is_none() {
-            assert!(Instant::now() < until, "the group does not notice: {:?}", group.status());
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        assert_eq!(group.status().unwrap().warning.unwrap().code, libraft::Code::NoSpace);
+        // Maintenance may find room once more after the disk was reported full. Then try again.
+        let warning = (3..).find_map(|group_id| {
+            while !node.status().unwrap().full {
+                assert!(Instant::now() < until, "the disk is never full: {:?}", node.status());
+                let (sender, receiver) = mpsc::channel();
+                other
+                    .propose(&[b'x'; 100_000])
+                    .on_complete(move |result| sender.send(result.is_ok()).unwrap())
+                    .unwrap();
+                receiver.recv_timeout(TIMEOUT).unwrap();
+            }
+            let options = GroupOptions { group_id, ..alone() };
+            let group = node.start_group(options, Counter::default()).unwrap();
+            while node.status().unwrap().full && group.status().unwrap().warning.is_none() {
+                assert!(Instant::now() < until, "the group does not notice: {:?}", group.status());
+                std::thread::sleep(Duration::from_millis(10));
+            }
+            group.status().unwrap().warning
+        });
+        assert_eq!(warning.unwrap().code, libraft::Code::NoSpace);
         node.close().wait().unwrap();
     });
 }

@@ -43,7 +43,7 @@ impl Drop for Folder {
 }
 
 /// Appends eight entries of 1,000 bytes, `rounds` times, each time with a barrier and maintenance.
-fn fill(log: &mut Log, log_id: LogId, from: Index, rounds: u64) {
+pub(super) fn fill(log: &mut Log, log_id: LogId, from: Index, rounds: u64) {
     for round in 0..rounds {
         log.append(log_id, entries(from + round * 8, 8, 1, 1000), true);
         log.barrier().unwrap();

@@ -9,6 +9,7 @@ mod load;
 mod model;
 mod preparing;
 mod random;
+mod reclaim;
 mod space;
 mod summary;
 
