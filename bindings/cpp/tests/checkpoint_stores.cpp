@@ -84,11 +84,13 @@ struct Running {
     ok(group.wait_ready(timeout));
   }
 
-  /// Proposes twice as much as the journal holds.
-  void fill() {
+  /// Proposes twice as much as the journal holds, so the last proposals wait for the store.
+  auto fill() {
+    std::vector<std::future<Result<libraft::Applied>>> proposals;
     for (char letter = 'a'; letter < 'o'; ++letter) {
-      ok(get(group.propose(std::string(300'000, letter))));
+      proposals.push_back(group.propose(std::string(300'000, letter)));
     }
+    return proposals;
   }
 };
 
@@ -105,12 +107,15 @@ TEST_CASE("a log is kept in a store whose reads fail for a while, and leaves it 
   {
     Running running(options);
     store->reads_fail = true;
-    running.fill();
+    auto proposals = running.fill();
     REQUIRE(store->failed_reads.wait(2));
     const libraft::Health health = ok(running.node.health());
     REQUIRE(!health.problems.empty());
     CHECK(mentions(health.problems[0], "out of order"));
     store->reads_fail = false;
+    for (auto &proposal : proposals) {
+      ok(get(std::move(proposal)));
+    }
     REQUIRE(store->synced_entries.wait());
     ok(running.node.close());
     bytes = running.machine->state.bytes;

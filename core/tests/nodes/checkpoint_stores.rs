@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::{mpsc, Arc, Condvar, Mutex, MutexGuard};
 
-use libraft::{stopped, CheckpointStore, Code, Error, GroupOptions, Node, NodeOptions, Result};
+use libraft::{
+    stopped, CheckpointStore, Code, Completion, Error, GroupOptions, Node, NodeOptions, Result,
+};
 
 use crate::support::{
-    eventually, group_options, keeping_nothing, leader, members_of, node_options, propose, read,
-    same_texts, start, status, take_snapshot, transfer, Behaviour, Folder, Member, TIMEOUT,
+    callback, eventually, group_options, keeping_nothing, leader, members_of, node_options,
+    propose, read, same_texts, start, status, take_snapshot, transfer, Behaviour, Folder, Member,
+    TIMEOUT,
 };
 
 type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -160,6 +163,17 @@ fn fill(member: &Member) -> Result<()> {
     (first..first + 14).try_for_each(|number| {
         propose(&member.group, &format!("{number:09} ").repeat(30_000)).map(drop)
     })
+}
+
+/// Proposes as much without waiting, since a faulty store makes entries wait for the journal.
+fn begin_to_fill(member: &Member) -> Vec<mpsc::Receiver<Result<Completion>>> {
+    let begin = |number| {
+        let (callback, receiver) = callback();
+        let entry = format!("{number:09} ").repeat(30_000);
+        member.group.propose(entry.as_bytes()).on_complete(callback).unwrap();
+        receiver
+    };
+    (0..14).map(begin).collect()
 }
 
 /// Fills the log, and waits until a part of that is in the store.
@@ -322,11 +336,12 @@ fn failed_reads_and_a_full_store_are_reported_and_end_without_a_restart() {
     for (method, fault) in [("first", fails), ("first", Fault::Panics), ("write", is_full)] {
         let (bytes, calls) = (store.bytes(), store.state().faulty_calls);
         store.set_fault(Some((method, fault)));
-        fill(&member).unwrap();
+        let proposals = begin_to_fill(&member);
         eventually("many retries", || (store.state().faulty_calls > calls + 5).then_some(()));
         wait_for_problem(&member.node, &format!("`{method}` of the checkpoint store fails"));
         wait_for_problem(&member.node, "out of order");
         store.set_fault(None);
+        proposals.iter().for_each(|done| drop(done.recv_timeout(TIMEOUT).unwrap().unwrap()));
         eventually("a checkpoint", || (store.bytes() > bytes + (1 << 20)).then_some(()));
         wait_until_healthy(&member.node);
     }
@@ -342,7 +357,7 @@ fn failed_reads_and_a_full_store_are_reported_and_end_without_a_restart() {
     assert!(member.probe.texts() == texts);
     // Closing does not wait for the store to work again.
     store.set_fault(Some(("first", fails)));
-    fill(&member).unwrap();
+    begin_to_fill(&member);
     wait_for_problem(&member.node, "`first` of the checkpoint store fails");
     close(member);
 }
@@ -406,9 +421,9 @@ fn a_store_that_hangs_is_reported_and_keeps_only_its_directory_from_being_releas
     let (folder, store) = (Folder::new(), Store::new());
     let member = alone(&folder, &store);
     store.set_fault(Some(("write", Fault::Hangs)));
-    fill(&member).unwrap();
+    begin_to_fill(&member);
     wait_for_problem(&member.node, "the checkpoint store hangs: `write`");
-    propose(&member.group, "meanwhile").unwrap();
+    read(&member.group).unwrap();
     let error = member.node.close().wait().unwrap_err();
     assert!(error.code == Code::StorageFailed && error.message.contains("hangs"), "{error}");
     let reopen = || Node::open(options(&folder, 1, &store));
@@ -416,7 +431,7 @@ fn a_store_that_hangs_is_reported_and_keeps_only_its_directory_from_being_releas
     store.set_fault(None);
     let again = run(eventually("the release", || reopen().ok()), group_options(&[]));
     read(&again.group).unwrap();
-    assert!(again.probe.texts() == member.probe.texts());
+    assert!(again.probe.texts().starts_with(&member.probe.texts()));
 }
 
 #[test]
