@@ -17,7 +17,7 @@ const BUFFER_BYTES_MAX: usize = 2 << 20;
 /// I/O, it is written through the page cache. Either way, the data is durable only after
 /// [`File::sync`], and every reader of the file sees it.
 #[derive(Default)]
-pub(crate) struct DirectWriter {
+pub struct DirectWriter {
     buffer: Vec<u8>,
     /// Where the aligned part of `buffer` begins, and its length.
     start: usize,

@@ -13,7 +13,7 @@ pub mod file_system;
 pub mod memory;
 mod overlay;
 
-pub(crate) use direct::{DirectWriter, BLOCK_BYTES};
+pub use direct::{DirectWriter, BLOCK_BYTES};
 pub use file_system::FileSystem;
 pub(crate) use file_system::{open_regular, sync_name};
 pub use memory::MemoryDisk;

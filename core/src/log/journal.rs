@@ -129,6 +129,11 @@ pub struct FinishedBarrier {
 }
 
 impl Barrier {
+    /// The size of its records.
+    pub fn bytes(&self) -> u64 {
+        self.pending.bytes()
+    }
+
     /// Writes and syncs the records. If that fails, `Log::finish_barrier` returns the error.
     pub fn run(mut self) -> FinishedBarrier {
         let result = self.writer.write(&mut self.pending);

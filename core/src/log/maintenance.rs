@@ -16,9 +16,6 @@ use crate::types::error::{Code, Error, Result};
 /// A segment is *sparse* if the entries that are still needed take no more than its size divided by
 /// this. Recycling it then costs less than a new file.
 const SPARSE_DIVISOR: u64 = 16;
-/// A new segment is zero-filled only if barriers are usually smaller than this. Filling doubles the
-/// bytes written, but saves each barrier an update of the file's metadata.
-const SMALL_BARRIER_BYTES: u64 = 16 << 10;
 /// The checkpoint is renewed when its excess bytes exceed this.
 const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
@@ -213,7 +210,7 @@ impl Log {
     fn preparation(&self) -> Option<Work> {
         let allowed = self.options.journal_bytes_max().saturating_sub(self.journal_bytes());
         let bytes = self.segment_bytes.min(allowed).min(self.allocatable_bytes());
-        let zeroed_bytes = if self.usual_barrier_bytes < SMALL_BARRIER_BYTES { bytes } else { 0 };
+        let zeroed_bytes = if self.has_small_barriers() { bytes } else { 0 };
         (bytes >= self.options.first_bytes()).then_some(Work::Prepare { bytes, zeroed_bytes })
     }
 

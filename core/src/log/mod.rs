@@ -81,6 +81,9 @@ const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 /// is zero-filled. Later segments grow with the journal, so that a node that writes little uses
 /// little space.
 const FIRST_BYTES: u64 = 8 << 20;
+/// A new segment is zero-filled only if barriers are usually smaller than this. Filling doubles the
+/// bytes written, but saves each barrier an update of the file's metadata.
+const SMALL_BARRIER_BYTES: u64 = 16 << 10;
 /// The minimum space for a new log: a 64 MiB disk, minus file system overhead.
 const DISK_BYTES_MIN: u64 = 56 << 20;
 
@@ -554,10 +557,17 @@ impl Log {
         self.check()
     }
 
-    /// The next segment is as large as all segments in use together, within limits.
+    /// The next segment is as large as all segments in use together, within limits. One that is
+    /// zero-filled stays small, so that the filling keeps pace with the barriers.
     fn size_next_segment(&mut self) {
-        let options = &self.options;
-        self.segment_bytes = self.live_bytes().clamp(options.first_bytes(), options.segment_bytes);
+        let filled_bytes = if self.has_small_barriers() { 2 * FIRST_BYTES } else { u64::MAX };
+        let bytes_max = self.options.segment_bytes.min(filled_bytes);
+        self.segment_bytes = self.live_bytes().clamp(self.options.first_bytes(), bytes_max);
+    }
+
+    /// Whether new segments are worth filling with zeros.
+    fn has_small_barriers(&self) -> bool {
+        self.usual_barrier_bytes < SMALL_BARRIER_BYTES
     }
 
     /// The size of the segments in use.

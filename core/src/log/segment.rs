@@ -27,10 +27,9 @@ const SUFFIX: &str = ".segment";
 const NEW_SUFFIX: &str = ".segment.new";
 /// Bytes read at a time when a segment is scanned.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Bytes written and synced at a time when a segment is zero-filled. A concurrent barrier has to
-/// wait for one such piece. Smaller pieces would delay more than one barrier in a hundred, and a
-/// whole segment would delay one for tens of milliseconds.
-pub(super) const FILL_BYTES: usize = 2 << 20;
+/// Bytes between two syncs when a segment is zero-filled. Each sync delays the concurrent barriers.
+/// With pieces of 2 MiB, that was more than one barrier in a hundred.
+pub(super) const FILL_BYTES: usize = 16 << 20;
 
 /// A journal file. All its blocks are allocated, and hold zeros or stale data from an earlier use.
 #[derive(Clone)]

@@ -34,7 +34,7 @@ fn a_segment_is_prepared_in_pieces_that_block_no_writer() {
     disk.create_dir(Path::new("journal")).unwrap();
     let disk = Arc::new(CountingDisk { disk, counts: counts.clone() });
     let files = SegmentFiles::open(disk).unwrap().0;
-    let bytes = 5 * FILL_BYTES as u64 + 4096;
+    let bytes = FILL_BYTES as u64 + 4096;
     let prepared = files.create(bytes, bytes).unwrap();
     assert_eq!(prepared.file.len().unwrap(), bytes);
     assert_eq!(counts.unsynced_bytes_max.load(Ordering::Relaxed), FILL_BYTES);
