@@ -3,7 +3,8 @@
 //! The worker thread holds the lock and runs the loop. For a barrier it releases the lock, writes
 //! and syncs, and takes the lock again. With a fast disk no other thread wakes up. If a barrier
 //! takes long, the standby thread takes the lock and runs the loop meanwhile, so heartbeats and
-//! elections never wait for a disk.
+//! elections never wait for a disk. During a large barrier it does so at once, so that the network
+//! and the disk work at the same time.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -17,6 +18,8 @@ use crate::types::error::{Code, Error, Result};
 
 /// `close` waits this long for a disk that hangs.
 const CLOSE_WAIT: Duration = Duration::from_secs(5);
+/// A barrier of this size takes so long that waking the standby thread costs little in comparison.
+const LARGE_BARRIER_BYTES: u64 = 256 << 10;
 
 pub(in crate::runtime) struct LoopLock {
     /// The standard mutex, because a panic must poison it: after one the state may be inconsistent.
@@ -24,6 +27,8 @@ pub(in crate::runtime) struct LoopLock {
     inbox: Arc<Inbox>,
     /// Incremented when a barrier begins and when it ends, so it is odd while one runs.
     barriers: AtomicU64,
+    /// The value of `barriers` during the last large barrier.
+    large_barrier: AtomicU64,
     /// The worker has finished its barrier and waits for the lock.
     wanted: AtomicBool,
     standby: OnceLock<Thread>,
@@ -44,6 +49,7 @@ impl LoopLock {
             event_loop: Mutex::new(event_loop),
             inbox,
             barriers: AtomicU64::new(0),
+            large_barrier: AtomicU64::new(0),
             wanted: AtomicBool::new(false),
             standby: OnceLock::new(),
             standby_parked: AtomicBool::new(false),
@@ -66,8 +72,9 @@ impl LoopLock {
             match event_loop.turn() {
                 Turn::Again => {}
                 Turn::Barrier(barrier) => {
-                    self.barrier_begins();
+                    let number = self.barriers.fetch_add(1, Ordering::SeqCst) + 1;
                     drop(event_loop);
+                    self.alert_standby(number, barrier.bytes());
                     let finished = barrier.run();
                     event_loop = self.lock_after_barrier();
                     event_loop.barrier_done(finished);
@@ -83,7 +90,8 @@ impl LoopLock {
         let mut seen_last = u64::MAX;
         while !self.stopped.load(Ordering::Acquire) {
             let seen = self.barriers.load(Ordering::SeqCst);
-            if is_running(seen) && seen == seen_last {
+            let is_large = seen == self.large_barrier.load(Ordering::SeqCst);
+            if is_running(seen) && (seen == seen_last || is_large) {
                 self.run_during_barrier(seen, node);
                 seen_last = u64::MAX;
                 continue;
@@ -158,9 +166,13 @@ impl LoopLock {
         }
     }
 
-    fn barrier_begins(&self) {
-        self.barriers.fetch_add(1, Ordering::SeqCst);
-        if self.standby_parked.load(Ordering::SeqCst) {
+    /// Wakes the standby thread if it has to time the barrier `number`, or to run the loop at once.
+    fn alert_standby(&self, number: u64, bytes: u64) {
+        let is_large = bytes >= LARGE_BARRIER_BYTES;
+        if is_large {
+            self.large_barrier.store(number, Ordering::SeqCst);
+        }
+        if is_large || self.standby_parked.load(Ordering::SeqCst) {
             if let Some(standby) = self.standby.get() {
                 standby.unpark();
             }
