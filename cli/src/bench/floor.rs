@@ -2,21 +2,22 @@
 //!
 //! A bare replicator overwrites as many blocks of an existing file as the payload fills, and syncs
 //! them. Two peers (processes, over TCP) do the same with what it sends them. A write is done when
-//! the replicator has synced it and one peer has answered.
+//! the replicator has synced it and one peer has answered. Like the library, all three write with
+//! direct I/O, and spin briefly before they sleep.
 
-use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use libraft::disk::{DirectWriter, Disk, File, FileSystem, OpenMode, BLOCK_BYTES};
 use libraft_rig::Process;
 
 use super::histogram::Histogram;
 use super::Outcome;
 
-const BLOCK_BYTES: usize = 4096;
+const SPIN: Duration = Duration::from_micros(200);
 const FILE_BYTES: usize = 16 << 20;
 
 /// The median time of one replicated write of `bytes`, in microseconds.
@@ -115,8 +116,18 @@ fn poll_entry(stream: &TcpStream, events: i16) -> libc::pollfd {
 }
 
 fn poll(entries: &mut [libc::pollfd]) -> Outcome<()> {
-    // SAFETY: the pointer and the count describe the slice.
-    let found = unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, 10_000) };
+    let mut poll_for = |timeout_ms| {
+        // SAFETY: the pointer and the count describe the slice.
+        unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, timeout_ms) }
+    };
+    let begun = Instant::now();
+    while begun.elapsed() < SPIN {
+        if poll_for(0) > 0 {
+            return Ok(());
+        }
+        std::thread::yield_now();
+    }
+    let found = poll_for(10_000);
     match found {
         0 => Err("a peer of the floor measurement does not answer".into()),
         n if n < 0 => Err(std::io::Error::last_os_error().into()),
@@ -135,7 +146,9 @@ pub fn run_peer(arguments: &[String]) -> Outcome<()> {
     println!("{}", listener.local_addr()?);
     let (mut stream, _) = listener.accept()?;
     stream.set_nodelay(true)?;
-    while stream.read_exact(&mut blocks.buffer).is_ok() {
+    while poll(&mut [poll_entry(&stream, libc::POLLIN)]).is_ok()
+        && stream.read_exact(&mut blocks.buffer).is_ok()
+    {
         blocks.write()?;
         if stream.write_all(&[1]).is_err() {
             break;
@@ -147,7 +160,8 @@ pub fn run_peer(arguments: &[String]) -> Outcome<()> {
 /// A file whose blocks were all written in advance. Syncing an overwritten block then needs no
 /// change of the file's metadata.
 struct Blocks {
-    file: File,
+    file: Arc<dyn File>,
+    writer: DirectWriter,
     /// The data of one write.
     buffer: Vec<u8>,
     position: usize,
@@ -156,16 +170,16 @@ struct Blocks {
 impl Blocks {
     /// Creates the file for writes of `bytes`, rounded up to whole blocks.
     fn new(path: &Path, bytes: usize) -> Outcome<Blocks> {
-        let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create(true).truncate(true).open(path)?;
-        // Write block by block: the system caches a large write in large pieces, which are more
-        // expensive to sync later.
-        for offset in (0..FILE_BYTES).step_by(BLOCK_BYTES) {
-            file.write_all_at(&[0; BLOCK_BYTES], offset as u64)?;
-        }
-        file.sync_all()?;
+        let (folder, name) = path.parent().zip(path.file_name()).ok_or("a file needs a name")?;
+        let (disk, name) = (FileSystem::new(folder.to_path_buf()), Path::new(name));
+        let mode = if disk.exists(name)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
+        let (file, mut writer) = (disk.open(name, mode)?, DirectWriter::default());
+        writer.attach(&disk, name, &*file);
+        let zeros = std::iter::repeat_n(&[0; BLOCK_BYTES][..], FILE_BYTES / BLOCK_BYTES);
+        writer.write(&*file, zeros, FILE_BYTES, 0)?;
+        file.sync()?;
         let buffer = vec![0; bytes.max(1).next_multiple_of(BLOCK_BYTES)];
-        Ok(Blocks { file, buffer, position: 0 })
+        Ok(Blocks { file, writer, buffer, position: 0 })
     }
 
     /// Overwrites the next blocks with the buffer and syncs them. After the last block
@@ -174,8 +188,9 @@ impl Blocks {
         if self.position + self.buffer.len() > FILE_BYTES {
             self.position = 0;
         }
-        self.file.write_all_at(&self.buffer, self.position as u64)?;
+        let pieces = std::iter::once(&self.buffer[..]);
+        self.writer.write(&*self.file, pieces, self.buffer.len(), self.position as u64)?;
         self.position += self.buffer.len();
-        Ok(self.file.sync_data()?)
+        Ok(self.file.sync()?)
     }
 }
