@@ -386,6 +386,12 @@
 #define LIBRAFT_ERR_NOT_FOUND 409
 
 /**
+ * The process or its host is short of file descriptors, memory or threads. Service resumes
+ * automatically when they are available.
+ */
+#define LIBRAFT_ERR_RESOURCE_EXHAUSTED 410
+
+/**
  * `apply` failed, and the group stopped on this node. Every member applies the same entry, so
  * `apply` fails on all of them, and again after a restart. Check a command before you propose it,
  * and let `apply` return errors as results.

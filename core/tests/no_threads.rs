@@ -31,7 +31,7 @@ fn an_open_that_gets_no_threads_says_so_and_leaves_the_directory_free() {
     let opened = Node::open(options);
     limit_memory(None);
     let error = opened.expect_err("there is no memory for so many threads");
-    assert_eq!(error.code, Code::Io);
+    assert_eq!(error.code, Code::ResourceExhausted);
     assert!(error.message.contains("libraft-apply"), "{}", error.message);
     let members = cluster(&folder, 1, |_| Behaviour::default());
     propose(&members[0].group, "x").unwrap();

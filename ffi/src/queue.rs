@@ -256,11 +256,8 @@ impl QueueObject {
         if options.completions_max == 0 || options.result_bytes_max == 0 {
             return Err(boundary::invalid("a queue's limits must not be 0"));
         }
-        let readable = EventFd::new().map_err(|cause| {
-            let message =
-                format!("no descriptor for a queue: {cause}; raise the limit on open files");
-            Error::rejected(Code::Io, message)
-        })?;
+        let readable =
+            EventFd::new().map_err(|cause| Error::of_system("cannot create a queue", &cause))?;
         Ok(QueueObject {
             events: Queue::new(readable),
             outstanding: AtomicU64::new(0),

@@ -328,7 +328,7 @@ fn stream_error(error: io::Error, what: &str) -> Error {
         io::ErrorKind::Unsupported => Code::Unsupported,
         // The folder to read into is not empty.
         io::ErrorKind::AlreadyExists => Code::InvalidArgument,
-        _ => Code::Io,
+        _ => return Error::of_system(format!("cannot {what}"), &error),
     };
     Error::rejected(code, format!("cannot {what}: {error}"))
 }

@@ -94,6 +94,9 @@ enum class Code : std::int32_t {
   storage_failed = LIBRAFT_ERR_STORAGE_FAILED,
   /// The storage has no object with this name, or the archive has no such backup.
   not_found = LIBRAFT_ERR_NOT_FOUND,
+  /// The process or its host is short of file descriptors, memory or threads. Service resumes
+  /// automatically when they are available.
+  resource_exhausted = LIBRAFT_ERR_RESOURCE_EXHAUSTED,
   /// `apply` failed, and the group stopped on this node. Every member applies the same entry, so
   /// `apply` fails on all of them, and again after a restart. Check a command before you propose
   /// it, and let `apply` return errors as results.

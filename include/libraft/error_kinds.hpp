@@ -21,7 +21,8 @@ class UsageError final : public Error {
 
 /// The group cannot serve the call at present. It had no effect. Retry it later; after Code::busy
 /// or Code::no_space, call `wait_for_room` first. Codes: Code::no_leader, Code::busy,
-/// Code::timeout, Code::forming, Code::membership_busy, Code::no_space, Code::unreachable.
+/// Code::timeout, Code::forming, Code::membership_busy, Code::no_space, Code::resource_exhausted,
+/// Code::unreachable.
 class UnavailableError final : public Error {
  public:
   explicit UnavailableError(Error error) : Error(std::move(error)) {}
@@ -101,6 +102,7 @@ class InternalError final : public Error {
     case Code::forming:
     case Code::membership_busy:
     case Code::no_space:
+    case Code::resource_exhausted:
     case Code::unreachable:
       if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);
       throw UnavailableError(*this);

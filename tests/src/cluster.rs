@@ -102,7 +102,8 @@ impl Cluster {
         let mut command = (self.launch)(member);
         command.args(arguments);
         let mut process = Process::piped(command).expect("the member's program starts");
-        let first = process.read_line(TIMEOUT).ok();
+        let mut lines = std::iter::from_fn(|| process.read_line(TIMEOUT).ok());
+        let first = lines.find(|line| line != "again");
         assert_eq!(first.as_deref(), Some("ready"), "member {} does not start", member + 1);
         self.rig.insert(id(member), process);
     }
@@ -278,6 +279,18 @@ impl Cluster {
             failure: failure.clone(),
             peak_kib: number(peak_kib),
         }
+    }
+
+    /// The problems in a member's health; empty if it is healthy.
+    pub fn problems(&mut self, member: usize) -> String {
+        self.ask(member, "health").join(" ")
+    }
+
+    /// Makes a member take a `snapshot` or a `backup`. Returns false if that failed temporarily.
+    pub fn call(&mut self, member: usize, call: &str) -> bool {
+        let answer = self.ask(member, call).join(" ");
+        assert!(answer == "done" || answer == "later", "member {}: {call}: {answer}", member + 1);
+        answer == "done"
     }
 
     /// Sends a query, and returns the words of the answer after the first.

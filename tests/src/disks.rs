@@ -7,8 +7,6 @@ use std::process::Command;
 use crate::cluster::Launch;
 use crate::tmpfs::Tmpfs;
 
-const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/shim/disk.c");
-
 /// The fault of a member's disk.
 #[derive(Clone, Copy, Debug)]
 pub enum DiskFault {
@@ -47,13 +45,7 @@ impl Disks {
 
     /// Compiles the shim into `directory`. Needs a C compiler.
     pub fn new(directory: &Path) -> Disks {
-        let output = Command::new("cc")
-            .args(["-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-Werror", SOURCE, "-ldl", "-o"])
-            .arg(directory.join("disk.so"))
-            .output()
-            .expect("this test compiles C with `cc`: run `apt-get install gcc`");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{SOURCE} does not compile:\n{errors}");
+        compile_shim("disk", directory);
         Disks { directory: directory.to_path_buf(), small: Vec::new() }
     }
 
@@ -97,6 +89,18 @@ impl Disks {
         std::fs::write(&new, text).expect("the shim is told by a file");
         std::fs::rename(&new, &file).expect("the shim is told by a file");
     }
+}
+
+/// Compiles `tests/shim/<name>.c` to `<name>.so` in `directory`.
+pub(crate) fn compile_shim(name: &str, directory: &Path) {
+    let source = format!("{}/shim/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let output = Command::new("cc")
+        .args(["-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-Werror", &source, "-ldl", "-o"])
+        .arg(directory.join(format!("{name}.so")))
+        .output()
+        .expect("this test compiles C with `cc`: run `apt-get install gcc`");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{source} does not compile:\n{errors}");
 }
 
 fn preload(command: &mut Command, directory: &Path, member: usize) {

@@ -11,10 +11,12 @@ pub mod check;
 pub mod cluster;
 pub mod counter;
 pub mod disks;
+pub mod failing_calls;
 pub mod isolation;
 pub mod machine;
 pub mod order;
 pub mod random;
+pub mod shortages;
 pub mod tmpfs;
 pub mod trace;
 

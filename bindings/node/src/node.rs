@@ -163,7 +163,7 @@ impl OpenNodes {
         };
         let spawned = std::thread::Builder::new().name("libraft-opening".to_owned()).spawn(body);
         if let Err(error) = spawned {
-            let error = Error::rejected(Code::Io, format!("no thread could be started: {error}"));
+            let error = Error::of_system("cannot start a thread", &error);
             mailbox.post(Item::Failed(call, error));
         }
     }

@@ -222,8 +222,8 @@ impl NativeStorage {
             let body = move || work(&*storage, &mailbox, &jobs);
             let spawned = thread::Builder::new().name("libraft-storage".to_owned()).spawn(body);
             if let Err(error) = spawned {
-                let message = format!("no thread could be started: {error}");
-                return self.mailbox.post(Item::Failed(call, Error::rejected(Code::Io, message)));
+                let error = Error::of_system("cannot start a thread", &error);
+                return self.mailbox.post(Item::Failed(call, error));
             }
         }
         jobs.is_running = true;

@@ -21,7 +21,11 @@ const PATH_BYTES_MAX: usize = 100;
 pub fn listen(directory: &Path, temporary: &Path) -> io::Result<UnixListener> {
     // Bind in a private folder, so that no other user can connect before the mode is set.
     let private = temporary.join(FILE);
-    DirBuilder::new().mode(0o700).create(&private)?;
+    match fs::remove_dir_all(&private) {
+        // An earlier attempt may have left it behind.
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => DirBuilder::new().mode(0o700).create(&private)?,
+    }
     let listener = with_short_path(&private, |folder| UnixListener::bind(folder.join(FILE)))?;
     fs::set_permissions(private.join(FILE), Permissions::from_mode(0o600))?;
     fs::rename(private.join(FILE), directory.join(FILE))?;

@@ -216,7 +216,7 @@ fn check_apart([outer, inner]: [(&str, &Path); 2], own: &str) -> Result<()> {
 /// of moved. If the option were omitted later, the node would resume from the stale log and
 /// forget its votes.
 fn check_only_log(own: &Path, elsewhere: &Path) -> Result<()> {
-    if !own.join(identity::FILE).exists() {
+    if !has_identity(own)? {
         return Ok(());
     }
     Err(Error::rejected(
@@ -228,6 +228,13 @@ fn check_only_log(own: &Path, elsewhere: &Path) -> Result<()> {
             elsewhere.display()
         ),
     ))
+}
+
+fn has_identity(folder: &Path) -> Result<bool> {
+    let path = folder.join(identity::FILE);
+    path.try_exists().or_else(|error| {
+        Error::of_shortage(format!("cannot read {}", path.display()), &error).map_or(Ok(false), Err)
+    })
 }
 
 /// Resolves symbolic links and `..` in an absolute path whose folders need not exist.
@@ -253,7 +260,7 @@ fn create_folder(path: &Path) -> Result<()> {
         Ok(()) => {}
         Err(error) => return Err(Error::from_io("create", path.display(), &error)),
     }
-    if !path.join(identity::FILE).exists() {
+    if !has_identity(path)? {
         // The folder may become a data directory now, and another program may have created it
         // without a sync.
         sync_name(path)

@@ -1,5 +1,6 @@
 //! Detects that a directory was emptied or replaced while its node is running. Writes to deleted
 //! files succeed, so the node would keep acknowledging entries that a restart cannot recover.
+//! `log/presence.rs` does the same for the files of the log.
 
 use std::io;
 use std::path::Path;
@@ -7,8 +8,8 @@ use std::sync::Arc;
 
 use super::identity::{Identity, FILE};
 use super::lock::FILE as LOCK_FILE;
-use crate::disk::{Disk, File, OpenMode};
-use crate::types::error::{Code, Error, Result};
+use crate::disk::{is_replaced, Disk, File, OpenMode};
+use crate::types::error::{Error, Result};
 use crate::types::ids::Uuid;
 
 /// The directories that must still exist for a node to acknowledge entries, each at the
@@ -42,32 +43,24 @@ impl Presence {
     /// and may be transient.
     fn replaced(&self) -> Option<&dyn Disk> {
         let is_other_start = |start| start_of(&*self.data).is_ok_and(|found| found != Some(start));
-        let lock = open(&*self.data, LOCK_FILE).ok().flatten();
-        let is_other_lock =
-            self.lock.as_ref().zip(lock).is_some_and(|(held, found)| differ(held, &found));
+        // A lock file that was only deleted costs no data.
+        let lock = Path::new(LOCK_FILE);
+        let is_other_lock = self.lock.as_ref().is_some_and(|held| {
+            is_replaced(&*self.data, lock, &**held) && self.data.exists(lock).unwrap_or(false)
+        });
         if self.start.is_some_and(is_other_start) || is_other_lock {
             return Some(&*self.data);
         }
-        let (held, found) = (self.log_identity.as_ref()?, open(&*self.log, FILE).ok()?);
-        found.is_none_or(|found| differ(held, &found)).then_some(&*self.log)
+        let held = self.log_identity.as_ref()?;
+        is_replaced(&*self.log, Path::new(FILE), &**held).then_some(&*self.log)
     }
 
     /// **Threads**: may block on disk I/O. **Errors**: `Corrupted` if an identity is missing or
     /// was replaced.
     pub(crate) fn check(&self) -> Result<()> {
         let Some(disk) = self.replaced() else { return Ok(()) };
-        let message = format!(
-            "{} was deleted, moved or replaced while the node was running, so what it writes may be lost. If the directory was moved, \
-             stop the program and move it back. {}",
-            disk.display(Path::new(FILE)),
-            Error::REPLACE_NODE
-        );
-        Err(Error::rejected(Code::Corrupted, message))
+        Err(Error::file_replaced(disk.display(Path::new(FILE))))
     }
-}
-
-fn differ(held: &Arc<dyn File>, found: &Arc<dyn File>) -> bool {
-    matches!((held.inode(), found.inode()), (Ok(held), Ok(found)) if held != found)
 }
 
 fn open(disk: &dyn Disk, name: &str) -> Result<Option<Arc<dyn File>>> {

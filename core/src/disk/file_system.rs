@@ -91,6 +91,11 @@ impl Disk for FileSystem {
         self.resolve(path)?.try_exists()
     }
 
+    fn inode(&self, path: &Path) -> io::Result<Option<(u64, u64)>> {
+        use std::os::unix::fs::MetadataExt;
+        fs::metadata(self.resolve(path)?).map(|metadata| Some((metadata.dev(), metadata.ino())))
+    }
+
     fn available_bytes(&self) -> io::Result<u64> {
         let path = CString::new(self.root.as_os_str().as_bytes())?;
         let mut answer = std::mem::MaybeUninit::<libc::statvfs>::uninit();
@@ -141,7 +146,7 @@ pub fn sync_name(folder: &Path) -> io::Result<()> {
 
 /// Folders above `root` may be shared with other users, and get the usual permissions.
 fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
-    if folder.is_dir() {
+    if is_folder(folder)? {
         return Ok(());
     }
     let parent = match folder.parent() {
@@ -150,17 +155,26 @@ fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
         None => return Err(io::ErrorKind::NotFound.into()),
     };
     create_durably(parent, root)?;
+    // Opened first: a later call would find the folder, and not sync its name.
+    let parent = fs::File::open(parent)?;
     let mode = if folder.starts_with(root) { 0o700 } else { 0o777 };
     match fs::DirBuilder::new().mode(mode).create(folder) {
         // Another thread may have created it meanwhile.
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && folder.is_dir() => {}
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists && is_folder(folder)? => {}
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             let message = format!("{} exists and is not a folder", folder.display());
             return Err(io::Error::new(io::ErrorKind::NotADirectory, message));
         }
         result => result?,
     }
-    sync_folder(parent)
+    parent.sync_all().inspect_err(|_| drop(fs::remove_dir(folder)))
+}
+
+fn is_folder(path: &Path) -> io::Result<bool> {
+    match fs::metadata(path) {
+        Err(error) if super::is_missing(&error) => Ok(false),
+        metadata => Ok(metadata?.is_dir()),
+    }
 }
 
 fn sync_folder(folder: &Path) -> io::Result<()> {

@@ -19,6 +19,20 @@ pub(crate) use file_system::{open_regular, sync_name};
 pub use memory::MemoryDisk;
 pub(crate) use overlay::Overlay;
 
+/// Whether `path` no longer names the open file `held`. A failed call proves nothing, and counts as
+/// no.
+pub(crate) fn is_replaced(disk: &dyn Disk, path: &Path, held: &dyn File) -> bool {
+    match disk.inode(path) {
+        Ok(found) => held.inode().is_ok_and(|held| held != found),
+        Err(error) => is_missing(&error),
+    }
+}
+
+/// Whether an error says that nothing has the name.
+pub(crate) fn is_missing(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
+}
+
 /// How [`Disk::open`] opens a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
@@ -53,6 +67,11 @@ pub trait Disk: Send + Sync + 'static {
     /// `NotFound`.
     fn list(&self, path: &Path) -> io::Result<Vec<String>>;
     fn exists(&self, path: &Path) -> io::Result<bool>;
+    /// Like [`File::inode`], for the file that has this name now. On the real file system it needs
+    /// no file descriptor.
+    fn inode(&self, path: &Path) -> io::Result<Option<(u64, u64)>> {
+        self.open(path, OpenMode::Read)?.inode()
+    }
     /// The bytes that an unprivileged process may still allocate here.
     fn available_bytes(&self) -> io::Result<u64>;
     /// The full path, for messages.

@@ -9,7 +9,7 @@ use crate::types::error::{Code, Error};
 pub enum Admission {
     #[default]
     Admitted,
-    /// The journal has reached its size. Entries wait until a checkpoint has freed a segment.
+    /// The journal has reached its size, or cannot create a file. Entries wait for a free segment.
     Behind,
     /// Refused until there is more space on the disk.
     Full,
@@ -47,6 +47,9 @@ impl Log {
         let needed = promised.saturating_add(wanted).saturating_sub(self.room + self.ready_bytes);
         if needed > self.allocatable_bytes() {
             Admission::Full
+        } else if needed > 0 && self.lacks_resources() {
+            // The spare space must last until a segment can be created.
+            Admission::Behind
         } else if self.headroom_bytes() < self.options.segment_bytes / 4 {
             // This does not depend on `bytes`, so an entry larger than the journal has its turn.
             Admission::Behind

@@ -216,6 +216,11 @@ impl CheckpointStore for BuiltinStore {
         self.folder.spare_bytes()
     }
 
+    fn check_files(&self) -> Result<()> {
+        self.tree().check_files()?;
+        self.space.lock().values.check()
+    }
+
     fn generation(&self) -> u64 {
         self.current.read().number
     }

@@ -58,6 +58,11 @@ pub(super) trait CheckpointStore: Send + Sync {
         0
     }
 
+    /// Fails with `Corrupted` if a file of the store is no longer the one that it has opened.
+    fn check_files(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Counts the renewals. The journal records it, for messages.
     fn generation(&self) -> u64 {
         0

@@ -109,8 +109,8 @@ pub(super) struct Written {
     pub locations: Vec<Location>,
     /// The updated state of the segments that were written to.
     pub segments: Vec<LiveSegment>,
-    /// Nothing was written, because the disk is full.
-    pub is_deferred: bool,
+    /// Nothing was written, because a segment could not be created.
+    pub deferred_by: Option<Error>,
     /// Free bytes on the disk. Measured only when a new segment was needed.
     pub available_bytes: Option<u64>,
 }
@@ -143,10 +143,10 @@ impl Barrier {
 
 impl FinishedBarrier {
     /// The position up to which everything is durable now. `None` if the barrier failed, or wrote
-    /// nothing because the disk is full.
+    /// nothing because it lacked a segment.
     pub fn durable_lsn(&self) -> Option<Lsn> {
         let written = self.result.as_ref().ok()?;
-        (!written.is_deferred).then_some(self.pending.batch.last_lsn)
+        written.deferred_by.is_none().then_some(self.pending.batch.last_lsn)
     }
 }
 
@@ -162,13 +162,11 @@ impl Writer {
         let bytes = (pending.batch.bytes.len() as u64).next_multiple_of(BLOCK_BYTES as u64);
         let mut written = Written::default();
         if self.room() < bytes {
-            match self.provide(bytes) {
-                Err(error) if error.code == Code::NoSpace => {
-                    written.is_deferred = true;
-                    written.available_bytes = self.files.available_bytes().ok();
-                    return Ok(written);
-                }
-                result => result?,
+            // A new file is not part of the log yet, so no failure to create it is final.
+            if let Err(error) = self.provide(bytes) {
+                written.deferred_by = Some(error);
+                written.available_bytes = self.files.available_bytes().ok();
+                return Ok(written);
             }
             let fits_alone = bytes <= self.segment_bytes - BLOCK_BYTES as u64;
             if self.active.is_some() || !fits_alone {

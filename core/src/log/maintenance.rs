@@ -44,6 +44,8 @@ pub(super) struct Maintenance {
     /// The free bytes at the time an operation failed on a full disk. It is not retried until
     /// more are free.
     pub starved_at: Option<u64>,
+    /// The error, if the disk has refused that operation. Otherwise it was not even started.
+    pub refusal: Option<Error>,
     /// The last job only measured the free space. The next call to `due` does not measure again;
     /// otherwise a full disk would be polled in a busy loop.
     was_measured: bool,
@@ -51,8 +53,10 @@ pub(super) struct Maintenance {
     is_measure_due: bool,
     /// The checkpoint's allowance of excess bytes.
     disk_bytes_min: u64,
-    /// Failed checkpoints and renewals since the last successful checkpoint.
+    /// Checkpoints and renewals since the last successful checkpoint that have found damage, and
+    /// those in which a system call has failed.
     failures: u32,
+    temporary_failures: u32,
 }
 
 impl Maintenance {
@@ -77,10 +81,12 @@ impl Maintenance {
             is_renewal_due: false,
             is_checkpoint_next: false,
             starved_at: None,
+            refusal: None,
             was_measured: false,
             is_measure_due: false,
             disk_bytes_min: CHECKPOINT_BYTES_MIN.min(capacity_bytes / 2),
             failures: 0,
+            temporary_failures: 0,
         }
     }
 
@@ -98,6 +104,7 @@ impl Maintenance {
 
     pub fn starve(&mut self) {
         self.starved_at = Some(self.available_bytes);
+        self.refusal = None;
     }
 
     fn is_starved(&mut self) -> bool {
@@ -153,8 +160,16 @@ impl Log {
     fn due(&mut self, idle: bool) -> Option<Work> {
         let was_measured = std::mem::take(&mut self.maintenance.was_measured);
         let measure = || (!was_measured).then_some(Work::Measure);
+        let is_waiting = self.setback.as_ref().is_some_and(|setback| setback.is_waiting);
         if self.maintenance.is_starved() {
-            return measure();
+            return match !is_waiting && self.refusal_despite_space().is_some() {
+                true => Some(Work::Probe { bytes: self.options.first_bytes() }),
+                false => measure(),
+            };
+        }
+        // A full disk needs no delay, since it is no longer starved.
+        if is_waiting && self.setback.as_ref().is_some_and(|it| it.error.code != Code::NoSpace) {
+            return self.maintenance.is_measure_due.then_some(Work::Measure);
         }
         self.is_deferred = false;
         let is_short = self.ready_bytes < self.ready_bytes_wanted();
@@ -189,6 +204,8 @@ impl Log {
         if let Some(surplus) = self.surplus() {
             return Some(surplus);
         }
+        // Whatever has failed is no longer due.
+        self.setback = None;
         let lacks_space = is_short && self.allocatable_bytes() == 0;
         if lacks_space
             || self.admission(0) == Admission::Full
@@ -284,21 +301,23 @@ impl Log {
     }
 
     /// Processes the result of a job. **Errors**: `StorageFailed`, which is permanent, as in
-    /// `finish_barrier`. A full disk is not an error: the job becomes due again.
+    /// `finish_barrier`. After a temporary error the job becomes due again: see [`Log::retry`].
     pub fn finish_maintenance(&mut self, finished: FinishedMaintenance) -> Result<()> {
         self.maintenance.is_under_way = false;
-        // If the free space cannot be measured, treat the disk as full.
-        self.maintenance.available_bytes = finished.available_bytes.unwrap_or(0);
+        // If the free space cannot be measured, the last measurement is the best estimate.
+        if let Ok(bytes) = finished.available_bytes {
+            self.maintenance.available_bytes = bytes;
+        }
         match finished.done {
             Done::Prepared(Ok(file)) => self.add_ready(file),
-            Done::Prepared(Err(error)) if error.code == Code::NoSpace => {
-                self.maintenance.starve();
-            }
-            Done::Prepared(Err(error)) => return self.give_up(error),
+            // A new file is not part of the log yet, so no failure to create it is final.
+            Done::Prepared(Err(error)) | Done::Probed(Err(error)) => self.set_back(error),
+            Done::Probed(Ok(())) => self.maintenance.starved_at = None,
             Done::Checkpointed(plan, Ok(checkpointed)) => {
                 self.maintenance.set_checkpoint(checkpointed);
                 // A successful renewal does not reset this: it does not repair a damaged segment.
-                self.maintenance.failures = 0;
+                (self.maintenance.failures, self.maintenance.temporary_failures) = (0, 0);
+                self.setback = None;
                 self.maintenance.is_checkpoint_next = false;
                 self.recycle(plan);
             }
@@ -323,7 +342,11 @@ impl Log {
                     self.maintenance.starve();
                 }
             }
-            Done::Deleted => {}
+            Done::Deleted(_, Ok(())) => {}
+            Done::Deleted(left, Err(error)) => {
+                self.maintenance.surplus.extend(left);
+                self.set_back(error);
+            }
             Done::Measured => self.maintenance.was_measured = true,
         }
         Ok(())
@@ -353,14 +376,25 @@ impl Log {
     }
 
     /// After a failed checkpoint, the store is renewed and the checkpoint retried. The
-    /// third failure is permanent, as is the first `StorageFailed`. A full disk does not
-    /// count as a failure.
+    /// third failure is permanent, as is the first `StorageFailed`. A temporary error does
+    /// not count as a failure.
     fn retry_checkpoint(&mut self, error: Error) -> Result<()> {
         if error.code == Code::NoSpace {
             // sled keeps returning its first error, so only a new database works after the
             // disk was full.
             self.maintenance.is_renewal_due = true;
-            self.maintenance.starve();
+            self.set_back(error);
+            return Ok(());
+        }
+        if error.is_temporary() {
+            // A renewal helps only if a write to the store has failed, and may copy gigabytes. So
+            // it follows the second failure, the fourth, the eighth, and so on.
+            if !self.maintenance.is_renewal_due {
+                self.maintenance.temporary_failures += 1;
+                let failures = self.maintenance.temporary_failures;
+                self.maintenance.is_renewal_due = failures > 1 && failures.is_power_of_two();
+            }
+            self.set_back(error);
             return Ok(());
         }
         self.maintenance.failures += 1;

@@ -36,6 +36,8 @@ pub(super) enum Work {
     Renew,
     /// Delete files that are not needed.
     Delete(Vec<SegmentFile>),
+    /// Create and delete a file, to find out whether the disk accepts that again.
+    Probe { bytes: u64 },
     /// Only measure the free space.
     Measure,
 }
@@ -48,8 +50,9 @@ pub(super) enum Done {
     Renewed(Result<Checkpointed>),
     /// The disk has no room for the job, so it was not started.
     NoRoom,
-    /// The files were deleted, on a best-effort basis.
-    Deleted,
+    /// The files that are left, and why.
+    Deleted(Vec<SegmentFile>, Result<()>),
+    Probed(Result<()>),
     Measured,
 }
 
@@ -92,10 +95,13 @@ impl MaintenanceJob {
                 None => Done::NoRoom,
                 Some(renewed) => Done::Renewed(renewed),
             },
-            Work::Delete(surplus) => {
-                // A file that cannot be deleted is found again when the log is next opened.
-                let _ = surplus.iter().try_for_each(|file| files.delete(file));
-                Done::Deleted
+            Work::Delete(mut surplus) => {
+                let mut result = Ok(());
+                surplus.retain(|file| files.delete(file).map_err(|it| result = Err(it)).is_err());
+                Done::Deleted(surplus, result)
+            }
+            Work::Probe { bytes } => {
+                Done::Probed(files.create(bytes, 0).and_then(|file| files.delete(&file)))
             }
             Work::Measure => Done::Measured,
         };

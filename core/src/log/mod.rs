@@ -34,12 +34,14 @@ mod maintenance;
 mod maintenance_job;
 mod newest;
 mod pairing;
+mod presence;
 mod program_store;
 mod reader;
 mod reclaim;
 pub mod record;
 mod recovery;
 mod segment;
+mod setback;
 mod sled_checkpoint;
 mod state;
 mod summary;
@@ -49,6 +51,7 @@ pub use admission::Admission;
 pub use journal::{Barrier, FinishedBarrier};
 pub use maintenance_job::{FinishedMaintenance, MaintenanceJob};
 pub use pairing::{StoreOwner, SLED_FOLDER};
+pub use presence::OpenFiles;
 pub use program_store::ProgramStore;
 pub use record::{HardState, LogId, Record, RecoveredGroup};
 
@@ -61,9 +64,11 @@ use generation::CheckpointFolder;
 use index::{GroupIndex, Location};
 use journal::{LiveSegment, Pending, PendingRun, Writer};
 use maintenance::Maintenance;
+use newest::NewestFile;
 use reader::Reader;
 use reclaim::{Deletion, Reclaim};
 use segment::{CheckpointMark, SegmentFile, SegmentFiles};
+use setback::Setback;
 use sled_checkpoint::SledCheckpoints;
 
 /// A position in the sequence of all records of a node (log sequence number). It increases
@@ -218,9 +223,11 @@ pub struct Log {
     live: VecDeque<LiveSegment>,
     files: Arc<SegmentFiles>,
     checkpoint: Arc<dyn CheckpointStore>,
+    newest_file: NewestFile,
     maintenance: Maintenance,
+    setback: Option<Setback>,
     is_sealed: bool,
-    /// The last barrier found the disk full. No other barrier starts until space is freed.
+    /// The last barrier could not create a segment. No other barrier starts until that is retried.
     is_deferred: bool,
     failed: Option<Error>,
 }
@@ -293,7 +300,7 @@ impl Log {
             segment_bytes: first_bytes,
             ready: VecDeque::new(),
             checkpoint: CheckpointMark::default(),
-            newest_file,
+            newest_file: newest_file.clone(),
             newest,
             durable_lsn: recovered.last_lsn,
             scratch: Batch::new(),
@@ -317,7 +324,9 @@ impl Log {
             ready,
             live: recovered.live,
             checkpoint: recovered.store,
+            newest_file,
             maintenance,
+            setback: None,
             is_sealed: recovered.is_sealed,
             is_deferred: false,
             failed: None,
@@ -508,7 +517,7 @@ impl Log {
     /// **Errors**: `StorageFailed`, which is permanent: the log refuses all further work. A full
     /// disk is not an error. Admission keeps enough space free, but another program may use it up.
     /// The records then stay in memory, the position does not advance, and `wants_barrier` is false
-    /// until there is space again.
+    /// until there is space again. The same holds for any other failure to create a segment.
     pub fn finish_barrier(&mut self, finished: FinishedBarrier) -> Result<Lsn> {
         let FinishedBarrier { mut writer, mut pending, result } = finished;
         self.room = writer.room();
@@ -528,11 +537,11 @@ impl Log {
         if let Some(bytes) = written.available_bytes {
             self.maintenance.available_bytes = bytes;
         }
-        if written.is_deferred {
+        if let Some(error) = written.deferred_by {
             pending.extend(&mut self.pending);
             self.spare = Some(std::mem::replace(&mut self.pending, pending));
             self.is_deferred = true;
-            self.maintenance.starve();
+            self.set_back(error);
             return self.check();
         }
         let used = self.live.len();
@@ -652,6 +661,13 @@ impl Log {
         };
         self.checkpoint.close()?;
         if sealed? < appended_lsn {
+            if let Some(error) = self.temporary_failure() {
+                let message = format!(
+                    "the last records of the log were not written, and none of them had been \
+                     acknowledged: {error}"
+                );
+                return Err(Error::rejected(error.code, message));
+            }
             let message = "the disk is full, so the last records of the log were not written. None of them had been acknowledged: \
                            free space, and open the node again";
             return Err(Error::rejected(Code::NoSpace, message));

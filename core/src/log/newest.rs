@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::batch::BLOCK_BYTES;
 use super::codec::Fields;
 use super::segment::JOURNAL_FOLDER;
-use crate::disk::{Disk, File, OpenMode};
+use crate::disk::{is_replaced, Disk, File, OpenMode};
 use crate::types::error::{Code, Error, Result};
 
 const FILE: &str = "newest";
@@ -62,6 +62,7 @@ impl Newest {
 
 /// The open file. It is written once per segment, before the segment's first batch. It never grows,
 /// so writing it works on a full disk too.
+#[derive(Clone)]
 pub(super) struct NewestFile {
     file: Arc<dyn File>,
     display: String,
@@ -114,6 +115,15 @@ impl NewestFile {
         let opened = NewestFile { file, display };
         opened.write(newest)?;
         Ok(opened)
+    }
+
+    /// **Errors**: `Corrupted` if the file is no longer the one that was opened.
+    pub fn check(&self, disk: &dyn Disk) -> Result<()> {
+        let is_cut = self.file.len().is_ok_and(|bytes| bytes < BLOCK_BYTES as u64);
+        match is_cut || is_replaced(disk, &path(FILE), &*self.file) {
+            true => Err(Error::file_replaced(&self.display)),
+            false => Ok(()),
+        }
     }
 
     /// Durably records a new newest segment.

@@ -41,7 +41,7 @@ enum Turn {
     #[default]
     Others,
     Reclaim,
-    /// Reclaiming failed. It waits until the store has been written to successfully.
+    /// Reclaiming failed. It waits until the store has been written to, or for [`Log::retry`].
     Suspended,
 }
 
@@ -59,6 +59,10 @@ impl Reclaim {
     pub fn on_written(&mut self, checkpointed: &Checkpointed) {
         self.forget_up_to(checkpointed.state.checkpointed_lsn);
         self.garbage_collection_bytes = checkpointed.garbage_collection_bytes;
+        self.resume();
+    }
+
+    pub fn resume(&mut self) {
         if self.turn == Turn::Suspended {
             self.turn = Turn::Others;
         }

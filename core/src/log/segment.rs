@@ -249,9 +249,14 @@ impl SegmentFiles {
     }
 
     pub fn delete(&self, file: &SegmentFile) -> Result<()> {
-        self.disk
-            .delete(&file.path)
-            .map_err(|error| Error::from_io("delete", &file.display, &error))
+        match self.disk.delete(&file.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            deleted => deleted.map_err(|error| Error::from_io("delete", &file.display, &error)),
+        }
+    }
+
+    pub fn disk(&self) -> &dyn Disk {
+        &*self.disk
     }
 
     /// The folder of the log, for messages.

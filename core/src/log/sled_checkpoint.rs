@@ -2,19 +2,22 @@
 //! only after our own sync, panics are caught, and the store can be rebuilt while the journal still
 //! has its records.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
-use super::checkpoint::{Changes, CheckpointStore, Visit};
+use super::checkpoint::{Changes, CheckpointState, CheckpointStore, Visit, STATE_KEY};
 use super::generation::CheckpointFolder;
-use crate::disk::{Disk, FileSystem, OpenMode};
-use crate::os::lock::{RwLock, RwLockReadGuard};
+use super::Lsn;
+use crate::disk::{is_missing, Disk, FileSystem, OpenMode};
+use crate::os::lock::RwLock;
 use crate::types::error::{Code, Error, Result};
 
 /// sled puts tree nodes that are larger than a quarter of this into separate files, and
@@ -24,9 +27,15 @@ const SEGMENT_BYTES: usize = 8 << 20;
 const CACHE_BYTES: u64 = 4 << 20;
 /// sled's threads normally release its lock almost immediately. Exceeding this timeout is an error.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+const STAT_FAILURES_MAX: usize = 4;
+const WATCHDOG_POLL: Duration = Duration::from_millis(50);
+const UNLOCK_POLL: Duration = Duration::from_millis(1);
 
 /// The sled file that holds all its segments.
 const DATABASE: &str = "db";
+/// Our file beside it, with the progress row as of the last sync or an earlier one. It is never
+/// synced, and may be missing. See `SledCheckpoints::open`.
+const SYNCED: &str = "synced";
 
 /// A folder with one subfolder per generation.
 pub(super) struct SledCheckpoints {
@@ -43,6 +52,8 @@ const COPY_BYTES: usize = 1 << 20;
 struct SledCheckpoint {
     folder: PathBuf,
     open: RwLock<Option<OpenSled>>,
+    /// If the database file is shorter than this, another program has truncated it.
+    bytes_min: AtomicU64,
 }
 
 struct OpenSled {
@@ -50,7 +61,13 @@ struct OpenSled {
     /// Opened before the first write, because the kernel reports a failed write-back only to
     /// descriptors that were open at the time.
     file: File,
+    synced: File,
+    /// The last batch, if sled has failed to apply it. sled keeps the part that it has applied, so
+    /// reads see the whole batch from here, and nothing is flushed until it is complete.
+    torn: RwLock<Arc<Values>>,
 }
+
+type Values = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
 impl SledCheckpoints {
     pub fn new(folder: PathBuf) -> SledCheckpoints {
@@ -62,8 +79,8 @@ impl SledCheckpoints {
     /// new snapshot file records that they are free, and sled does not make that file's name
     /// durable first. A power cut in between could lose both the old segments and the new file.
     ///
-    /// Returns whether there is a copy. A database of one segment needs none, and on a full disk
-    /// there is no room for one.
+    /// Returns whether there is a copy. A database of one segment needs none unless it has synced
+    /// records, and on a full disk there is no room for one.
     pub(super) fn keep(&self, name: &str) -> io::Result<bool> {
         let (before, partial) = (format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"));
         let (name, before, partial) = (Path::new(name), Path::new(&before), Path::new(&partial));
@@ -82,11 +99,13 @@ impl SledCheckpoints {
         if !self.disk.exists(&database)? {
             return Ok(false);
         }
-        if self.disk.open(&database, OpenMode::Read)?.len()? <= SEGMENT_BYTES as u64 {
+        if self.disk.open(&database, OpenMode::Read)?.len()? <= SEGMENT_BYTES as u64
+            && self.synced_lsn(name)? == 0
+        {
             return Ok(false);
         }
         match self.copy(name, partial) {
-            Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+            Err(error) if Error::from_io("", "", &error).code == Code::NoSpace => {
                 self.disk.delete_dir(partial)?;
                 return Ok(false);
             }
@@ -97,13 +116,22 @@ impl SledCheckpoints {
         Ok(true)
     }
 
+    /// A position that the database is known to have reached; 0 if there is none.
+    fn synced_lsn(&self, name: &Path) -> io::Result<Lsn> {
+        let row = match fs::read(self.folder.join(name).join(SYNCED)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
+            row => row?,
+        };
+        Ok(CheckpointState::decode(&row).map_or(0, |state| state.checkpointed_lsn))
+    }
+
     /// Copies the files that sled recovers from: the segments and the snapshot file. Some segments
     /// may already be zeroed, and only the snapshot file records that they are free. Without it,
     /// sled could mistake the data after them for a torn write, and zero that too.
     fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.disk.create_dir(to)?;
         for name in self.disk.list(from)? {
-            if name == DATABASE || is_snapshot(&name) {
+            if name == DATABASE || name == SYNCED || is_snapshot(&name) {
                 self.copy_file(&from.join(&name), &to.join(&name))?;
             }
         }
@@ -147,30 +175,25 @@ impl CheckpointFolder for SledCheckpoints {
         Ok(generations)
     }
 
+    /// sled takes a failed read for the end of its log, and erases the rest. So if it recovers less
+    /// than was synced, it gets a second attempt, from the copy.
     fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>> {
         let name = format!("{generation:08}");
         let folder = self.folder.join(&name);
         let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
-        let is_kept = self.keep(&name).map_err(fail)?;
-        FileSystem::new(folder.clone()).create_dir(Path::new("")).map_err(fail)?;
-        delete_files(&folder, is_incomplete).map_err(fail)?;
-        let database = match open_database(&folder) {
-            Ok(database) => database,
-            Err(first) if first.code != Code::Corrupted => return Err(first),
-            Err(_) => {
-                delete_files(&folder, is_replaceable).map_err(fail)?;
-                open_database(&folder)?
-            }
-        };
-        let file =
-            File::options().read(true).write(true).open(folder.join(DATABASE)).map_err(fail)?;
-        make_private(&folder).map_err(fail)?;
-        sync_all(&folder, &file).map_err(fail)?;
+        let mut is_kept = self.keep(&name).map_err(fail)?;
+        let synced_lsn = self.synced_lsn(Path::new(&name)).map_err(fail)?;
+        let mut opened = SledCheckpoint::open(&folder);
+        if is_kept && !has_reached(&opened, synced_lsn)? {
+            drop(opened);
+            is_kept = self.keep(&name).map_err(fail)?;
+            opened = SledCheckpoint::open(&folder);
+        }
+        let store = opened?;
         if is_kept {
             self.forget(&name).map_err(fail)?;
         }
-        let open = RwLock::new(Some(OpenSled { database, file }));
-        Ok(Arc::new(SledCheckpoint { folder, open }))
+        Ok(Arc::new(store))
     }
 
     fn delete(&self, generation: u64) -> Result<()> {
@@ -196,13 +219,35 @@ impl CheckpointFolder for SledCheckpoints {
     }
 }
 
+/// Whether a database was opened, and holds the records up to `lsn`. Fails if that is not known.
+fn has_reached(opened: &Result<SledCheckpoint>, lsn: Lsn) -> Result<bool> {
+    match opened.as_ref().map_err(Error::clone).and_then(|store| CheckpointState::read(store)) {
+        Ok(state) => Ok(state.map_or(0, |state| state.checkpointed_lsn) >= lsn),
+        Err(error) if error.code == Code::Corrupted => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "simulations have a checkpoint without sled")]
 fn open_database(folder: &Path) -> Result<sled::Db> {
+    // sled starts its threads once per process, and waits forever if it gets none.
+    let probe = std::thread::Builder::new().name("libraft-sled".to_string()).spawn(|| {});
+    let _ = probe.map_err(|error| Error::of_system("cannot start sled's threads", &error))?.join();
     guarded(folder, || {
         let config = sled::Config::new()
             .path(folder)
             .flush_every_ms(None)
             .segment_size(SEGMENT_BYTES)
             .cache_capacity(CACHE_BYTES);
+        // sled creates its folders if `stat` fails, and then reports that they exist.
+        for _ in 0..STAT_FAILURES_MAX {
+            match config.open() {
+                Err(sled::Error::Io(error)) if error.kind() == io::ErrorKind::AlreadyExists => {
+                    fs::metadata(folder)?;
+                }
+                opened => return opened,
+            }
+        }
         config.open()
     })
 }
@@ -283,25 +328,78 @@ fn guarded<T>(folder: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T
             let text = text.unwrap_or_default();
             // sled also panics on OS errors, for example if its final sync fails when
             // it is dropped.
-            let (code, what) = match text.contains("Os { code: ") {
-                true => (Code::StorageFailed, "cannot be read or written"),
-                false => (Code::Corrupted, "is damaged"),
-            };
-            let message = format!("{} {what}: sled panicked: {text}", database(folder));
-            Err(Error::rejected(code, message))
+            if text.contains("Os { code: ") {
+                let error = io::Error::other(format!("sled panicked: {text}"));
+                return Err(Error::from_io("read or write", database(folder), &error));
+            }
+            let message = format!("{} is damaged: sled panicked: {text}", database(folder));
+            Err(Error::rejected(Code::Corrupted, message))
         }
     }
 }
 
 impl SledCheckpoint {
-    fn read(&self) -> RwLockReadGuard<'_, Option<OpenSled>> {
-        self.open.read()
+    fn open(folder: &Path) -> Result<SledCheckpoint> {
+        let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
+        FileSystem::new(folder.to_path_buf()).create_dir(Path::new("")).map_err(fail)?;
+        delete_files(folder, is_incomplete).map_err(fail)?;
+        let database = match open_database(folder) {
+            Ok(database) => database,
+            Err(first) if first.code != Code::Corrupted => return Err(first),
+            Err(_) => {
+                delete_files(folder, is_replaceable).map_err(fail)?;
+                open_database(folder)?
+            }
+        };
+        let open_files = || {
+            let mut options = File::options();
+            let file = options.read(true).write(true).open(folder.join(DATABASE))?;
+            let synced = options.create(true).truncate(false).open(folder.join(SYNCED))?;
+            make_private(folder)?;
+            sync_all(folder, &file)?;
+            Ok((file, synced))
+        };
+        let (file, synced) = match open_files() {
+            Ok(files) => files,
+            Err(error) => return drop_database(folder, database).and(Err(fail(error))),
+        };
+        let bytes_min = AtomicU64::new(length_min(&file));
+        let open = RwLock::new(Some(OpenSled { database, file, synced, torn: RwLock::default() }));
+        Ok(SledCheckpoint { folder: folder.to_path_buf(), open, bytes_min })
     }
 
-    fn with<T>(&self, call: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T> {
-        let open = self.read();
-        let open = open.as_ref().ok_or_else(|| self.closed())?;
-        guarded(&self.folder, || call(&open.database))
+    /// Applies `values` in one batch with the torn one, if there is one.
+    fn write(&self, open: &OpenSled, mut values: Values) -> Result<()> {
+        for (key, value) in open.torn.read().iter() {
+            values.entry(key.clone()).or_insert_with(|| value.clone());
+        }
+        if values.is_empty() {
+            return Ok(());
+        }
+        let mut batch = sled::Batch::default();
+        for (key, value) in &values {
+            match value {
+                Some(value) => batch.insert(&key[..], &value[..]),
+                None => batch.remove(&key[..]),
+            }
+        }
+        let applied = guarded(&self.folder, || open.database.apply_batch(batch));
+        *open.torn.write() = if applied.is_ok() { Arc::default() } else { Arc::new(values) };
+        applied
+    }
+
+    /// Like `write`, and flushes. Otherwise sled buffers unwritten data in memory without limit.
+    fn write_and_flush(&self, values: Values) -> Result<()> {
+        self.with(|open| {
+            with_watchdog(&open.database, || {
+                self.write(open, values)?;
+                guarded(&self.folder, || open.database.flush()).map(drop)
+            })
+        })
+    }
+
+    fn with<T>(&self, call: impl FnOnce(&OpenSled) -> Result<T>) -> Result<T> {
+        call(self.open.read().as_ref().ok_or_else(|| self.closed())?)
     }
 
     fn closed(&self) -> Error {
@@ -311,94 +409,146 @@ impl SledCheckpoint {
     /// Waits until sled's lock is released. sled's own threads may keep the file open briefly after
     /// the handle is dropped.
     #[expect(clippy::disallowed_methods, reason = "simulations have a checkpoint without sled")]
-    fn wait_unlocked(&self) -> Result<()> {
-        let path = self.folder.join(DATABASE);
-        let fail = |error: io::Error| Error::from_io("close", self.folder.display(), &error);
-        let file = File::open(&path).map_err(fail)?;
-        let (sender, receiver) = mpsc::channel();
-        let wait = move || {
-            // SAFETY: takes no pointers; the descriptor is open as long as `file`, which this
-            // thread owns.
-            let result = match unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX) } {
-                0 => Ok(()),
-                _ => Err(io::Error::last_os_error()),
-            };
-            drop(file);
-            // The receiver may have timed out, in which case the result is not needed.
-            let _ = sender.send(result);
-        };
-        std::thread::Builder::new().name("libraft-unlock".to_string()).spawn(wait).map_err(fail)?;
-        match receiver.recv_timeout(UNLOCK_TIMEOUT) {
-            Ok(result) => result.map_err(fail),
-            Err(_) => {
-                let message = format!("{} is still locked by sled", self.folder.display());
-                Err(Error::rejected(Code::Internal, message))
+    fn wait_unlocked(&self, file: &File) -> Result<()> {
+        for _ in 0..UNLOCK_TIMEOUT.as_millis() / UNLOCK_POLL.as_millis() {
+            // SAFETY: takes no pointers; the descriptor is open as long as `file` is borrowed.
+            if unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) } == 0 {
+                // A forked child may share the descriptor, so closing it would not be enough.
+                // SAFETY: as above.
+                unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_UN) };
+                return Ok(());
+            }
+            std::thread::sleep(UNLOCK_POLL);
+        }
+        let message = format!("{} is still locked by sled", self.folder.display());
+        Err(Error::rejected(Code::Internal, message))
+    }
+}
+
+/// Runs `work`, which writes to sled. If sled's thread fails to write a batch, it records the error
+/// but does not wake the threads that wait for the write. Another wait finds the error, and does.
+#[expect(clippy::disallowed_methods, reason = "simulations have a checkpoint without sled")]
+fn with_watchdog(database: &sled::Db, work: impl FnOnce() -> Result<()>) -> Result<()> {
+    let (running, ended) = mpsc::channel::<()>();
+    let watch = move || {
+        while ended.recv_timeout(WATCHDOG_POLL) == Err(mpsc::RecvTimeoutError::Timeout) {
+            if database.context.global_error().is_err() {
+                let _ = database.context.pagecache.log.make_stable(i64::MAX);
             }
         }
-    }
+    };
+    std::thread::scope(move |scope| {
+        let _running = running;
+        let thread = std::thread::Builder::new().name("libraft-sled".to_string());
+        let spawned = thread.spawn_scoped(scope, watch);
+        spawned.map_err(|error| Error::of_system("cannot start a thread for sled", &error))?;
+        work()
+    })
+}
+
+/// sled shortens its file only by whole segments, and never to nothing.
+fn length_min(file: &File) -> u64 {
+    file.metadata().map_or(0, |metadata| metadata.len().min(SEGMENT_BYTES as u64))
+}
+
+fn drop_database(folder: &Path, database: sled::Db) -> Result<()> {
+    let dropped = guarded(folder, || {
+        drop(database);
+        Ok(())
+    });
+    // The only call that makes this fail is a sync.
+    dropped.map_err(|error| Error { code: Code::StorageFailed, ..error })
 }
 
 impl CheckpointStore for SledCheckpoint {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.with(|database| Ok(database.get(key)?.map(|value| value.to_vec())))
+        self.with(|open| match open.torn.read().get(key) {
+            Some(value) => Ok(value.clone()),
+            None => guarded(&self.folder, || Ok(open.database.get(key)?.map(|it| it.to_vec()))),
+        })
     }
 
     fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()> {
-        let open = self.read();
-        let open = open.as_ref().ok_or_else(|| self.closed())?;
-        let mut range = guarded(&self.folder, || Ok(open.database.range(low..=high)))?;
-        while let Some((key, value)) = guarded(&self.folder, || range.next().transpose())? {
-            if !visit(&key, &value)? {
-                break;
+        self.with(|open| {
+            let torn = Arc::clone(&open.torn.read());
+            let mut puts = (torn.iter())
+                .filter(|(key, _)| (low..=high).contains(&&key[..]))
+                .filter_map(|(key, value)| Some((key, value.as_ref()?)))
+                .peekable();
+            let mut range = guarded(&self.folder, || Ok(open.database.range(low..=high)))?;
+            loop {
+                let row = guarded(&self.folder, || range.next().transpose())?;
+                let precedes = |put: &[u8]| row.as_ref().is_none_or(|(key, _)| put < &key[..]);
+                while let Some((key, value)) = puts.next_if(|(key, _)| precedes(key)) {
+                    if !visit(key, value)? {
+                        return Ok(());
+                    }
+                }
+                let Some((key, value)) = row else { return Ok(()) };
+                if !torn.contains_key(&key[..]) && !visit(&key, &value)? {
+                    return Ok(());
+                }
             }
-        }
-        Ok(())
+        })
     }
 
     fn apply(&self, changes: Changes) -> Result<()> {
-        let mut batch = sled::Batch::default();
+        let mut values = changes.values;
         // sled cannot delete a range.
         for (low, high) in &changes.deleted_ranges {
             self.scan(low, high, &mut |key, _| {
-                batch.remove(key);
+                values.entry(key.to_vec()).or_insert(None);
                 Ok(true)
             })?;
         }
-        for (key, value) in changes.values {
-            match value {
-                Some(value) => batch.insert(key, value),
-                None => batch.remove(key),
-            }
-        }
-        // Flush each time. Otherwise sled buffers unwritten data in memory without limit.
-        self.with(|database| database.apply_batch(batch).and_then(|()| database.flush()))?;
-        Ok(())
+        self.write_and_flush(values)
     }
 
     fn sync(&self) -> Result<()> {
-        self.with(|database| database.flush())?;
-        let open = self.read();
-        let open = open.as_ref().ok_or_else(|| self.closed())?;
-        open.file.sync_data().map_err(|error| {
-            let mut error = Error::from_io("sync", self.folder.display(), &error);
-            error.code = Code::StorageFailed;
-            error
+        self.write_and_flush(Values::new())?;
+        let progress = self.get(STATE_KEY)?.unwrap_or_default();
+        self.with(|open| {
+            open.file.sync_data().map_err(|error| Error {
+                code: Code::StorageFailed,
+                ..Error::from_io("sync", self.folder.display(), &error)
+            })?;
+            self.bytes_min.fetch_max(length_min(&open.file), Ordering::Relaxed);
+            // If this fails, the file has an earlier position, or none.
+            let _ = open.synced.write_all_at(&progress, 0);
+            Ok(())
         })
     }
 
     fn disk_bytes(&self) -> Result<u64> {
-        self.with(|database| database.size_on_disk())
+        self.with(|open| guarded(&self.folder, || open.database.size_on_disk()))
+    }
+
+    fn check_files(&self) -> Result<()> {
+        let Some(Ok(held)) = self.open.read().as_ref().map(|open| open.file.metadata()) else {
+            return Ok(());
+        };
+        let is_replaced = match fs::metadata(self.folder.join(DATABASE)) {
+            Ok(found) => (found.dev(), found.ino()) != (held.dev(), held.ino()),
+            Err(error) => is_missing(&error),
+        };
+        let is_cut = held.len() < self.bytes_min.load(Ordering::Relaxed);
+        match is_replaced || is_cut {
+            true => Err(Error::file_replaced(self.display())),
+            false => Ok(()),
+        }
     }
 
     fn close(&self) -> Result<()> {
-        let open = self.open.write().take();
-        let Some(OpenSled { database, file }) = open else { return Ok(()) };
-        drop(file);
-        guarded(&self.folder, || {
-            drop(database);
-            Ok(())
-        })?;
-        self.wait_unlocked()
+        let Some(open) = self.open.write().take() else { return Ok(()) };
+        if let Err(error) = self.write(&open, Values::new()) {
+            if open.database.context.global_error().is_ok() {
+                // Dropping it would flush the torn batch. It stays locked until the process ends.
+                std::mem::forget(open.database);
+                return Err(error);
+            }
+        }
+        drop_database(&self.folder, open.database)?;
+        self.wait_unlocked(&open.file)
     }
 
     fn display(&self) -> String {
@@ -410,5 +560,37 @@ impl Drop for SledCheckpoint {
     fn drop(&mut self) {
         // `drop` cannot report an error.
         let _ = self.close();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rows(store: &SledCheckpoint) -> Vec<(u8, u8)> {
+        let mut rows = Vec::new();
+        let mut visit = |key: &[u8], value: &[u8]| {
+            rows.push((key[0], value[0]));
+            Ok(true)
+        };
+        store.scan(&[1], &[9], &mut visit).unwrap();
+        rows
+    }
+
+    #[test]
+    fn a_batch_that_sled_has_applied_in_part_is_read_and_stored_as_a_whole() {
+        let folder = std::env::temp_dir().join(format!("libraft-torn-{}", std::process::id()));
+        let values = |rows: &[(u8, Option<u8>)]| -> Values {
+            rows.iter().map(|(key, value)| (vec![*key], value.map(|it| vec![it]))).collect()
+        };
+        let store = SledCheckpoint::open(&folder).unwrap();
+        store.write_and_flush(values(&[(2, Some(0)), (3, Some(0)), (5, Some(0))])).unwrap();
+        let torn = values(&[(1, Some(1)), (2, None), (3, Some(1)), (7, Some(1))]);
+        *store.open.read().as_ref().unwrap().torn.write() = Arc::new(torn);
+        let expected = [(1, 1), (3, 1), (5, 0), (7, 1)];
+        assert_eq!((rows(&store), store.get(&[2]).unwrap()), (expected.to_vec(), None));
+        store.close().unwrap();
+        assert_eq!(rows(&SledCheckpoint::open(&folder).unwrap()), expected);
+        fs::remove_dir_all(folder).unwrap();
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::batch::BLOCK_BYTES;
 use super::codec::Fields;
-use crate::disk::{Disk, OpenMode};
+use crate::disk::{is_missing, Disk, OpenMode};
 use crate::types::error::{Code, Error, Result};
 
 const FOLDER: &str = "values";
@@ -235,6 +235,22 @@ impl ValueFiles {
         let mut sparse: Vec<_> = self.files.iter().filter(is_sparse).collect();
         sparse.sort_by_key(|(_, usage)| usage.live_bytes * 1024 / usage.disk_bytes);
         sparse.into_iter().map(|(number, usage)| (*number, usage.live_bytes)).collect()
+    }
+
+    /// Fails with `Corrupted` if a file with live values has vanished or shrunk since it was
+    /// listed or written. It is opened by name for every call, so a copy of it does no harm.
+    pub fn check(&self) -> Result<()> {
+        for (number, usage) in &self.files {
+            let path = path_of(*number);
+            let is_lost = || match self.disk.open(&path, OpenMode::Read) {
+                Ok(file) => file.len().is_ok_and(|bytes| bytes < usage.disk_bytes),
+                Err(error) => is_missing(&error),
+            };
+            if usage.live_bytes > 0 && usage.disk_bytes > 0 && is_lost() {
+                return Err(Error::file_replaced(self.disk.display(&path)));
+            }
+        }
+        Ok(())
     }
 
     /// Makes the next append create a file.

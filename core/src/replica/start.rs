@@ -104,6 +104,7 @@ impl<C> Starter<'_, C> {
         membership.check_level(cx.options.feature_level)?;
         membership.check_machine_version(cx.options.group.machine_version)?;
         initial_members::check_start(&cx.options.group, membership, &log, (commit, last_index))?;
+        log.load_tail(commit)?;
         machine.resume(cx, (commit, last_index), interrupted);
         let stored = cx.options.stored_snapshot.take().filter(|_| interrupted.is_none());
         snapshots.start(cx, &mut log, commit, stored)?;

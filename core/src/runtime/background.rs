@@ -83,9 +83,19 @@ pub(in crate::runtime) struct Jobs {
 
 #[derive(Default)]
 struct State {
-    waiting: VecDeque<Job>,
+    /// Each with its number.
+    waiting: VecDeque<(u64, Job)>,
+    next_number: u64,
+    /// Why the last thread could not be started, if it could not.
+    spawn_failure: Option<Error>,
     threads: usize,
     stopped: bool,
+}
+
+impl State {
+    fn shortage(&self) -> Option<Error> {
+        self.spawn_failure.clone().filter(|_| self.threads == 0 && !self.waiting.is_empty())
+    }
 }
 
 impl Jobs {
@@ -105,12 +115,38 @@ impl Jobs {
 
     /// Runs `job` as soon as a thread is free. After `stop` the job is dropped.
     pub(in crate::runtime) fn run(self: &Arc<Jobs>, job: impl FnOnce() + Send + 'static) {
+        self.push(Box::new(job));
+    }
+
+    /// Like `run`, but drops the job if no thread is running and none can be started.
+    pub(in crate::runtime) fn try_run(
+        self: &Arc<Jobs>,
+        job: impl FnOnce() + Send + 'static,
+    ) -> Result<()> {
+        let number = self.push(Box::new(job));
         let mut state = self.state.lock();
-        if state.stopped {
-            return;
+        let Some(error) = state.shortage() else { return Ok(()) };
+        let position = state.waiting.iter().position(|(waiting, _)| *waiting == number);
+        let dropped = position.and_then(|position| state.waiting.remove(position));
+        drop(state);
+        dropped.map_or(Ok(()), |_| Err(error))
+    }
+
+    /// Returns the number of the job.
+    fn push(self: &Arc<Jobs>, job: Job) -> u64 {
+        let mut state = self.state.lock();
+        state.next_number += 1;
+        let number = state.next_number;
+        if !state.stopped {
+            state.waiting.push_back((number, job));
+            self.start_thread(state);
         }
-        state.waiting.push_back(Box::new(job));
-        self.start_thread(state);
+        number
+    }
+
+    /// Why the queued jobs have no thread, if that is so.
+    pub(in crate::runtime) fn shortage(&self) -> Option<Error> {
+        self.state.lock().shortage()
     }
 
     /// Like `run`, but drops the job and returns false if the queue is full.
@@ -142,8 +178,10 @@ impl Jobs {
         drop(state);
         let jobs = self.clone();
         if let Err(error) = self.system.spawn(self.thread_name, Box::new(move || jobs.work())) {
-            tracing::error!(%error, "a background job waits until a thread can be started");
-            self.state.lock().threads -= 1;
+            let mut state = self.state.lock();
+            state.threads -= 1;
+            state.spawn_failure = Some(error);
+            drop(state);
             self.thread_ended.notify_all();
         }
     }
@@ -178,7 +216,8 @@ impl Jobs {
     fn work(&self) {
         loop {
             let mut state = self.state.lock();
-            let Some(job) = state.waiting.pop_front() else {
+            state.spawn_failure = None;
+            let Some((_, job)) = state.waiting.pop_front() else {
                 state.threads -= 1;
                 self.thread_ended.notify_all();
                 return;

@@ -57,9 +57,9 @@ impl BlockingConnections {
 
     /// Adds a connection that is in use. Refuses it if the node is closing.
     pub(crate) fn hold(&self, stream: &dyn Stream) -> Result<ConnectionGuard<'_>> {
-        let stream = stream.try_clone().map_err(|error| {
-            Error::rejected(Code::Io, format!("a connection could not be kept: {error}"))
-        })?;
+        let stream = stream
+            .try_clone()
+            .map_err(|error| Error::of_system("a connection could not be kept", &error))?;
         let mut state = self.state.lock();
         if state.cut {
             return Err(closed());

@@ -16,7 +16,7 @@ use super::system::System;
 use crate::directory::control_socket;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
-use crate::types::error::Error;
+use crate::types::error::{Code, Error};
 use crate::types::message::PeerIdentity;
 
 /// Serves the requests of one connection, on a dedicated thread.
@@ -55,6 +55,11 @@ const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 pub(super) struct Control {
     serve: OnceLock<Serve>,
     socket: Mutex<Socket>,
+    /// Why the socket is not open yet. The lock of `socket` is held during disk I/O, so the event
+    /// loop uses only this field and the next.
+    shortage: Mutex<Option<Error>>,
+    /// The data directory, if another attempt is to be started.
+    retry_in: Mutex<Option<PathBuf>>,
     jobs: Arc<Jobs>,
     jobs_of_peers: Arc<Jobs>,
     system: Arc<dyn System>,
@@ -71,6 +76,8 @@ impl Control {
         Control {
             serve: OnceLock::new(),
             socket: Mutex::default(),
+            shortage: Mutex::default(),
+            retry_in: Mutex::default(),
             jobs: background.control.clone(),
             jobs_of_peers: background.control_of_peers.clone(),
             system,
@@ -80,6 +87,22 @@ impl Control {
     /// Opens the socket. Failure is not fatal, since some file systems do not support sockets.
     pub(super) fn begin(self: &Arc<Control>, directory: &Path, serve: Serve) {
         let _ = self.serve.set(serve);
+        self.listen(directory);
+    }
+
+    /// Tries again to open the socket, on a background thread, if a shortage prevented that.
+    pub(super) fn retry(self: &Arc<Control>) {
+        let Some(directory) = self.retry_in.lock().take() else { return };
+        let control = self.clone();
+        self.jobs.run(move || control.listen(&directory));
+    }
+
+    /// Why `raftctl` cannot reach this node at present.
+    pub(super) fn shortage(&self) -> Option<Error> {
+        self.shortage.lock().clone()
+    }
+
+    fn listen(self: &Arc<Control>, directory: &Path) {
         let mut socket = self.socket.lock();
         if socket.is_closed {
             return;
@@ -92,8 +115,13 @@ impl Control {
             let accept = Box::new(move || control.accept(&accepting));
             self.system.spawn("libraft-control", accept).map(|()| listener)
         });
+        *self.shortage.lock() = None;
         match started {
             Ok(listener) => socket.open = Some((listener, directory.join(control_socket::FILE))),
+            Err(error) if matches!(error.code, Code::ResourceExhausted | Code::NoSpace) => {
+                *self.shortage.lock() = Some(error);
+                *self.retry_in.lock() = Some(directory.to_path_buf());
+            }
             Err(error) => tracing::warn!(%error, "raftctl cannot reach this node while it runs"),
         }
     }

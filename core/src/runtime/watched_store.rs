@@ -187,11 +187,11 @@ impl EntryReader for InterruptibleReader {
     fn read(&self, low: Index, high: Index, max_bytes: u64) -> Result<Vec<Entry>> {
         let answer = Arc::new((Mutex::new(None), Signal::default()));
         let (for_thread, reader) = (answer.clone(), self.reader.clone());
-        self.store.blocking_reads.run(move || {
+        self.store.blocking_reads.try_run(move || {
             let entries = catch_panic("reading the log", || reader.read(low, high, max_bytes));
             *for_thread.0.lock() = Some(entries);
             for_thread.1.give();
-        });
+        })?;
         loop {
             self.store.system.wait(&answer.1, POLL_INTERVAL);
             if let Some(entries) = answer.0.lock().take() {

@@ -445,7 +445,10 @@ fn pem(option: &str, given: &str) -> Result<Vec<u8>> {
         true => given,
         false => "it has no line `-----BEGIN`, and is not a readable file",
     };
-    read().map_err(|error: std::io::Error| invalid(option, &format!("{shown}: {error}")))
+    read().map_err(|error: std::io::Error| {
+        Error::of_shortage(format!("cannot read the file of `{option}`"), &error)
+            .unwrap_or_else(|| invalid(option, &format!("{shown}: {error}")))
+    })
 }
 
 fn invalid(option: &str, why: &str) -> Error {

@@ -252,8 +252,18 @@ impl DirectoryStorage {
     }
 
     /// Whether `path` is a folder. Blocks are numerous and never folders, so they are not checked.
-    fn is_folder(&self, path: &Path) -> bool {
-        !is_block(path) && self.disk.list(path).is_ok()
+    fn is_folder(&self, path: &Path) -> Result<bool> {
+        use io::ErrorKind::{NotADirectory, NotFound, PermissionDenied};
+        if is_block(path) {
+            return Ok(false);
+        }
+        // Any other error must fail the listing, which would otherwise lack the folder's objects.
+        match self.disk.list(path) {
+            Err(error) if matches!(error.kind(), NotFound | NotADirectory | PermissionDenied) => {
+                Ok(false)
+            }
+            listed => self.on_disk("list", path, listed).map(|_| true),
+        }
     }
 
     /// Adds the action and the path to the error of a disk operation.
@@ -319,7 +329,7 @@ impl Storage for DirectoryStorage {
             }
             for name in listed {
                 let name = if folder.is_empty() { name } else { format!("{folder}/{name}") };
-                if self.is_folder(Path::new(&name)) {
+                if self.is_folder(Path::new(&name))? {
                     folders.push(name);
                 } else if !name.ends_with(NEW) {
                     names.push(name.strip_suffix(UNSYNCED).map_or(name.clone(), str::to_string));

@@ -36,7 +36,8 @@ impl SnapshotStore {
     ///
     /// `recovered` is the content of the log: only a snapshot that is consistent with it is used. A
     /// damaged snapshot fails only its own group, through [`SnapshotStore::newest`]. New snapshots
-    /// are split according to `block_sizes`.
+    /// are split according to `block_sizes`. If the read of a manifest fails, the store is returned
+    /// as by `open_later`, since one failure is no proof of damage.
     ///
     /// **Errors**: `NewerFormat`; any error from the storage.
     pub fn open(
@@ -44,11 +45,11 @@ impl SnapshotStore {
         recovered: &[RecoveredGroup],
         block_sizes: BlockSizes,
     ) -> Result<SnapshotStore> {
-        let unread =
-            Unread { recovered: recovered.into(), failed_reads: FAILED_READS_MAX, failure: None };
-        let store = SnapshotStore::new(storage, unread, block_sizes);
-        store.read_storage()?;
-        store.collect()?;
+        let store = SnapshotStore::open_later(storage, recovered, block_sizes);
+        match store.read_storage() {
+            Err(_) if store.unread().as_ref().is_some_and(|unread| unread.failed_reads > 0) => {}
+            read => read.and_then(|()| store.collect())?,
+        }
         Ok(store)
     }
 

@@ -50,6 +50,9 @@ pub fn listen(options: &TransportOptions) -> Result<(TcpListener, SocketAddr)> {
 }
 
 pub fn listen_error(given: &str, error: &io::Error) -> Error {
+    if let Some(shortage) = Error::of_shortage(format!("cannot listen on {given}"), error) {
+        return shortage;
+    }
     let (code, advice) = match error.kind() {
         io::ErrorKind::AddrInUse => {
             (Code::AddressInUse, "another process listens there; stop it, or use port 0")
@@ -80,7 +83,7 @@ pub fn advertise(local: SocketAddr) -> Result<String> {
 impl Transport {
     /// Accepts waiting connections, at most [`ACCEPT_ROUND`] at a time.
     pub(super) fn accept_some(&mut self) {
-        self.accept_more = false;
+        (self.accept_more, self.accept_failure) = (false, None);
         for _ in 0..ACCEPT_ROUND {
             match self.listener.accept() {
                 Ok((stream, remote)) => self.accepted(stream, remote),
@@ -91,6 +94,8 @@ impl Transport {
                         if self.log_limit.allows(self.now_ms, &error.to_string()) {
                             tracing::warn!(%error, "cannot accept connections for now");
                         }
+                        let what = "cannot accept connections";
+                        self.accept_failure = Some(Error::of_system(what, &error));
                         self.accept_again_ms = Some(self.now_ms + ACCEPT_AGAIN_MS);
                         return;
                     }
@@ -98,6 +103,11 @@ impl Transport {
             }
         }
         self.accept_more = true;
+    }
+
+    /// Why connections cannot be accepted at present.
+    pub fn accept_failure(&self) -> Option<&Error> {
+        self.accept_failure.as_ref()
     }
 
     fn accepted(&mut self, stream: TcpStream, remote: SocketAddr) {

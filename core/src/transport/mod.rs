@@ -178,6 +178,8 @@ pub struct Transport {
     accept_more: bool,
     /// After a failed `accept`: when to try again.
     accept_again_ms: Option<u64>,
+    /// Why the last `accept` failed, if it did.
+    accept_failure: Option<crate::types::error::Error>,
     /// Connection counter. Distinguishes successive connections in one slot, and orders connections
     /// by age.
     serial: u64,
@@ -242,6 +244,7 @@ impl Transport {
             broken: Vec::new(),
             accept_more: false,
             accept_again_ms: None,
+            accept_failure: None,
             serial: 0,
             now_ms: 0,
             timers_ms: 0,

@@ -22,7 +22,7 @@ pub type Resolved = (String, Result<Vec<SocketAddr>>);
 
 /// Resolves an address. Blocks. The result is never empty.
 ///
-/// **Errors**: `AddressInvalid`.
+/// **Errors**: `AddressInvalid`; `ResourceExhausted`.
 pub fn resolve(address: &str) -> Result<Vec<SocketAddr>> {
     if let Some(number) = parse(address)? {
         return Ok(vec![number]);
@@ -35,47 +35,47 @@ pub fn resolve(address: &str) -> Result<Vec<SocketAddr>> {
             }
             Ok(found)
         }
-        Err(error) => Err(invalid(address, &error.to_string())),
+        Err(error) => Err(Error::of_shortage(format!("cannot resolve {address}"), &error)
+            .unwrap_or_else(|| invalid(address, &error.to_string()))),
     }
 }
 
 /// Resolves an address, but waits at most `timeout`. The system's resolver cannot be interrupted,
 /// so its thread is detached.
 ///
-/// **Errors**: `AddressInvalid`; `Unreachable` on timeout.
+/// **Errors**: as [`resolve`]; `Unreachable` on timeout.
 pub fn resolve_within(address: &str, timeout: Duration) -> Result<Vec<SocketAddr>> {
     if let Some(number) = parse(address)? {
         return Ok(vec![number]);
     }
     let name = address.to_string();
-    let resolved = run_with_timeout(timeout, move || resolve(&name));
+    let resolved = run_with_timeout(timeout, move || resolve(&name))?;
     resolved.unwrap_or_else(|| {
         let message = format!("the name in {address} was not resolved within {timeout:?}");
         Err(Error::rejected(Code::Unreachable, message))
     })
 }
 
-/// Runs `work` on a thread of its own. Returns `None` if it takes longer than `timeout`, or no
-/// thread could be started.
+/// Runs `work` on a thread of its own. Returns `None` if it takes longer than `timeout`.
 fn run_with_timeout<T: Send + 'static>(
     timeout: Duration,
     work: impl FnOnce() -> T + Send + 'static,
-) -> Option<T> {
+) -> Result<Option<T>> {
     let (sender, receiver) = channel();
-    let spawned = spawn_resolver(move || {
+    spawn_resolver(move || {
         // This fails if the caller has stopped waiting.
         let _ = sender.send(work());
-    });
-    spawned.then(|| receiver.recv_timeout(timeout).ok())?
+    })?;
+    Ok(receiver.recv_timeout(timeout).ok())
 }
 
-fn spawn_resolver(work: impl FnOnce() + Send + 'static) -> bool {
+fn spawn_resolver(work: impl FnOnce() + Send + 'static) -> Result<()> {
     let builder = thread::Builder::new().name("libraft-resolve".to_string());
     let spawned = builder.spawn(move || {
         block_signals();
         work();
     });
-    spawned.is_ok()
+    spawned.map(drop).map_err(|error| Error::of_system("cannot start a resolver thread", &error))
 }
 
 /// Resolves names on short-lived threads.
@@ -96,21 +96,25 @@ impl Resolver {
         self.running > 0
     }
 
-    /// Starts to resolve a name. Returns `false` if too many are being resolved, or no thread could
-    /// be started.
+    /// Starts to resolve a name. Returns `false` if too many are being resolved. If no thread can
+    /// be started, that error is the result.
     pub fn start(&mut self, address: &str) -> bool {
         if self.running >= RESOLVERS_MAX {
             return false;
         }
         let sender = self.sender.clone();
-        let address = address.to_string();
+        let name = address.to_string();
         let spawned = spawn_resolver(move || {
-            let result = resolve(&address);
+            let result = resolve(&name);
             // This fails if the transport was dropped in the meantime.
-            let _ = sender.send((address, result));
+            let _ = sender.send((name, result));
         });
-        self.running += usize::from(spawned);
-        spawned
+        if let Err(error) = spawned {
+            // This cannot fail, since `self` holds the receiver.
+            let _ = self.sender.send((address.to_string(), Err(error)));
+        }
+        self.running += 1;
+        true
     }
 
     /// The next result that has arrived, if any. Never blocks.
@@ -151,9 +155,9 @@ mod tests {
     fn name_resolution_keeps_to_the_callers_timeout() {
         let (release, released) = channel::<()>();
         let silent = run_with_timeout(Duration::from_millis(20), move || released.recv().is_ok());
-        assert_eq!(silent, None);
+        assert_eq!(silent.unwrap(), None);
         drop(release);
-        assert_eq!(run_with_timeout(Duration::from_secs(60), || 7), Some(7));
+        assert_eq!(run_with_timeout(Duration::from_secs(60), || 7).unwrap(), Some(7));
         let found = resolve_within("localhost:4242", Duration::from_secs(60)).unwrap();
         assert!(found.iter().all(|a| a.ip().is_loopback() && a.port() == 4242));
     }

@@ -105,6 +105,9 @@ pub enum Code {
     StorageFailed = 408,
     /// The storage has no object with this name, or the archive has no such backup.
     NotFound = 409,
+    /// The process or its host is short of file descriptors, memory or threads. Service resumes
+    /// automatically when they are available.
+    ResourceExhausted = 410,
 
     // 5xx: the application's state machine.
     /// `apply` failed, and the group stopped on this node. Every member applies the same entry, so
@@ -243,6 +246,14 @@ impl Error {
         Error::rejected(Code::Corrupted, format!("{what}. {}", Error::REPLACE_NODE))
     }
 
+    /// The error for a file that a running node has open, and that is no longer at its path.
+    pub(crate) fn file_replaced(path: impl fmt::Display) -> Error {
+        Error::damaged(format!(
+            "{path} was deleted, moved, replaced or truncated while the node was running, so what \
+             it writes may be lost. If it was moved, stop the program and move it back"
+        ))
+    }
+
     /// An error of a call that had no effect.
     pub fn rejected(code: Code, message: impl Into<String>) -> Error {
         Error { code, outcome: Outcome::Rejected, message: message.into(), leader: None }
@@ -259,9 +270,10 @@ impl Error {
     }
 
     /// An error of the operating system: `action` failed on `place`, as in "cannot `action`
-    /// `place`". `place` is a path that an operator can locate. A full disk and missing permissions
-    /// have codes of their own.
+    /// `place`". `place` is a path that an operator can locate. A full disk, missing permissions
+    /// and a shortage of descriptors or memory have codes of their own.
     pub fn from_io(action: &str, place: impl fmt::Display, error: &io::Error) -> Error {
+        let what = format!("cannot {action} {place}");
         let (code, advice) = match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
                 (Code::NoSpace, "; free space on that disk")
@@ -269,9 +281,9 @@ impl Error {
             io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
                 (Code::PermissionDenied, "; this process needs to read and write there")
             }
-            _ => (Code::Io, ""),
+            _ => return Error::of_system(what, error),
         };
-        Error::rejected(code, format!("cannot {action} {place}: {error}{advice}"))
+        Error::rejected(code, format!("{what}: {error}{advice}"))
     }
 
     /// Adds the leader to the error, and to its message if the leader is known.
@@ -353,6 +365,7 @@ impl Code {
         Code::PermissionDenied,
         Code::StorageFailed,
         Code::NotFound,
+        Code::ResourceExhausted,
         Code::ApplyFailed,
         Code::OpenFailed,
         Code::MachineAhead,
@@ -405,6 +418,7 @@ impl Code {
             | Code::Forming
             | Code::MembershipBusy
             | Code::NoSpace
+            | Code::ResourceExhausted
             | Code::Unreachable => ErrorKind::Unavailable,
             Code::NotLeader | Code::Overwritten => ErrorKind::NotLeader,
             Code::OutcomeLost => ErrorKind::OutcomeUnknown,

@@ -8,5 +8,6 @@ pub mod error;
 pub mod event;
 pub mod ids;
 pub mod message;
+pub(crate) mod shortage;
 pub mod status;
 pub mod storage;

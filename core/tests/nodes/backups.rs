@@ -252,6 +252,54 @@ fn a_group_that_cannot_get_its_backup_says_what_is_wrong() {
     assert!(error.message.contains("the archive has no backup of group 1"), "{error}");
 }
 
+/// An archive that cannot be listed for lack of descriptors, as long as its flag is set.
+struct Short(Arc<dyn Storage>, Mutex<bool>);
+
+impl Storage for Short {
+    fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
+        self.0.put(name, content)
+    }
+
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool, Error> {
+        self.0.get(name, content)
+    }
+
+    fn remove(&self, name: &str) -> Result<(), Error> {
+        self.0.remove(name)
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>, Error> {
+        if *self.1.lock().unwrap() {
+            let error = std::io::Error::from_raw_os_error(libc::EMFILE);
+            return Err(Error::from_io("list", prefix, &error));
+        }
+        self.0.list(prefix)
+    }
+
+    fn sync(&self) -> Result<(), Error> {
+        self.0.sync()
+    }
+}
+
+#[test]
+fn a_group_gets_its_backup_once_a_shortage_has_ended() {
+    let (old_folder, folder) = (Folder::new(), Folder::new());
+    let old = cluster(&old_folder, 1, |_| Behaviour::default()).remove(0);
+    propose(&old.group, "kept").unwrap();
+    let archive = open_archive(&folder.node(9));
+    let backup = back_up(&old.group, &archive).unwrap();
+    let short = Arc::new(Short(archive, Mutex::new(true)));
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let options = group_options(&members_of(std::slice::from_ref(&node)));
+    let options = restoring(&(short.clone() as Arc<dyn Storage>), options);
+    let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    let names_cause = || node.health().unwrap().problems.concat().contains("file descriptor");
+    eventually("health names the cause", || names_cause().then_some(()));
+    *short.1.lock().unwrap() = false;
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    assert!(status(&group).applied_index >= backup.index);
+}
+
 /// An archive that blocks until the other end of the channel is dropped, and then fails.
 struct Silent {
     asked: mpsc::Sender<()>,

@@ -289,6 +289,44 @@ fn a_node_whose_data_or_log_directory_is_emptied_while_it_runs_stops_acknowledgi
 }
 
 #[test]
+fn a_node_whose_log_files_are_no_longer_the_ones_that_it_opened_stops_acknowledging() {
+    type Change = fn(&std::path::Path);
+    let delete: Change = |path| fs::remove_file(path).or(fs::remove_dir_all(path)).unwrap();
+    let rename: Change = |path| fs::rename(path, path.with_file_name("moved")).unwrap();
+    let truncate: Change = |path| fs::write(path, "").unwrap();
+    let replace: Change = |path| {
+        fs::copy(path, path.with_file_name("copy")).unwrap();
+        fs::rename(path.with_file_name("copy"), path).unwrap();
+    };
+    let erase: Change = |path| {
+        fs::write(path, vec![0; fs::metadata(path).unwrap().len() as usize]).unwrap();
+    };
+    let segment = "journal/00000001.segment";
+    let mut cases = vec![(segment, erase)];
+    for file in [segment, "journal/newest", "sled/00000001/db"] {
+        cases.extend([delete, rename, truncate, replace].map(|change| (file, change)));
+    }
+    for folder in ["journal", "sled"] {
+        cases.extend([delete, rename].map(|change| (folder, change)));
+    }
+    // All nodes run at once, since each needs up to a second to notice.
+    let start = |(name, change): (&'static str, Change)| {
+        let folder = Folder::new();
+        let member = cluster(&folder, 1, |_| Behaviour::default()).remove(0);
+        propose(&member.group, "before").unwrap();
+        change(&folder.node(1).join("log").join(name));
+        (name, member, folder)
+    };
+    for (name, member, _folder) in Vec::from_iter(cases.into_iter().map(start)) {
+        let failure = failure_of(&member.node);
+        assert!(failure.message.contains(&format!("log/{name}")), "{name}: {failure}");
+        assert!(failure.message.contains("while the node was running"), "{name}: {failure}");
+        propose(&member.group, "after").unwrap_err();
+        member.node.close().wait().unwrap_err();
+    }
+}
+
+#[test]
 fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of_the_error() {
     let folder = Folder::new();
     let behaviour = |_| Behaviour::default();

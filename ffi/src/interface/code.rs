@@ -85,6 +85,9 @@ pub const LIBRAFT_ERR_PERMISSION_DENIED: i32 = 407;
 pub const LIBRAFT_ERR_STORAGE_FAILED: i32 = 408;
 /// The storage has no object with this name, or the archive has no such backup.
 pub const LIBRAFT_ERR_NOT_FOUND: i32 = 409;
+/// The process or its host is short of file descriptors, memory or threads. Service resumes
+/// automatically when they are available.
+pub const LIBRAFT_ERR_RESOURCE_EXHAUSTED: i32 = 410;
 /// `apply` failed, and the group stopped on this node. Every member applies the same entry, so
 /// `apply` fails on all of them, and again after a restart. Check a command before you propose it,
 /// and let `apply` return errors as results.
@@ -160,6 +163,7 @@ pub const CODES: &[(Code, &CStr)] = &[
     (Code::PermissionDenied, c"PERMISSION_DENIED"),
     (Code::StorageFailed, c"STORAGE_FAILED"),
     (Code::NotFound, c"NOT_FOUND"),
+    (Code::ResourceExhausted, c"RESOURCE_EXHAUSTED"),
     (Code::ApplyFailed, c"APPLY_FAILED"),
     (Code::OpenFailed, c"OPEN_FAILED"),
     (Code::MachineAhead, c"MACHINE_AHEAD"),

@@ -14,6 +14,8 @@
 //! - `client on`, `client off`: starts or stops a client that proposes continuously; prints
 //!   `client`. The client prints `proposed <text>` before each proposal.
 //! - `keys <keys>`: sets the cluster keys; prints `keys`.
+//! - `health`: prints `health` and the problems of the node, if it has any.
+//! - `snapshot`, `backup`: takes one; prints the command and `done`, `later` or the error.
 //!
 //! It reads these environment variables:
 //!
@@ -22,22 +24,32 @@
 //! - `LIST_MEMBER_JOINS`: it starts the group without initial members.
 //! - `LIST_MEMBER_DEFECT`: its state machine fails on a poisoned entry.
 //! - `LIST_MEMBER_LOG`: it logs at level info to standard error.
+//! - `LIST_MEMBER_SMALL`: its journal and entry cache are small, it takes snapshots only on
+//!   request, and it dials host names. Its health includes the first error that it has logged. It
+//!   prints `again` whenever it retries to open its node.
 
 use std::io::BufRead;
 use std::path::PathBuf;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use libraft::logging::{set_log_listener, LogLevel, LogRecord};
-use libraft::{Credentials, Error, Group, GroupOptions, InitialMember, Node, NodeOptions, Outcome};
+use libraft::{
+    Code, Credentials, DirectoryStorage, Error, Group, GroupOptions, InitialMember, Node,
+    NodeOptions, Outcome,
+};
 use libraft_tests::allocated::{take_peak_bytes, Counting};
 use libraft_tests::machine::{Applied, List};
 use libraft_tests::monotonic_ms;
 
 /// The time between two proposals of the client.
 const CLIENT_INTERVAL: Duration = Duration::from_millis(10);
+
+const OPEN_ATTEMPTS_MAX: u32 = 50_000;
+
+static FIRST_ERROR: OnceLock<String> = OnceLock::new();
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
@@ -72,12 +84,20 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     if is_set("LIST_MEMBER_JOINS") {
         initial_members.clear();
     }
-    if is_set("LIST_MEMBER_LOG") {
-        // This panics on a full disk, as it does in many programs. The node must keep running.
-        let print = |record: &LogRecord| eprintln!("{:?} {}", record.level, record.message);
-        set_log_listener(LogLevel::Info, Some(Arc::new(print)))?;
+    let (is_printed, is_small) = (is_set("LIST_MEMBER_LOG"), is_set("LIST_MEMBER_SMALL"));
+    if is_printed || is_small {
+        let listen = move |record: &LogRecord| {
+            if is_small && record.level == LogLevel::Error && !record.message.contains("is full") {
+                FIRST_ERROR.get_or_init(|| format!("it has logged an error: {}", record.message));
+            }
+            if is_printed {
+                // This panics on a full disk, as in many programs. The node must keep running.
+                eprintln!("{:?} {}", record.level, record.message);
+            }
+        };
+        set_log_listener(LogLevel::Info, Some(Arc::new(listen)))?;
     }
-    let node = Node::open(NodeOptions {
+    let mut node_options = NodeOptions {
         cluster: "tests".to_string(),
         node_id,
         directory: PathBuf::from(directory),
@@ -86,27 +106,64 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
         tick_ms: tick_ms.parse()?,
         segment_bytes: 2 << 20,
         ..NodeOptions::default()
-    })?;
+    };
+    let mut group_options = GroupOptions {
+        group_id: 7,
+        initial_members,
+        snapshot_entries: snapshot_entries.parse()?,
+        retained_entries: 100,
+        proposal_timeout_ms: 5_000,
+        ..GroupOptions::default()
+    };
+    if is_small {
+        make_small(&mut node_options, &mut group_options);
+    }
+    let mut attempts = 0..if is_small { OPEN_ATTEMPTS_MAX } else { 0 };
+    let node = loop {
+        match Node::open(node_options.clone()) {
+            Err(error) if is_temporary(&error) && attempts.next().is_some() => {
+                println!("again");
+                std::thread::sleep(Duration::from_millis(2));
+            }
+            opened => break opened?,
+        }
+    };
     let (mut list, applied) = List::new(quick == "1");
     list.is_defective = is_set("LIST_MEMBER_DEFECT");
-    let group = node.start_group(
-        GroupOptions {
-            group_id: 7,
-            initial_members,
-            snapshot_entries: snapshot_entries.parse()?,
-            retained_entries: 100,
-            proposal_timeout_ms: 5_000,
-            ..GroupOptions::default()
-        },
-        list,
-    )?;
+    let group = node.start_group(group_options, list)?;
     println!("ready");
-    serve(&node, &group, &applied)?;
+    serve(&node, &group, &applied, directory)?;
     Ok(node.close().wait()?)
 }
 
+fn make_small(node: &mut NodeOptions, group: &mut GroupOptions) {
+    (node.segment_bytes, node.segments_max) = (1 << 20, 2);
+    (group.entry_cache_bytes, group.snapshot_log_bytes, group.retained_entries) = (1 << 16, 0, 0);
+    for member in &mut group.initial_members {
+        member.address = member.address.replace("127.0.0.1", "localhost");
+    }
+}
+
+/// An I/O error is not retriable by itself, but the tests inject only temporary ones.
+fn is_temporary(error: &Error) -> bool {
+    error.retriable() || error.code == Code::Io && error.message.contains("Input/output error")
+}
+
+fn print_outcome<T>(call: &str, result: Result<T, Error>) {
+    match result {
+        Ok(_) => println!("{call} done"),
+        Err(error) if is_temporary(&error) => println!("{call} later"),
+        Err(error) => println!("{call} {:?}: {error}", error.code),
+    }
+}
+
 /// Runs commands until the standard input ends.
-fn serve(node: &Node, group: &Group, applied: &Applied) -> Result<(), Box<dyn std::error::Error>> {
+fn serve(
+    node: &Node,
+    group: &Group,
+    applied: &Applied,
+    directory: &str,
+) -> Result<(), Box<dyn std::error::Error>> {
     let mut client: Option<Client> = None;
     for line in std::io::stdin().lock().lines() {
         let line = line?;
@@ -127,6 +184,16 @@ fn serve(node: &Node, group: &Group, applied: &Applied) -> Result<(), Box<dyn st
             Some(("keys", keys)) => {
                 node.set_credentials(&Credentials::ClusterKey(keys.to_string()))?;
                 println!("keys");
+            }
+            _ if line == "health" => {
+                let mut problems = node.health()?.problems;
+                problems.extend(FIRST_ERROR.get().cloned());
+                println!("health {}", problems.join("; "));
+            }
+            _ if line == "snapshot" => print_outcome(&line, group.take_snapshot().wait()),
+            _ if line == "backup" => {
+                let archive = DirectoryStorage::at(format!("{directory}-archive"));
+                print_outcome(&line, archive.and_then(|it| group.backup(Arc::new(it)).wait()));
             }
             _ if line == "dump" => dump(group, applied),
             _ if line == "status" => status(group),

@@ -8,6 +8,7 @@ mod hostile;
 mod kv;
 mod memory;
 mod readme;
+mod shortages;
 mod sigpipe;
 mod slow_disk;
 mod small_disk;

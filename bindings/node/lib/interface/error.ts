@@ -116,6 +116,11 @@ export const Code = {
   /** The storage has no object with this name, or the archive has no such backup. */
   NOT_FOUND: 'NOT_FOUND',
   /**
+   * The process or its host is short of file descriptors, memory or threads. Service resumes
+   * automatically when they are available.
+   */
+  RESOURCE_EXHAUSTED: 'RESOURCE_EXHAUSTED',
+  /**
    * `apply` failed, and the group stopped on this node. Every member applies the same entry, so
    * `apply` fails on all of them, and again after a restart. Check a command before you propose it,
    * and let `apply` return errors as results.
@@ -196,6 +201,7 @@ export const NUMBERS: Record<Code, number> = {
   PERMISSION_DENIED: 407,
   STORAGE_FAILED: 408,
   NOT_FOUND: 409,
+  RESOURCE_EXHAUSTED: 410,
   APPLY_FAILED: 501,
   OPEN_FAILED: 502,
   MACHINE_AHEAD: 503,

@@ -127,6 +127,11 @@ class Code(enum.IntEnum):
     """
     NOT_FOUND = 409
     """The storage has no object with this name, or the archive has no such backup."""
+    RESOURCE_EXHAUSTED = 410
+    """The process or its host is short of file descriptors, memory or threads.
+
+    Service resumes automatically when they are available.
+    """
     APPLY_FAILED = 501
     """`apply` failed, and the group stopped on this node.
 

@@ -20,7 +20,7 @@ class UnavailableError(Error):
 
     It had no effect. Retry it later; after Code.BUSY or Code.NO_SPACE, call `wait_for_room` first.
     Codes: Code.NO_LEADER, Code.BUSY, Code.TIMEOUT, Code.FORMING, Code.MEMBERSHIP_BUSY,
-    Code.NO_SPACE, Code.UNREACHABLE.
+    Code.NO_SPACE, Code.RESOURCE_EXHAUSTED, Code.UNREACHABLE.
     """
 
 

@@ -45,6 +45,22 @@ fn interleaved(disk: &MemoryDisk) -> (Log, LogId, LogId) {
 }
 
 #[test]
+fn a_value_file_that_is_deleted_or_truncated_while_the_log_is_open_is_noticed() {
+    for is_deleted in [true, false] {
+        let disk = MemoryDisk::new();
+        let (log, _) = backlog(&disk);
+        log.open_files().check().unwrap();
+        let path = &value_files(&disk)[0];
+        match is_deleted {
+            true => disk.delete(path).unwrap(),
+            false => disk.open(path, crate::disk::OpenMode::ReadWrite).unwrap().set_len(9).unwrap(),
+        }
+        let error = log.open_files().check().unwrap_err();
+        assert!(error.message.starts_with(&disk.display(path)), "{error}");
+    }
+}
+
+#[test]
 fn space_comes_back_once_a_deletion_is_durable_though_nothing_more_is_written() {
     let reset = |log: &mut Log, log_id| {
         let (membership, snapshot, hard_state) =

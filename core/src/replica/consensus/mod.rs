@@ -6,6 +6,7 @@
 mod entry_cache;
 mod flow;
 mod logger;
+mod read_failures;
 mod ready;
 mod storage;
 mod validation;
@@ -15,6 +16,7 @@ use raft::eraftpb::{self, Entry, EntryType, Message, MessageType};
 use raft::{Config, ProgressState, RawNode, ReadState, SnapshotStatus, StateRole};
 
 use self::flow::Flow;
+use self::read_failures::ReadFailures;
 pub use self::ready::Output;
 use self::ready::ReadyQueue;
 pub use self::storage::{ReplicaStorage, SCAN_BYTES_MAX};
@@ -42,6 +44,7 @@ pub struct Consensus {
     group_id: GroupId,
     readies: ReadyQueue,
     flow: Flow,
+    read_failures: ReadFailures,
     /// The state for which `election_timeout_ticks` was drawn; `None` before the first draw.
     settled: Option<Leadership>,
     election_timeout_ticks: u64,
@@ -74,6 +77,7 @@ impl Consensus {
             group_id: cx.group_id(),
             readies: ReadyQueue::default(),
             flow,
+            read_failures: ReadFailures::default(),
             settled: None,
             election_timeout_ticks: 0,
         })
@@ -96,6 +100,14 @@ impl Consensus {
 
     pub fn log_mut(&mut self) -> &mut ReplicaStorage {
         self.node.mut_store()
+    }
+
+    pub fn read_failures(&self) -> &ReadFailures {
+        &self.read_failures
+    }
+
+    pub fn read_failures_mut(&mut self) -> &mut ReadFailures {
+        &mut self.read_failures
     }
 
     pub fn term(&self) -> Term {

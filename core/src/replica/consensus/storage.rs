@@ -3,7 +3,7 @@
 //! raft-rs can read entries as soon as they are appended, long before they are durable. The terms
 //! of all entries are in memory, so the disk is read only for the entries themselves. Entries for a
 //! lagging follower are read asynchronously: raft-rs gets an error that makes it ask again later.
-//! In the few places where raft-rs cannot wait, the read blocks.
+//! The entries for which raft-rs cannot wait stay in the cache. Reads at startup block.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -104,6 +104,14 @@ impl ReplicaStorage {
         self.last_index = group.last_index;
         self.persisted_index = group.last_index;
         self.terms = group.terms.clone();
+    }
+
+    /// Reads the entries after `applied` into the cache. raft-rs cannot wait for them, and would
+    /// panic if their read failed later. They were all in memory before the restart, too.
+    pub fn load_tail(&mut self, applied: Index) -> Result<(), Error> {
+        let tail = self.read_now(applied + 1, self.last_index + 1, u64::MAX)?;
+        self.cache.append(&tail);
+        Ok(())
     }
 
     /// Sets the initial state for raft-rs.

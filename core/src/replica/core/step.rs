@@ -7,6 +7,7 @@ use super::Replica;
 use crate::deliberate::{is_on, Bug};
 use crate::log::Admission;
 use crate::replica::calls::overload;
+use crate::replica::consensus::Consensus;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::event::Event;
 use crate::replica::data::membership::Membership;
@@ -26,7 +27,10 @@ impl<C> Replica<C> {
     /// An error puts the replica out of service.
     pub(super) fn handle(&mut self, event: Event<C>) -> Result<()> {
         match event {
-            Event::Tick { jitter } => self.tick(jitter),
+            Event::Tick { jitter } => {
+                self.tick(jitter);
+                self.repeat_failed_reads();
+            }
             Event::Message { peer, envelope } => self.on_message(peer, envelope)?,
 
             // Calls.
@@ -237,6 +241,16 @@ impl<C> Replica<C> {
 
     fn on_entries_read(&mut self, low: Index, entries: Result<Vec<Entry>>) -> Result<()> {
         let compacted = self.phase.consensus().map_or(0, |raft| raft.log().compacted_index());
+        if let Some(failures) = self.phase.consensus_mut().map(Consensus::read_failures_mut) {
+            match &entries {
+                Err(error) if error.is_temporary() => {
+                    tracing::warn!(group = self.cx.group_id(), %error, "a read of the log failed");
+                    failures.on_failed(&self.cx.clock, low, error.clone());
+                    return Ok(());
+                }
+                _ => failures.on_succeeded(low),
+            }
+        }
         let (entries, count) =
             self.machine.on_entries_read(&self.cx.outbox, compacted, low, entries)?;
         self.submit(&entries[..count]);
@@ -244,6 +258,15 @@ impl<C> Replica<C> {
             consensus.on_entries_read(low, entries);
         }
         Ok(())
+    }
+
+    /// Ends failed reads without entries. Whatever still needs them asks again.
+    fn repeat_failed_reads(&mut self) {
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        for low in consensus.read_failures_mut().due(&self.cx.clock) {
+            self.machine.on_read_abandoned(low);
+            consensus.on_entries_read(low, Vec::new());
+        }
     }
 
     fn on_machine_opened(&mut self, applied: Index) -> Result<()> {

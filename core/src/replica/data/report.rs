@@ -29,8 +29,10 @@ pub enum Impairment {
     RestoreDelayed = 13,
     /// A snapshot pauses its state machine: see `health/turns.rs`.
     Saving = 14,
+    /// Reads of its log keep failing.
+    LogUnreadable = 15,
     /// A reason that only a newer libraft knows.
-    Other = 15,
+    Other = 127,
 }
 
 impl Impairment {
@@ -51,6 +53,7 @@ impl Impairment {
             SnapshotsFail,
             RestoreDelayed,
             Saving,
+            LogUnreadable,
         ];
         let found = known.into_iter().find(|impairment| *impairment as u64 == number);
         found.or((number != 0).then_some(Other))
@@ -84,6 +87,7 @@ impl Impairment {
             Impairment::SnapshotsFail => "cannot save snapshots",
             Impairment::RestoreDelayed => "cannot read the snapshot that it is to restore",
             Impairment::Saving => "is saving a snapshot",
+            Impairment::LogUnreadable => "cannot read its log",
             Impairment::Other => "reports a problem that this version of libraft does not know",
         }
     }

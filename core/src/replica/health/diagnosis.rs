@@ -106,6 +106,10 @@ impl<'a, C> Diagnosis<'a, C> {
         self.lasting(self.phase.consensus()?.waits_since(&self.cx.outbox))
     }
 
+    pub(super) fn log_unreadable_since(&self) -> Option<Tick> {
+        self.lasting(self.phase.consensus()?.read_failures().oldest().map(|(_, since)| since))
+    }
+
     fn lasting(&self, since: Option<Tick>) -> Option<Tick> {
         since.filter(|since| self.cx.clock.has_lasted(*since))
     }

@@ -78,6 +78,8 @@ enum Reason {
     },
     /// Members that lag, or are new, would get no snapshot, or one of a state that differs.
     Snapshots,
+    /// Members that lag would get no entries.
+    LogUnreadable,
     /// It is about to pause for a snapshot: see `turns.rs`.
     Pause(Successor),
     /// Another voter has a priority above this one.
@@ -146,7 +148,7 @@ impl<C> Handover<C> {
                 Reason::Machine { applied, has_state } => {
                     !has_state && is_well || peer.reported.applied_index > applied
                 }
-                Reason::Snapshots => is_well,
+                Reason::Snapshots | Reason::LogUnreadable => is_well,
                 Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
                 // A preferred member that has handed over for its snapshot must take that first.
                 Reason::Outranked { priority } => is_idle && peer.reported.priority > priority,
@@ -242,6 +244,8 @@ impl<C> HealthHandler<'_, C> {
             Some(Reason::LogFull)
         } else if !has_state || diagnosis.machine_stuck_since().is_some() {
             Some(Reason::Machine { applied: machine.applied(), has_state })
+        } else if diagnosis.log_unreadable_since().is_some() {
+            Some(Reason::LogUnreadable)
         } else if cannot_save || machine.comparisons().is_outvoted(self.cx.raft_id()) {
             Some(Reason::Snapshots)
         } else if let Some(successor) = diagnosis.successor_for_pause() {

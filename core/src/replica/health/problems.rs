@@ -21,6 +21,7 @@ enum Problem {
     LostState,
     SecondGroup,
     RestoreDelayed,
+    LogUnreadable,
     LogFull,
     DiskHangs,
     LogBehind,
@@ -45,12 +46,13 @@ enum Problem {
 
 /// Persistent problems of the replica itself, causes before their effects. The first one present is
 /// the `warning` of its status.
-const WARNINGS: [Problem; 12] = [
+const WARNINGS: [Problem; 13] = [
     Problem::Refused,
     Problem::BackupUnavailable,
     Problem::LostState,
     Problem::SecondGroup,
     Problem::RestoreDelayed,
+    Problem::LogUnreadable,
     Problem::LogFull,
     Problem::DiskHangs,
     Problem::LogBehind,
@@ -144,6 +146,7 @@ impl<C> Diagnosis<'_, C> {
             (self.has(Problem::LogFull), Impairment::LogFull),
             (self.has(Problem::DiskHangs), Impairment::DiskHangs),
             (self.has(Problem::LogBehind), Impairment::LogBehind),
+            (self.log_unreadable_since().is_some(), Impairment::LogUnreadable),
             (self.is_saving(), Impairment::Saving),
             (self.has(Problem::MachineStuck), Impairment::MachineStuck),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
@@ -194,6 +197,7 @@ impl<C> Diagnosis<'_, C> {
         let is_stuck = || self.machine_stuck_since().is_some();
         match problem {
             Problem::SecondGroup => self.health.rivals.warning(self.cx.now()).is_some(),
+            Problem::LogUnreadable => roster.consensus.read_failures().oldest().is_some(),
             // Entries also wait when the disk is full, which needs a different remedy.
             Problem::LogFull => is_full(),
             Problem::DiskHangs => hangs() && !is_full(),
@@ -263,6 +267,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::LostState => machine.loss().cloned(),
             Problem::SecondGroup => self.health.rivals.warning(cx.now()).cloned(),
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
+            Problem::LogUnreadable => Some(roster.consensus.read_failures().oldest()?.0.clone()),
             Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.cause(),
             Problem::DiskHangs => {
                 let seconds = self.seconds_since(self.disk_hangs_since()?);

@@ -224,6 +224,11 @@ impl Machine {
         cached.ok()
     }
 
+    /// A read of the log has failed. The next drain repeats it, if its entries are still needed.
+    pub fn on_read_abandoned(&mut self, low: Index) {
+        self.queue.on_read_ended(low);
+    }
+
     /// A read of the log has ended. Returns its entries, and how many of them are the next batch.
     ///
     /// **Errors**: if entries that are needed cannot be read.

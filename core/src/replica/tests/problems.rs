@@ -263,6 +263,43 @@ fn a_leader_whose_snapshots_fail_lets_a_member_lead_that_can_send_one() {
     assert_eq!(world.status(1).role, Role::Follower);
 }
 
+fn set_unreadable(world: &World, node_id: NodeId, is_unreadable: bool) {
+    world.node(node_id).log.lock().unwrap().is_unreadable = is_unreadable;
+}
+
+#[test]
+fn a_leader_that_cannot_read_its_log_says_so_and_lets_a_member_lead_that_can() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        world.add(options_with(node_id, &[1, 2, 3], |group| group.entry_cache_bytes = 1)).unwrap();
+    }
+    live(&mut world, 5, &[], &[]);
+    world.crash(3);
+    world.propose(1, "missed");
+    live(&mut world, 5, &[], &[]);
+    set_unreadable(&world, 1, true);
+    world.restart(3).unwrap();
+    live(&mut world, 3, &[], &[]);
+    assert_says(&world, 1, "the cable is loose");
+    live(&mut world, 60, &[], &[]);
+    assert_eq!(world.status(1).role, Role::Follower);
+    assert_eq!(world.applied(3), ["missed"]);
+    assert_eq!(problems(&world, 1), "", "nothing needs the entries any more");
+}
+
+#[test]
+fn a_state_machine_gets_its_entries_once_the_log_can_be_read_again() {
+    let mut world = running(1);
+    world.crash(1);
+    world.restart(1).unwrap();
+    set_unreadable(&world, 1, true);
+    live(&mut world, 60, &[], &[]);
+    assert_says(&world, 1, "the cable is loose");
+    set_unreadable(&world, 1, false);
+    live(&mut world, 60, &[], &[]);
+    assert_eq!((world.applied(1), problems(&world, 1)), (vec!["a".to_string()], String::new()));
+}
+
 #[test]
 fn a_voter_that_stops_is_not_counted_although_its_machine_has_failed() {
     let mut world = running(3);

@@ -28,6 +28,8 @@ pub struct LogModel {
     pub compacted: (Index, Term),
     pub entries: Vec<Entry>,
     pub unrestored: Option<(Uuid, Index)>,
+    /// Every read fails with an I/O error.
+    pub is_unreadable: bool,
 }
 
 impl LogModel {
@@ -97,6 +99,9 @@ pub struct Reader(pub Arc<Mutex<LogModel>>);
 impl EntryReader for Reader {
     fn read(&self, low: Index, high: Index, max_bytes: u64) -> Result<Vec<Entry>> {
         let log = self.0.lock().unwrap();
+        if log.is_unreadable {
+            return Err(Error::rejected(Code::Io, "the cable is loose"));
+        }
         let start = low.checked_sub(log.compacted.0 + 1);
         let start = start.filter(|start| *start < log.entries.len() as u64);
         let Some(start) = start else {

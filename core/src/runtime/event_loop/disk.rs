@@ -20,14 +20,15 @@ use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 /// The journal is sealed once the node has written nothing for this long.
 const IDLE: Duration = Duration::from_secs(1);
 
-/// How often, at least, the directories are checked for having been emptied.
+/// How often, at least, the directories and the files of the log are checked for having been
+/// replaced.
 const PRESENCE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Disk {
     /// The root of the data directory.
     data: Arc<dyn crate::disk::Disk>,
     presence: Presence,
-    /// When the last maintenance job began. Each checks `presence` first.
+    /// When the log's files were last checked. Every maintenance job checks `presence` first.
     presence_checked: Instant,
     /// The tick at which the positions of the peers were last appended to the log.
     remembered_at: Option<u64>,
@@ -406,17 +407,26 @@ impl EventLoop {
         }
         self.disk.maintenance_may_be_due = false;
         let now = self.now();
-        if now.saturating_duration_since(self.disk.presence_checked) >= PRESENCE_INTERVAL {
+        let is_check_due =
+            now.saturating_duration_since(self.disk.presence_checked) >= PRESENCE_INTERVAL;
+        if is_check_due {
             // Request the cheapest job, just to run the presence check.
             self.log.measure_free_space();
         }
         let idle = now.saturating_duration_since(self.disk.last_busy) >= IDLE;
         let Some(job) = self.log.begin_maintenance(idle) else { return };
         self.disk.maintenance_runs = true;
-        self.disk.presence_checked = now;
+        let open_files = is_check_due.then(|| self.log.open_files());
+        if is_check_due {
+            self.disk.presence_checked = now;
+        }
         let (node, presence) = (self.node.clone(), self.disk.presence.clone());
         self.node.background.log_maintenance.run(move || {
-            let run = || presence.check().map(|()| job.run());
+            let run = || {
+                presence.check()?;
+                open_files.map_or(Ok(()), |files| files.check())?;
+                Ok(job.run())
+            };
             node.maintenance_finished(catch_panic("maintenance of the log", run));
         });
     }

@@ -61,7 +61,8 @@ pub(super) struct StoppedGroup {
 }
 
 pub(super) enum Stage {
-    /// The group was stopped a moment ago, and its last records are not durable yet. Calls wait.
+    /// The group was stopped a moment ago and its last records are not durable yet, or its log
+    /// cannot be read at present. Calls wait.
     WaitingForDisk,
     Running(Box<Replica<Call>>),
     /// The group could not start, or is stopping. Every call fails with the reason.
@@ -292,7 +293,10 @@ impl EventLoop {
                 if let Some(held) = recovered {
                     self.stopped_groups.insert(group_id, StoppedGroup { held, must_be_durable: 0 });
                 }
-                self.fail_group(key, error);
+                match error.is_temporary() {
+                    true => self.delay_start(key, group_id, error),
+                    false => self.fail_group(key, error),
+                }
             }
         }
     }

@@ -15,6 +15,7 @@ mod identify;
 pub(super) mod lock;
 mod messages;
 mod missed_groups;
+mod shortages;
 mod shutdown;
 mod snapshots;
 pub(super) mod stepped;
@@ -45,6 +46,7 @@ use disk::{Disk, Space};
 use groups::{HostedGroup, StoppedGroup};
 use messages::Peers;
 use missed_groups::MissedGroups;
+use shortages::Shortages;
 use shutdown::Shutdown;
 use ticks::Ticks;
 
@@ -83,6 +85,7 @@ pub(super) struct EventLoop {
     dirty: Vec<GroupKey>,
     disk: Disk,
     space: Space,
+    shortages: Shortages,
     peers: Peers,
     /// Groups with commit updates to send at the end of the turn.
     with_commit_updates: Vec<GroupKey>,
@@ -132,6 +135,7 @@ impl EventLoop {
             dirty: Vec::new(),
             disk: Disk::new(data, presence, now),
             space: Space::default(),
+            shortages: Shortages::default(),
             peers: Peers::default(),
             with_commit_updates: Vec::new(),
             ticks: Ticks::new(now),

@@ -50,15 +50,11 @@ impl EventLoop {
             return;
         }
         self.update_space();
-        let of_store = self.node.checkpoint_store.iter().map(|store| &store.background_reads);
-        for jobs in self.node.background.all().into_iter().chain(of_store) {
-            jobs.start_missing_thread();
-        }
+        self.retry_after_shortages(now);
         if self.node.wants_free_space.swap(false, Ordering::Relaxed) {
             self.log.measure_free_space();
         }
         self.disk.maintenance_due();
-        self.node.machine_threads.relieve();
         self.node.machine_snapshots.tick(now);
         self.report_hanging_disk();
         if let Some(security) = &self.node.security {

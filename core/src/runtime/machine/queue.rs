@@ -8,7 +8,7 @@
 
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use super::super::calls::group_handle::GroupHandle;
@@ -125,6 +125,8 @@ pub(in crate::runtime) struct MachineQueue {
     /// How many snapshot bytes the state machine has read, which shows that a restore is making
     /// progress.
     pub(in crate::runtime) restored_bytes: Arc<AtomicU64>,
+    /// Consecutive restores whose snapshot could not be read.
+    pub(in crate::runtime) failed_restores: AtomicU32,
     machine: Mutex<Option<Box<dyn RequestHandler>>>,
     state: Mutex<State>,
     inbox: Arc<Inbox>,
@@ -176,6 +178,7 @@ impl MachineQueue {
             quick: machine.quick,
             cancellation: Cancellation::default(),
             restored_bytes: Arc::default(),
+            failed_restores: AtomicU32::new(0),
             machine: Mutex::new(Some(machine.handler)),
             state: Mutex::default(),
             inbox,

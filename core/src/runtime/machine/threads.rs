@@ -63,7 +63,7 @@ impl MachineThreads {
 
     /// Called at every tick: starts one more thread if a queue waits and no thread has taken one
     /// since the last tick.
-    pub(in crate::runtime) fn relieve(self: &Arc<MachineThreads>) {
+    pub(in crate::runtime) fn relieve(self: &Arc<MachineThreads>) -> Result<()> {
         let mut state = self.state.lock();
         let now = (!state.waiting.is_empty()).then_some(state.taken);
         let is_stuck = now.is_some() && state.taken_at_tick == now;
@@ -72,11 +72,9 @@ impl MachineThreads {
         let may_grow = (1..THREADS_MAX).contains(&state.threads.len()) && !state.stopped;
         drop(state);
         if !is_stuck || !may_grow || is_on(Bug::LetABlockedMachineStopTheOthers) {
-            return;
+            return Ok(());
         }
-        if let Err(error) = self.add_thread() {
-            tracing::warn!(%error, "state machines wait for others that block");
-        }
+        self.add_thread()
     }
 
     /// Lets the threads exit once no queue is waiting, and blocks until they have.

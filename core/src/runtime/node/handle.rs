@@ -80,6 +80,8 @@ pub(crate) struct NodeHandle {
     awaited_groups: Mutex<BTreeSet<GroupId>>,
     /// Groups that are not running here, each with the leader that considers this node a member.
     pub(in crate::runtime) missed_groups: Mutex<Vec<(GroupId, NodeId)>>,
+    /// Work that has failed temporarily and is being retried, as of the last tick.
+    pub(in crate::runtime) shortages: Mutex<Vec<String>>,
     next_key: AtomicU64,
     /// A caller has asked for the free space, so the next tick measures it.
     pub(in crate::runtime) wants_free_space: AtomicBool,
@@ -165,6 +167,7 @@ impl NodeHandle {
             cluster: identity.cluster.clone(),
             store: snapshots.clone(),
             jobs: background.backups.clone(),
+            delayed_fetches: Mutex::default(),
             inbox: inbox.clone(),
             system: system.clone(),
         });
@@ -201,6 +204,7 @@ impl NodeHandle {
             recovered_groups,
             awaited_groups: Mutex::new(awaited_groups),
             missed_groups: Mutex::default(),
+            shortages: Mutex::default(),
             next_key: AtomicU64::new(1),
             status: Mutex::new(status),
             finished_maintenance: Mutex::default(),
@@ -351,6 +355,7 @@ impl NodeHandle {
                 .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
             checkpoint_problem: self.checkpoint_store.as_ref().and_then(|store| store.problem()),
+            shortages: self.shortages.lock().clone(),
             oldest_storage_call: self.storage_calls.oldest(now),
             awaited_groups,
             missed_groups,

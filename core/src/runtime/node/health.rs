@@ -35,6 +35,8 @@ pub(super) struct NodeFacts<'a> {
     /// The last node that claimed, without causing a mark, that the data directory was rolled back,
     /// and how long ago.
     pub rollback_claim: Option<(NodeId, Duration)>,
+    /// Work that has failed temporarily and is being retried.
+    pub shortages: Vec<String>,
     /// Why the snapshot store is not open.
     pub storage_problem: Option<String>,
     /// Why the program's checkpoint store does not work.
@@ -104,6 +106,7 @@ impl NodeFacts<'_> {
         let doubt =
             self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
         problems.extend(doubt.map(|(by, _)| describe_rollback_claim(by)));
+        problems.extend(self.shortages.iter().cloned());
         if status.full {
             problems.push(format!(
                 "the disk is full: new entries are refused until {} MiB are free",
@@ -148,6 +151,7 @@ mod tests {
             now_seconds: 1_000,
             since_tick: Duration::ZERO,
             rollback_claim: None,
+            shortages: Vec::new(),
             storage_problem: None,
             checkpoint_problem: None,
             awaited_groups: Vec::new(),

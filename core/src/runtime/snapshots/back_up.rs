@@ -8,21 +8,24 @@
 //! 4. An on-disk state machine writes its state directly to the archive, so this node needs no
 //!    space for a copy.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::background::{catch_panic, Jobs};
 use super::super::calls::backup_call::BackupCall;
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer};
+use super::super::calls::GroupKey;
 use super::super::machine::queue::MachineQueue;
 use super::super::system::System;
 use super::save_failed;
 use crate::backup::{Backup, BackupContext, BackupWriter, Origin};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
+use crate::os::lock::Mutex;
 use crate::snapshot::writer::BlockWriter;
 use crate::snapshot::{BlockReader, SnapshotPoint, SnapshotStore};
-use crate::types::error::{Code, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// Copies states between a node and archives.
 pub(in crate::runtime) struct Backups {
@@ -31,6 +34,8 @@ pub(in crate::runtime) struct Backups {
     pub(in crate::runtime) jobs: Arc<Jobs>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
+    /// The groups whose `restore_from` has met a shortage, and has not been copied yet.
+    pub(in crate::runtime) delayed_fetches: Mutex<BTreeMap<GroupKey, Error>>,
 }
 
 impl Backups {

@@ -14,6 +14,7 @@ use crate::replica::{restored_snapshot_id, InitialState, Membership};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, FEATURE_LEVEL};
+use crate::types::shortage::retry_delay;
 use crate::types::status::Role;
 use crate::types::storage::Storage;
 
@@ -22,8 +23,33 @@ const BEGIN_WAIT_MAX: Duration = Duration::from_secs(60);
 const BEGIN_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 /// Copies the backup named in the group's options into the snapshot store, skipping blocks that an
-/// interrupted call has already copied. Blocks until that is done or the group stops.
+/// interrupted call has already copied. Blocks until that is done or the group stops, and waits
+/// for a shortage to end.
 pub(in crate::runtime) fn fetch_backup(
+    backups: &Backups,
+    group: &GroupHandle,
+    archive: &Arc<dyn Storage>,
+    kind: MachineKind,
+) -> Result<InitialState> {
+    let mut failures = 0;
+    let fetched = loop {
+        match try_fetch(backups, group, archive, kind) {
+            Err(error) if error.code == Code::ResourceExhausted => {
+                backups.delayed_fetches.lock().insert(group.key, error);
+                failures += 1;
+                backups.system.sleep(retry_delay(failures));
+                if let Err(error) = check_backup_needed(group) {
+                    break Err(error);
+                }
+            }
+            fetched => break fetched,
+        }
+    };
+    backups.delayed_fetches.lock().remove(&group.key);
+    fetched
+}
+
+fn try_fetch(
     backups: &Backups,
     group: &GroupHandle,
     archive: &Arc<dyn Storage>,

@@ -12,13 +12,11 @@ use super::super::machine::queue::MachineQueue;
 use super::restore::Restore;
 use super::MachineSnapshots;
 use crate::deliberate::{is_on, Bug};
+use crate::types::shortage::retry_delay;
 
 /// The retry delay is half the time already spent waiting for the storage, within these limits.
 const RETRY_AFTER_MIN: Duration = Duration::from_secs(1);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
-
-/// The delay before retrying a restore whose snapshot could not be read.
-const RESTORE_AGAIN_AFTER: Duration = Duration::from_secs(5);
 
 /// The delay before retrying failed deletions. An idle group takes no new snapshot that would retry
 /// them.
@@ -124,8 +122,8 @@ impl MachineSnapshots {
 
     /// Schedules a retry of a restore during which the storage could not be read. The state machine
     /// stays busy until then.
-    pub(super) fn restore_later(&self, queue: &Arc<MachineQueue>, restore: Restore) {
-        let at = self.system.now() + RESTORE_AGAIN_AFTER;
+    pub(super) fn restore_later(&self, queue: &Arc<MachineQueue>, restore: Restore, failures: u32) {
+        let at = self.system.now() + retry_delay(failures);
         self.opening.lock().interrupted.push((at, Arc::downgrade(queue), restore));
     }
 

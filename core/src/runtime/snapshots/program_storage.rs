@@ -198,7 +198,7 @@ impl ProgramStorage {
         let (for_thread, name_of_call) = (answer.clone(), name.clone());
         let cancellation = Cancellation::default();
         let of_thread = cancellation.clone();
-        self.threads.run(move || {
+        self.threads.try_run(move || {
             if calls.lock().is_abandoned(number) {
                 // The call timed out while it waited for a thread.
                 return;
@@ -217,7 +217,7 @@ impl ProgramStorage {
             }
             drop(calls);
             for_thread.arrived.give();
-        });
+        })?;
         loop {
             let now = self.system.now();
             let mut calls = self.calls.lock();
@@ -230,6 +230,7 @@ impl ProgramStorage {
                 return Err(calls.abandon(number, call, now));
             }
             drop(calls);
+            self.threads.start_missing_thread();
             self.system.wait(&answer.arrived, LOOK_EVERY.min(end - now));
         }
     }
@@ -304,7 +305,11 @@ impl Calls {
 /// `Corrupted` would mean that the object is lost, and `Closed` that this node is closed.
 fn explain(action: &str, place: &str, error: Error) -> Error {
     let code = match error.code {
-        Code::NoSpace | Code::PermissionDenied | Code::Timeout | Code::Busy => error.code,
+        Code::NoSpace
+        | Code::PermissionDenied
+        | Code::Timeout
+        | Code::Busy
+        | Code::ResourceExhausted => error.code,
         _ => Code::Io,
     };
     let message = format!("`{action}` failed for {place}: {error}");

@@ -13,6 +13,9 @@ use crate::snapshot::{BlockReader, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
+/// A local snapshot counts as lost after this many failed restores, which take about 13 s.
+const FAILED_READS_MAX: u32 = 16;
+
 /// Which snapshot a state machine is restored from.
 #[derive(Clone, Copy)]
 pub(in crate::runtime) enum Restore {
@@ -111,6 +114,7 @@ impl MachineSnapshots {
             if let Some(error) = failure {
                 return snapshots.not_read(&queue, snapshot, restore, error, true);
             }
+            queue.failed_restores.store(0, Ordering::Relaxed);
             let result = restored.map_err(|error| {
                 let message = describe("restore_snapshot", queue.group_id, &error);
                 Error::unknown(Code::RestoreFailed, message)
@@ -130,13 +134,15 @@ impl MachineSnapshots {
         error: Error,
         is_begun: bool,
     ) {
+        let failures = queue.failed_restores.fetch_add(1, Ordering::Relaxed).saturating_add(1);
         let is_lost = match error.code {
             Code::Corrupted => true,
-            // A local I/O error means a bad sector, whereas the program's storage may recover.
-            Code::Io => !self.is_storage_of_program,
+            // A lasting local I/O error means a bad sector. The program's storage may recover.
+            Code::Io => !self.is_storage_of_program && failures >= FAILED_READS_MAX,
             _ => false,
         };
         if is_lost {
+            queue.failed_restores.store(0, Ordering::Relaxed);
             self.store.damaged(queue.group_id, snapshot, error.clone());
             return queue.answered(Some(state_lost(error, is_begun)));
         }
@@ -147,7 +153,7 @@ impl MachineSnapshots {
              be retried"
         );
         queue.notify_event_loop(MachineAnswer::RestoreDelayed(error));
-        self.restore_later(queue, restore);
+        self.restore_later(queue, restore, failures);
     }
 }
 

@@ -19,7 +19,7 @@ pub use crate::os::lock::Signal;
 use crate::os::stream::Stream;
 use crate::security::Security;
 use crate::transport::{dial_blocking, Inbound, TransportStatus};
-use crate::types::error::Result;
+use crate::types::error::{Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::{Envelope, PeerIdentity};
 use crate::wire::{Intent, PeerInfo};
@@ -38,7 +38,7 @@ pub trait System: Send + Sync {
         0
     }
 
-    /// Runs `body` on a thread of its own. **Errors**: `Io` if the system cannot start one.
+    /// Runs `body` on a thread of its own. **Errors**: `ResourceExhausted`.
     fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()>;
 
     fn sleep(&self, length: Duration);
@@ -105,6 +105,10 @@ pub trait Network: Send {
     /// Returns what must be saved about peers, if it has changed.
     fn take_peer_records(&mut self) -> Option<Vec<u8>>;
     fn status(&self) -> TransportStatus;
+    /// Why sockets cannot be polled or accepted at present.
+    fn shortage(&self) -> Option<&Error> {
+        None
+    }
     /// The address at which a node was last dialed, if that is known.
     fn dialed_address(&self, _node_id: NodeId) -> Option<&str> {
         None

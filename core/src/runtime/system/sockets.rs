@@ -7,7 +7,7 @@ use super::spin::AdaptiveSpin;
 use super::{Network, Wake};
 use crate::log::Lsn;
 use crate::transport::{Inbound, Transport, TransportStatus};
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::{Envelope, PeerIdentity};
 
@@ -24,6 +24,8 @@ const STREAK: u32 = 4;
 const BUSY: Duration = Duration::from_millis(1);
 /// If yielding took this long, other threads need the processor: stop spinning.
 const CROWDED: Duration = Duration::from_micros(20);
+/// How long to sleep after a poll has failed, so that the loop does not spin.
+const POLL_AGAIN: Duration = Duration::from_millis(10);
 
 pub(crate) struct Sockets {
     poll: mio::Poll,
@@ -32,6 +34,8 @@ pub(crate) struct Sockets {
     spin: AdaptiveSpin,
     /// When the last wait ended.
     awake_since: Instant,
+    /// Why the last poll failed, if it did.
+    poll_failure: Option<Error>,
 }
 
 impl Sockets {
@@ -47,14 +51,18 @@ impl Sockets {
     pub(crate) fn new(poll: mio::Poll, transport: Transport) -> Sockets {
         let events = mio::Events::with_capacity(EVENTS_PER_POLL);
         let spin = AdaptiveSpin::new(MOST, STREAK);
-        Sockets { poll, events, transport, spin, awake_since: Instant::now() }
+        Sockets { poll, events, transport, spin, awake_since: Instant::now(), poll_failure: None }
     }
 
     /// Polls the sockets for up to `timeout`. Returns whether there are events.
+    #[allow(clippy::disallowed_methods)]
     fn look(&mut self, timeout: Duration) -> bool {
-        if let Err(error) = self.poll.poll(&mut self.events, Some(timeout)) {
-            if error.kind() != ErrorKind::Interrupted {
-                tracing::error!(%error, "polling the sockets failed");
+        match self.poll.poll(&mut self.events, Some(timeout)) {
+            Ok(()) => self.poll_failure = None,
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => {
+                self.poll_failure = Some(Error::of_system("cannot poll the sockets", &error));
+                std::thread::sleep(timeout.min(POLL_AGAIN));
             }
         }
         !self.events.is_empty()
@@ -82,7 +90,7 @@ impl Sockets {
 }
 
 pub(crate) fn no_poll(error: &std::io::Error) -> Error {
-    Error::rejected(Code::Io, format!("the system has no event queue for sockets: {error}"))
+    Error::of_system("the system has no event queue for sockets", error)
 }
 
 impl Network for Sockets {
@@ -130,6 +138,10 @@ impl Network for Sockets {
 
     fn advertised_address(&self, peer: PeerIdentity) -> Option<&str> {
         self.transport.advertised_address(peer)
+    }
+
+    fn shortage(&self) -> Option<&Error> {
+        self.poll_failure.as_ref().or(self.transport.accept_failure())
     }
 
     fn dialed_address(&self, node_id: NodeId) -> Option<&str> {

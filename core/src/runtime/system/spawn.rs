@@ -34,9 +34,7 @@ pub(in crate::runtime) fn spawn(
     let previous = block_signals();
     let spawned = Builder::new().name(name.to_string()).spawn(with_mark);
     restore_signals(&previous);
-    spawned.map_err(|error| {
-        Error::rejected(Code::Io, format!("the thread {name} could not be started: {error}"))
-    })
+    spawned.map_err(|error| Error::of_system(format!("cannot start the thread {name}"), &error))
 }
 
 /// Runs `body` with all signals blocked. Threads that start meanwhile inherit that, including those

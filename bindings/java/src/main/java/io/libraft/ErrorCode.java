@@ -121,6 +121,11 @@ public enum ErrorCode {
     /** The storage has no object with this name, or the archive has no such backup. */
     NOT_FOUND(409),
     /**
+     * The process or its host is short of file descriptors, memory or threads. Service resumes
+     * automatically when they are available.
+     */
+    RESOURCE_EXHAUSTED(410),
+    /**
      * {@code apply} failed, and the group stopped on this node. Every member applies the same
      * entry, so {@code apply} fails on all of them, and again after a restart. Check a command
      * before you propose it, and let {@code apply} return errors as results.
@@ -198,7 +203,8 @@ public enum ErrorCode {
                     unknown
                             ? new OutcomeUnknownException(details)
                             : new UsageException(details);
-            case NO_LEADER, BUSY, TIMEOUT, FORMING, MEMBERSHIP_BUSY, NO_SPACE, UNREACHABLE ->
+            case NO_LEADER, BUSY, TIMEOUT, FORMING, MEMBERSHIP_BUSY, NO_SPACE, RESOURCE_EXHAUSTED,
+                    UNREACHABLE ->
                     unknown
                             ? new OutcomeUnknownException(details)
                             : new UnavailableException(details);

@@ -1,0 +1,67 @@
+//! Work on the log's files that has failed temporarily. The log has no clock, so its owner decides
+//! when the work is retried.
+
+use std::time::Duration;
+
+use super::Log;
+use crate::types::error::{Code, Error};
+use crate::types::shortage::retry_delay;
+
+/// Consecutive temporary failures of maintenance jobs and barriers.
+pub(super) struct Setback {
+    /// The last error.
+    pub error: Error,
+    failures: u32,
+    /// No job starts until [`Log::retry`], except measurements.
+    pub is_waiting: bool,
+}
+
+impl Log {
+    /// Suspends maintenance after a temporary error.
+    pub(super) fn set_back(&mut self, error: Error) {
+        if error.code == Code::NoSpace {
+            self.maintenance.starve();
+            self.maintenance.refusal = Some(error.clone());
+        }
+        let failures = self.setback.as_ref().map_or(0, |setback| setback.failures);
+        self.setback =
+            Some(Setback { error, failures: failures.saturating_add(1), is_waiting: true });
+    }
+
+    /// The error of a write that the disk has refused although it reports free space. A quota,
+    /// or a lack of inodes, can end without any change in the free space.
+    pub(super) fn refusal_despite_space(&self) -> Option<&Error> {
+        let needed_bytes = self.options.free_bytes_min + self.options.first_bytes();
+        let has_space = self.maintenance.available_bytes >= needed_bytes;
+        self.maintenance
+            .refusal
+            .as_ref()
+            .filter(|_| has_space && self.maintenance.starved_at.is_some())
+    }
+
+    /// Whether a new file would probably fail for lack of descriptors or memory.
+    pub(super) fn lacks_resources(&self) -> bool {
+        self.setback.as_ref().is_some_and(|it| it.error.code == Code::ResourceExhausted)
+    }
+
+    /// Why work on the log's files is failing at present, unless the disk is simply full.
+    pub fn temporary_failure(&self) -> Option<&Error> {
+        let last = self.setback.as_ref().map(|setback| &setback.error);
+        let error = last.filter(|error| error.code != Code::NoSpace);
+        error.or(self.refusal_despite_space()).filter(|_| self.failed.is_none())
+    }
+
+    /// If work has failed temporarily, how long to wait before calling [`Log::retry`].
+    pub fn retry_delay(&self) -> Option<Duration> {
+        let setback = self.setback.as_ref().filter(|setback| setback.is_waiting)?;
+        Some(retry_delay(setback.failures))
+    }
+
+    /// Lets `begin_maintenance` repeat the work that has failed.
+    pub fn retry(&mut self) {
+        self.setback.iter_mut().for_each(|setback| setback.is_waiting = false);
+        if self.maintenance.starved_at.is_none() {
+            self.maintenance.reclaim.resume();
+        }
+    }
+}

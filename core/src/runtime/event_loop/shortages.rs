@@ -1,0 +1,95 @@
+//! Retries the work that a shortage of descriptors, memory or threads has prevented, and reports
+//! it in the node's health.
+//!
+//! Each part keeps the error of its last attempt, so a report never outlasts its cause.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use super::super::calls::GroupKey;
+use super::groups::Stage;
+use super::EventLoop;
+use crate::types::error::Error;
+use crate::types::ids::GroupId;
+use crate::types::shortage::retry_delay;
+
+#[derive(Default)]
+pub(super) struct Shortages {
+    /// The groups whose log could not be read when they started.
+    starts: BTreeMap<GroupKey, DelayedStart>,
+    /// When the log may repeat the work that has failed.
+    log_retry_at: Option<Instant>,
+}
+
+struct DelayedStart {
+    problem: String,
+    failures: u32,
+    retry_at: Instant,
+}
+
+impl EventLoop {
+    /// Opens a group's replica again after a delay. Its calls wait meanwhile.
+    pub(super) fn delay_start(&mut self, key: GroupKey, group_id: GroupId, error: Error) {
+        let failures = self.shortages.starts.get(&key).map_or(0, |start| start.failures) + 1;
+        let problem = format!("group {group_id} has not started yet: {}", error.message);
+        let retry_at = self.now() + retry_delay(failures);
+        self.shortages.starts.insert(key, DelayedStart { problem, failures, retry_at });
+    }
+
+    /// Called at every tick.
+    pub(super) fn retry_after_shortages(&mut self, now: Instant) {
+        self.retry_starts(now);
+        self.retry_log(now);
+        if self.ticks.count() % self.node.options.election_ticks == 0 {
+            self.node.control.retry();
+        }
+        let mut errors = Vec::from_iter(self.node.machine_threads.relieve().err());
+        let of_store = self.node.checkpoint_store.iter().map(|store| &store.background_reads);
+        for jobs in self.node.background.all().into_iter().chain(of_store) {
+            jobs.start_missing_thread();
+            errors.extend(jobs.shortage());
+        }
+        errors.extend(self.log.temporary_failure().cloned());
+        errors.extend(self.network.shortage().cloned());
+        errors.extend(self.node.control.shortage());
+        errors.extend(self.node.backups.delayed_fetches.lock().values().cloned());
+        let starts = self.shortages.starts.values().map(|start| start.problem.clone());
+        self.report_shortages(
+            errors.into_iter().map(|error| error.message).chain(starts).collect(),
+        );
+    }
+
+    fn retry_log(&mut self, now: Instant) {
+        let retry_at = &mut self.shortages.log_retry_at;
+        *retry_at = self.log.retry_delay().map(|delay| retry_at.unwrap_or(now + delay));
+        if retry_at.take_if(|at| *at <= now).is_some() {
+            self.log.retry();
+        }
+    }
+
+    fn retry_starts(&mut self, now: Instant) {
+        let waits = |this: &EventLoop, key| {
+            this.groups.get(&key).is_some_and(|it| matches!(it.stage, Stage::WaitingForDisk))
+        };
+        let starts = self.shortages.starts.iter();
+        for (key, retry_at) in Vec::from_iter(starts.map(|(key, start)| (*key, start.retry_at))) {
+            if retry_at <= now && waits(self, key) {
+                self.open_replica(key);
+            }
+            if !waits(self, key) {
+                self.shortages.starts.remove(&key);
+            }
+        }
+    }
+
+    /// Publishes the problems, and logs when they begin and end.
+    fn report_shortages(&self, problems: Vec<String>) {
+        let first = problems.first().cloned();
+        let before = std::mem::replace(&mut *self.node.shortages.lock(), problems);
+        match (before.is_empty(), first) {
+            (true, Some(problem)) => tracing::warn!("{problem}; this is retried until it succeeds"),
+            (false, None) => tracing::info!("the work that had failed temporarily has resumed"),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! System calls fail temporarily, in every way: the part `failing-calls` of the set `long`.
+
+use libraft_tests::failing_calls::{kinds, Failures};
+use libraft_tests::shortages::{fail_at_every_site, outages, Build, FIRST};
+
+const BUILD: Build = Build {
+    list_member: env!("CARGO_BIN_EXE_list_member"),
+    temporary: env!("CARGO_TARGET_TMPDIR"),
+};
+
+#[test]
+fn a_cluster_names_each_shortage_while_it_lasts_and_then_serves_again() {
+    outages(BUILD, "outages", 3);
+}
+
+#[test]
+fn a_lone_node_survives_the_failure_of_the_first_call_at_every_site() {
+    fail_at_every_site(BUILD, "alone", 1, FIRST);
+}
+
+#[test]
+fn a_cluster_survives_the_failure_of_the_nth_call_at_every_site() {
+    for nth in [1, 2, 3, 5] {
+        fail_at_every_site(BUILD, &format!("nth-{nth}"), 3, Failures { nth, ..FIRST });
+    }
+}
+
+#[test]
+fn a_cluster_survives_calls_that_fail_for_a_while_at_every_site() {
+    fail_at_every_site(BUILD, "while", 3, Failures { duration_ms: 40, ..FIRST });
+}
+
+#[test]
+fn a_cluster_survives_an_interruption_at_every_site() {
+    fail_at_every_site(BUILD, "interrupted", 3, Failures { error: libc::EINTR, ..FIRST });
+}
+
+#[test]
+fn a_read_that_fails_with_an_io_error_is_not_taken_for_damage() {
+    for (members, nth) in [(1, 1), (1, 2), (1, 3), (1, 7), (3, 1), (3, 2)] {
+        let duration_ms = nth % 2 * 100;
+        let failures = Failures { kinds: kinds::READS, error: libc::EIO, nth, duration_ms };
+        fail_at_every_site(BUILD, &format!("reads-{members}-{nth}"), members, failures);
+    }
+}
