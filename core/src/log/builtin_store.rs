@@ -98,7 +98,7 @@ impl BuiltinStore {
 
     fn value<'a>(&self, key: &[u8], row: &'a [u8]) -> Result<Cow<'a, [u8]>> {
         match reference_in(key, row) {
-            Some(reference) => reference.read(&*self.disk).map(Cow::Owned),
+            Some(reference) => reference.read(&*self.disk, self).map(Cow::Owned),
             None => Ok(Cow::Borrowed(row)),
         }
     }

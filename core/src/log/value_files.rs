@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::batch::BLOCK_BYTES;
+use super::checkpoint::CheckpointStore;
 use super::codec::Fields;
 use crate::disk::{is_missing, Disk, OpenMode};
 use crate::types::error::{Code, Error, Result};
@@ -54,13 +55,21 @@ impl Reference {
     }
 
     /// Reads and verifies the value. It may run concurrently with anything, and fails if the file
-    /// was deleted meanwhile.
-    pub fn read(&self, disk: &dyn Disk) -> Result<Vec<u8>> {
+    /// was deleted meanwhile. `tree` holds this reference.
+    pub fn read(&self, disk: &dyn Disk, tree: &dyn CheckpointStore) -> Result<Vec<u8>> {
         let path = path_of(self.file);
         let mut value = vec![0; self.length as usize];
         let file = disk.open(&path, OpenMode::Read);
         let count = file.and_then(|file| file.read_at(&mut value, self.offset));
-        let count = count.map_err(|error| failure("read", disk, &path, &error))?;
+        let count = count.map_err(|error| match error.kind() {
+            // sled takes damage to its last changes for a torn write, and returns to older ones.
+            io::ErrorKind::NotFound => Error::damaged(format!(
+                "{} is missing; unless that was no longer needed, and {} is damaged",
+                disk.display(&path),
+                tree.display()
+            )),
+            _ => Error::from_io("read", disk.display(&path), &error),
+        })?;
         if count == value.len() && crc32c::crc32c(&value) == self.crc {
             return Ok(value);
         }
