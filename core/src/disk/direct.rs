@@ -18,10 +18,7 @@ const BUFFER_BYTES_MAX: usize = 2 << 20;
 /// [`File::sync`], and every reader of the file sees it.
 #[derive(Default)]
 pub struct DirectWriter {
-    buffer: Vec<u8>,
-    /// Where the aligned part of `buffer` begins, and its length.
-    start: usize,
-    capacity: usize,
+    buffer: Option<Pages>,
     direct: Option<Arc<dyn File>>,
 }
 
@@ -43,53 +40,90 @@ impl DirectWriter {
         mut offset: u64,
     ) -> io::Result<()> {
         debug_assert!(bytes % BLOCK_BYTES == 0 && offset % BLOCK_BYTES as u64 == 0);
-        self.reserve(bytes);
+        let capacity = bytes.next_power_of_two().clamp(BLOCK_BYTES, BUFFER_BYTES_MAX);
+        // The buffer grows on demand, so that a node that writes little holds little memory.
+        if self.buffer.as_ref().is_none_or(|buffer| buffer.bytes < capacity) {
+            self.buffer = Pages::map(capacity).or(self.buffer.take());
+        }
+        let Some(buffer) = self.buffer.as_mut().map(Pages::as_mut_slice) else {
+            // A shortage of memory must not fail the write.
+            for piece in pieces {
+                file.write_at(piece, offset)?;
+                offset += piece.len() as u64;
+            }
+            return Ok(());
+        };
         let mut filled = 0;
         for mut piece in pieces {
             while !piece.is_empty() {
-                if filled == self.capacity {
-                    self.flush(file, filled, offset)?;
+                if filled == buffer.len() {
+                    flush(&mut self.direct, file, buffer, offset)?;
                     offset += std::mem::take(&mut filled) as u64;
                 }
-                let (now, later) = piece.split_at(piece.len().min(self.capacity - filled));
-                self.buffer[self.start + filled..][..now.len()].copy_from_slice(now);
+                let (now, later) = piece.split_at(piece.len().min(buffer.len() - filled));
+                buffer[filled..][..now.len()].copy_from_slice(now);
                 (piece, filled) = (later, filled + now.len());
             }
         }
-        self.flush(file, filled, offset)
+        flush(&mut self.direct, file, &buffer[..filled], offset)
+    }
+}
+
+fn flush(
+    direct: &mut Option<Arc<dyn File>>,
+    file: &dyn File,
+    blocks: &[u8],
+    offset: u64,
+) -> io::Result<()> {
+    match direct.as_ref().map(|direct| direct.write_at(blocks, offset)) {
+        // This device needs a larger alignment, or the file system has only accepted the flag.
+        Some(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => *direct = None,
+        Some(written) => return written,
+        None => {}
+    }
+    file.write_at(blocks, offset)
+}
+
+/// Memory that is aligned to its size. It is mapped, because the allocator would keep it resident
+/// after it is freed.
+struct Pages {
+    /// The mapping is twice as large, so that it contains an aligned part.
+    mapping: *mut libc::c_void,
+    bytes: usize,
+}
+
+// SAFETY: the mapping is owned by this value alone.
+unsafe impl Send for Pages {}
+
+impl Pages {
+    /// `bytes` is a power of two.
+    fn map(bytes: usize) -> Option<Pages> {
+        let access = libc::PROT_READ | libc::PROT_WRITE;
+        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
+        // SAFETY: a new anonymous mapping overlaps no existing memory.
+        let mapping = unsafe { libc::mmap(std::ptr::null_mut(), 2 * bytes, access, flags, -1, 0) };
+        if mapping == libc::MAP_FAILED {
+            return None;
+        }
+        if bytes == BUFFER_BYTES_MAX {
+            // SAFETY: the range is this mapping, and the advice changes only the size of its pages.
+            unsafe { libc::madvise(mapping, 2 * bytes, libc::MADV_HUGEPAGE) };
+        }
+        Some(Pages { mapping, bytes })
     }
 
-    fn flush(&mut self, file: &dyn File, bytes: usize, offset: u64) -> io::Result<()> {
-        let blocks = &self.buffer[self.start..][..bytes];
-        match self.direct.as_ref().map(|direct| direct.write_at(blocks, offset)) {
-            // This device needs a larger alignment, or the file system has only accepted the flag.
-            Some(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => self.direct = None,
-            Some(written) => return written,
-            None => {}
-        }
-        file.write_at(blocks, offset)
+    fn as_mut_slice(&mut self) -> &mut [u8] {
+        let skip = self.mapping.addr().next_multiple_of(self.bytes) - self.mapping.addr();
+        // SAFETY: `skip` is less than `bytes`, so the slice lies within the mapping, which is
+        // initialized, and borrowed exclusively for as long as the slice lives.
+        unsafe { std::slice::from_raw_parts_mut(self.mapping.cast::<u8>().add(skip), self.bytes) }
     }
+}
 
-    /// Grows the buffer, so that a node that writes little holds little memory.
-    fn reserve(&mut self, bytes: usize) {
-        let capacity = bytes.next_power_of_two().clamp(BLOCK_BYTES, BUFFER_BYTES_MAX);
-        if capacity <= self.capacity {
-            return;
-        }
-        let alignment = if capacity == BUFFER_BYTES_MAX { capacity } else { BLOCK_BYTES };
-        self.buffer = vec![0; capacity + alignment];
-        let address = self.buffer.as_ptr().addr();
-        (self.start, self.capacity) = (address.next_multiple_of(alignment) - address, capacity);
-        if capacity == BUFFER_BYTES_MAX {
-            let aligned = self.buffer[self.start..].as_mut_ptr().cast();
-            // SAFETY: the range is part of `buffer`. The first advice changes nothing but the size
-            // of its pages. The second replaces pages that an earlier allocation has touched by
-            // fresh ones, which hold zeros, as the buffer does now. Both are only optimizations.
-            unsafe {
-                libc::madvise(aligned, capacity, libc::MADV_HUGEPAGE);
-                libc::madvise(aligned, capacity, libc::MADV_DONTNEED);
-            }
-        }
+impl Drop for Pages {
+    fn drop(&mut self) {
+        // SAFETY: this is the whole mapping, and no slice of it is borrowed any more.
+        unsafe { libc::munmap(self.mapping, 2 * self.bytes) };
     }
 }
 
