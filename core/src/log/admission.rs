@@ -52,7 +52,11 @@ impl Log {
             Admission::Behind
         } else if self.headroom_bytes() < self.options.segment_bytes / 4 {
             // This does not depend on `bytes`, so an entry larger than the journal has its turn.
-            Admission::Behind
+            match self.maintenance.starved_at {
+                // The disk has no room for the checkpoint that would free a segment.
+                Some(_) => Admission::Full,
+                None => Admission::Behind,
+            }
         } else {
             Admission::Admitted
         }

@@ -49,6 +49,8 @@ struct Space {
     values: ValueFiles,
     /// The size of all keys and rows in the tree.
     tree_bytes: u64,
+    /// A failed renewal may have left a complete generation, which recovery would prefer.
+    has_leftover: bool,
 }
 
 impl Space {
@@ -86,7 +88,7 @@ impl BuiltinStore {
     ) -> Result<(Arc<dyn CheckpointStore>, CheckpointState)> {
         let (number, tree, state) = generation::open(&*folder, mark)?;
         let values = ValueFiles::open(Arc::clone(&disk), segment_bytes)?;
-        let mut space = Space { values, tree_bytes: 0 };
+        let mut space = Space { values, tree_bytes: 0, has_leftover: false };
         space.recount(&*tree)?;
         let current = RwLock::new(Generation { number, tree, renewed_bytes: 0 });
         Ok((Arc::new(BuiltinStore { folder, disk, current, space: Mutex::new(space) }), state))
@@ -139,6 +141,13 @@ impl CheckpointStore for BuiltinStore {
 
     fn apply(&self, mut changes: Changes) -> Result<()> {
         let (tree, mut space) = (self.tree(), self.space.lock());
+        if space.has_leftover {
+            let next = self.generation() + 1;
+            if self.folder.generations()?.contains(&next) {
+                self.folder.delete(next)?;
+            }
+            space.has_leftover = false;
+        }
         // By key, because ranges may overlap, and a reference must be released only once.
         let mut replaced = BTreeMap::new();
         let ranges = changes.deleted_ranges.iter().map(|(low, high)| (low, high));
@@ -242,7 +251,9 @@ impl CheckpointStore for BuiltinStore {
         }
         let old = self.current.read().clone();
         let number = old.number + 1;
+        space.has_leftover = true;
         let tree = generation::create(&*self.folder, number, &*old.tree)?;
+        space.has_leftover = false;
         let renewed_bytes = tree.disk_bytes().unwrap_or(0);
         // A reader that still uses the old generation gets an error, and its next attempt reads
         // from the new one.

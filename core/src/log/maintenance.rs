@@ -100,6 +100,7 @@ impl Maintenance {
     pub fn try_again(&mut self) {
         self.starved_at = None;
         self.is_oldest_dense = false;
+        self.reclaim.resume();
     }
 
     pub fn starve(&mut self) {
@@ -321,7 +322,9 @@ impl Log {
                 self.maintenance.is_checkpoint_next = false;
                 self.recycle(plan);
             }
-            Done::Reclaimed(Ok((lsn, checkpointed))) => {
+            Done::Reclaimed(Ok((lsn, mut checkpointed))) => {
+                // The store's own position may be that of a failed checkpoint, and not durable.
+                checkpointed.state = self.maintenance.state;
                 self.maintenance.reclaim.forget_up_to(lsn);
                 // A renewal that is due after an error stays due.
                 let is_renewal_due = self.maintenance.is_renewal_due;

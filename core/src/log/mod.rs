@@ -639,7 +639,7 @@ impl Log {
             journal_bytes: self.journal_bytes(),
             checkpoint_bytes: self.maintenance.disk_bytes,
             segments: self.live.len(),
-            full: self.admission(0) == Admission::Full,
+            full: self.admission(1) == Admission::Full,
             free_bytes: self.maintenance.available_bytes,
         }
     }

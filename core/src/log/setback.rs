@@ -60,8 +60,6 @@ impl Log {
     /// Lets `begin_maintenance` repeat the work that has failed.
     pub fn retry(&mut self) {
         self.setback.iter_mut().for_each(|setback| setback.is_waiting = false);
-        if self.maintenance.starved_at.is_none() {
-            self.maintenance.reclaim.resume();
-        }
+        self.maintenance.reclaim.resume();
     }
 }

@@ -207,7 +207,9 @@ impl CheckpointFolder for SledCheckpoints {
             let fail = |error| Error::from_io("delete", self.disk.display(path), &error);
             result.map_err(fail)?;
         }
-        Ok(())
+        // A generation that a power cut brought back could be preferred to the one in use.
+        let synced = self.disk.sync_dir(Path::new(""));
+        synced.map_err(|error| Error::from_io("sync", self.folder.display(), &error))
     }
 
     fn spare_bytes(&self) -> u64 {

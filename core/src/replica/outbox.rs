@@ -40,6 +40,11 @@ pub struct Space {
 }
 
 impl Space {
+    /// Whether entries are refused for lack of disk space, which does not pass by itself.
+    pub fn is_full(&self) -> bool {
+        self.of_refused == Admission::Full
+    }
+
     pub fn refuses_entries(&self) -> bool {
         self.refuses_since.is_some()
     }

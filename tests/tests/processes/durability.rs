@@ -40,8 +40,9 @@ fn nothing_is_acknowledged_to_a_peer_or_a_client_before_the_journal_is_synced() 
     assert!(to_leaders as u64 >= ROUNDS, "only {to_leaders} acknowledgements to leaders were seen");
     let proposals = ROUNDS * PROPOSALS * MEMBERS as u64;
     assert!(to_clients as u64 >= proposals / 2, "only {to_clients} of {proposals} were done");
-    let in_pieces = calls.iter().flatten().filter(|call| call.name == "pwritev").count();
-    assert!(in_pieces as u64 >= ROUNDS, "only {in_pieces} writes in pieces were seen");
+    let is_large = |call: &&Call| call.name == "pwrite64" && call.data.len() as u64 > PADDING_BYTES;
+    let large = calls.iter().flatten().filter(is_large).count();
+    assert!(large as u64 >= ROUNDS, "only {large} writes of large entries were seen");
     let _ = std::fs::remove_dir_all(&directory);
 }
 

@@ -56,14 +56,17 @@ fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
         let until = Instant::now() + TIMEOUT;
         // Maintenance may find room once more after the disk was reported full. Then try again.
         let warning = (3..).find_map(|group_id| {
+            // When a large entry is refused, there may still be room for small ones.
+            let mut bytes = 100_000;
             while !node.status().unwrap().full {
                 assert!(Instant::now() < until, "the disk is never full: {:?}", node.status());
                 let (sender, receiver) = mpsc::channel();
                 other
-                    .propose(&[b'x'; 100_000])
+                    .propose(&vec![b'x'; bytes])
                     .on_complete(move |result| sender.send(result.is_ok()).unwrap())
                     .unwrap();
-                receiver.recv_timeout(TIMEOUT).unwrap();
+                let is_applied = receiver.recv_timeout(TIMEOUT).unwrap();
+                bytes = if is_applied { (2 * bytes).min(100_000) } else { 1 };
             }
             let options = GroupOptions { group_id, ..alone() };
             let group = node.start_group(options, Counter::default()).unwrap();

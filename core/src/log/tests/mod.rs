@@ -10,6 +10,7 @@ mod model;
 mod preparing;
 mod random;
 mod reclaim;
+mod shortages;
 mod space;
 mod summary;
 

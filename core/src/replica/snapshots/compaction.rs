@@ -65,7 +65,7 @@ impl Compaction {
         may_grow: bool,
     ) -> Index {
         let (group, snapshot_index) = (&cx.options.group, consensus.log().snapshot_index());
-        let retained = if cx.outbox.space().refuses_entries() { 0 } else { group.retained_entries };
+        let retained = if cx.outbox.space().is_full() { 0 } else { group.retained_entries };
         let mut index = snapshot_index.saturating_sub(retained);
         // A number of entries does not bound their size.
         if group.snapshot_log_bytes > 0 {

@@ -197,8 +197,8 @@ impl<C> Schedule<C> {
         let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
         let limits = [group.snapshot_entries, group.snapshot_log_bytes, group.snapshot_interval_ms];
         let is_automatic = limits.iter().any(|limit| *limit > 0);
-        // If the log is full, a snapshot may be the only way to make room.
-        if is_automatic && cx.outbox.space().refuses_entries()
+        // If the disk is full, a snapshot may be the only way to make room.
+        if is_automatic && cx.outbox.space().is_full()
             || reaches(group.snapshot_log_bytes, bytes / 2)
         {
             return Some(Need::Pressing);

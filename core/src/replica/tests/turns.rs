@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use raft::eraftpb::MessageType;
 
 use super::handover::leader;
-use super::world::{learner, options_with, World};
+use super::world::{learner, options_with, space, World};
+use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::{Event, MachineWork, PeerMessage, ReplicaOptions};
 use crate::types::ids::NodeId;
@@ -392,4 +393,15 @@ fn a_leader_does_not_hand_over_to_an_older_member_before_a_snapshot() {
     }
     cluster.assert_kept_serving();
     assert!(cluster.seen.saves.values().all(|saves| *saves >= 2), "{:?}", cluster.seen);
+}
+
+#[test]
+fn a_journal_that_is_behind_for_two_ticks_does_not_stop_the_group() {
+    let mut cluster = Cluster::measured();
+    cluster.write(10);
+    (1..=3).for_each(|node_id| cluster.world.step(node_id, space(Admission::Behind)));
+    cluster.write(2);
+    (1..=3).for_each(|node_id| cluster.world.step(node_id, space(Admission::Admitted)));
+    cluster.write(2 * LONG_TICKS);
+    assert!(cluster.seen.gap_ticks_max < 10, "{:?}", cluster.seen);
 }

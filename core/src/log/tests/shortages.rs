@@ -1,0 +1,291 @@
+//! Tests in which maintenance fails halfway, for lack of descriptors or space.
+
+use std::io;
+use std::sync::Mutex;
+
+use super::checkpoint::fill;
+use super::model::{Model, ModelGroup};
+use super::*;
+use crate::disk::{File, OpenMode};
+use crate::types::ids::Uuid;
+
+type Rule = Box<dyn FnMut(&str, &str) -> bool + Send>;
+
+/// A disk whose calls that need a descriptor fail with the error number when the rule says so.
+#[derive(Clone)]
+struct Short(MemoryDisk, Arc<Mutex<Rule>>, i32);
+
+impl Short {
+    fn new(disk: &MemoryDisk) -> Short {
+        Short(disk.clone(), Arc::new(Mutex::new(Box::new(|_, _| false))), libc::EMFILE)
+    }
+    fn fail(&self, rule: impl FnMut(&str, &str) -> bool + Send + 'static) {
+        *self.1.lock().unwrap() = Box::new(rule);
+    }
+    fn call(&self, call: &str, path: &Path) -> io::Result<()> {
+        match (self.1.lock().unwrap())(call, path.to_str().unwrap()) {
+            true => Err(io::Error::from_raw_os_error(self.2)),
+            false => Ok(()),
+        }
+    }
+    fn log(&self) -> Log {
+        Log::open(Arc::new(self.clone()), small()).unwrap().0
+    }
+}
+
+impl Disk for Short {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        self.call(&format!("{mode:?}"), path)?;
+        self.0.open(path, mode)
+    }
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.0.rename(from, to)
+    }
+    fn delete(&self, path: &Path) -> io::Result<()> {
+        self.0.delete(path)
+    }
+    fn delete_dir(&self, path: &Path) -> io::Result<()> {
+        self.call("delete_dir", path)?;
+        self.0.delete_dir(path)
+    }
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.0.create_dir(path)
+    }
+    fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        self.call("sync_dir", path)?;
+        self.0.sync_dir(path)
+    }
+    fn list(&self, path: &Path) -> io::Result<Vec<String>> {
+        self.call("list", path)?;
+        self.0.list(path)
+    }
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        self.0.exists(path)
+    }
+    fn available_bytes(&self) -> io::Result<u64> {
+        self.0.available_bytes()
+    }
+    fn display(&self, path: &Path) -> String {
+        self.0.display(path)
+    }
+}
+
+/// What the event loop does over many ticks.
+fn tick(log: &mut Log, count: usize) {
+    for _ in 0..count {
+        if log.retry_delay().is_some() {
+            log.retry();
+        }
+        log.measure_free_space();
+        log.maintain().unwrap();
+        log.barrier().unwrap();
+    }
+}
+
+#[test]
+fn a_power_cut_after_half_a_checkpoint_and_a_reclaim_leaves_a_log_that_opens() {
+    let disk = MemoryDisk::new();
+    let mut short = Short::new(&disk);
+    short.2 = libc::EIO;
+    let mut log = short.log();
+    let log_id = log.create_group(1);
+    fill(&mut log, log_id, 1, 100);
+    // The second batch of the next checkpoint cannot open its value file.
+    let mut writes = 0;
+    short.fail(move |call, path| {
+        let is_write = call == "ReadWrite" && path.starts_with("values");
+        writes += u32::from(is_write);
+        writes == 1 && call == "CreateNew" && path.starts_with("values") || is_write && writes == 2
+    });
+    let mut next = 801;
+    while log.temporary_failure().is_none() {
+        assert!(next < 2000, "the checkpoint does not fail");
+        fill(&mut log, log_id, next, 1);
+        next += 8;
+    }
+    short.fail(|_, _| false);
+    // Another group compacts entries that never reached the checkpoint.
+    let other = log.create_group(2);
+    log.append(other, entries(1, 2, 1, 10), true);
+    log.append(other, Record::Compact { index: 1, term: 1 }, true);
+    log.barrier().unwrap();
+    log.maintain().unwrap();
+    log.append(log_id, entries(next, 1, 1, 60_000), true);
+    log.barrier().unwrap();
+    if let Err(error) = open(&disk.crash(1), 2) {
+        panic!("{error}");
+    }
+}
+
+#[test]
+fn a_generation_that_a_failed_renewal_left_behind_is_not_preferred() {
+    let disk = MemoryDisk::new();
+    let short = Short::new(&disk);
+    let mut log = short.log();
+    let (busy, quiet) = (log.create_group(1), log.create_group(2));
+    for round in 0..160 {
+        log.append(quiet, entries(round + 1, 1, 1, 1000), true);
+        fill(&mut log, busy, round * 8 + 1, 1);
+    }
+    // The descriptors run out at the last sync of the new generation, so it cannot be deleted.
+    let mut syncs = 0;
+    short.fail(move |call, path| {
+        syncs += u32::from(call == "sync_dir" && path.starts_with("checkpoint"));
+        syncs >= 2
+    });
+    log.maintenance.renew();
+    log.maintain().unwrap();
+    assert!(log.temporary_failure().is_some(), "the renewal does not fail");
+    short.fail(|_, _| false);
+    log.remove_group(busy);
+    log.barrier().unwrap();
+    log.maintain().unwrap();
+    // The process is killed before the renewal is retried.
+    let killed = disk.image();
+    let before = killed.list(Path::new("checkpoint")).unwrap();
+    if let Err(error) = open(&killed, 2) {
+        let after = killed.list(Path::new("checkpoint")).unwrap();
+        panic!("{error}; generations {before:?} -> {after:?}");
+    }
+}
+
+#[test]
+fn a_full_disk_gets_its_space_back_though_reclaiming_fails_once() {
+    let mut stuck = Vec::new();
+    for fails in [false, true] {
+        let disk = MemoryDisk::new();
+        let short = Short::new(&disk);
+        let mut log = short.log();
+        let log_id = log.create_group(1);
+        fill(&mut log, log_id, 1, 100);
+        disk.set_capacity(Some(disk.used_bytes() + 20_000));
+        let mut next = 801;
+        while log.admits(8000) {
+            fill(&mut log, log_id, next, 1);
+            next += 8;
+        }
+        log.append(log_id, Record::Compact { index: 500, term: 1 }, true);
+        log.barrier().unwrap();
+        let mut once = fails;
+        short.fail(move |_, path| path.starts_with("checkpoint") && std::mem::take(&mut once));
+        tick(&mut log, 100);
+        log.append(log_id, Record::Compact { index: 600, term: 1 }, true);
+        tick(&mut log, 100);
+        if !log.admits(8000) {
+            stuck.push((fails, log.status(), log.temporary_failure().cloned()));
+        }
+    }
+    assert!(stuck.is_empty(), "{stuck:?}");
+}
+
+#[test]
+fn a_disk_that_a_backlog_has_filled_is_full_and_not_behind() {
+    let disk = MemoryDisk::new();
+    let options = LogOptions { salt_seed: 1, ..LogOptions::default() };
+    let mut log = Log::open(Arc::new(disk.clone()), options).unwrap().0;
+    // With this size, the journal reaches its limit just before the disk is full.
+    disk.set_capacity(Some(540 << 20));
+    let log_id = log.create_group(1);
+    let data = Bytes::from(vec![7; 1 << 20]);
+    let mut next = 1;
+    while log.admits(1 << 20) {
+        log.append(log_id, Record::Entries(vec![entry(next, 1, data.clone())]), true);
+        next += 1;
+        log.barrier().unwrap();
+        tick(&mut log, 2);
+    }
+    tick(&mut log, 100);
+    assert_eq!(log.admission(1 << 20), Admission::Full, "{:?}", log.status());
+}
+
+/// Random records, with jobs that overlap barriers, shortages, kills and power cuts.
+fn shortages(seed: u64, has_faults: bool) -> std::result::Result<(), String> {
+    let (mut random, disk) = (Random(seed), MemoryDisk::new());
+    let short = Short::new(&disk);
+    let (mut log, mut model) = (short.log(), Model::default());
+    for group_id in 1..=3 {
+        let log_id = log.create_group(group_id);
+        model.groups.insert(log_id, ModelGroup { group_id, ..ModelGroup::default() });
+    }
+    let (mut faults, mut left) = (Random(!seed), 0);
+    short.fail(move |_, _| {
+        if has_faults && left == 0 && faults.below(25) == 0 {
+            left = 1 + faults.below(3);
+        }
+        let fails = left > 0;
+        left -= u64::from(fails);
+        fails
+    });
+    let (mut job, mut finished) = (None::<MaintenanceJob>, None);
+    for step in 0..300 {
+        for _ in 0..2 {
+            let log_id = 1 + random.below(3);
+            let group = model.groups.get_mut(&log_id).unwrap();
+            let (last, low, term) = (group.last(), group.compacted.0, group.last_term().max(1));
+            let record = match random.below(40) {
+                0..=2 if last > low => {
+                    let index = low + 1 + random.below((last - low).div_ceil(log_id * log_id));
+                    Record::Compact { index, term: group.entries[&index].1.term }
+                }
+                3 if log_id == 1 => Record::Reset {
+                    index: low + 1 + random.below(last - low + 5),
+                    term: term + 1,
+                    membership: Bytes::new(),
+                    snapshot: Uuid([1; 16]),
+                    hard_state: HardState::default(),
+                },
+                _ if !log.admits(10_000) => continue,
+                4 if last > low => {
+                    entries(last - random.below((last - low).min(30)), 2, term + 1, 700)
+                }
+                _ => entries(
+                    last + 1,
+                    1 + random.below(5),
+                    term,
+                    [20, 1500, 2500][random.below(3) as usize],
+                ),
+            };
+            let lsn = log.append(log_id, record.clone(), true);
+            group.apply(&record, lsn);
+        }
+        let barrier = log.begin_barrier();
+        for _ in 0..random.below(7) {
+            if let Some(done) = finished.take() {
+                log.finish_maintenance(done).map_err(|error| format!("job: {error}"))?;
+            } else if let Some(job) = job.take() {
+                finished = Some(job.run());
+            } else {
+                job = log.begin_maintenance(random.below(10) == 0);
+            }
+        }
+        if let Some(barrier) = barrier {
+            log.finish_barrier(barrier.run()).map_err(|error| format!("barrier: {error}"))?;
+        }
+        if random.below(4) == 0 && log.retry_delay().is_some() {
+            log.retry();
+        }
+        let status = log.status();
+        if status.durable_lsn == status.appended_lsn && step % 6 == 0 {
+            let after = if step % 12 == 0 { disk.crash(seed + step) } else { disk.image() };
+            let (log, groups) = open(&after, 9).map_err(|error| format!("step {step}: {error}"))?;
+            model.check(&log, &groups, &format!("seed {seed}, step {step}"));
+        }
+    }
+    short.fail(|_, _| false);
+    if let Some(done) = finished.or(job.map(MaintenanceJob::run)) {
+        log.finish_maintenance(done).map_err(|error| format!("job: {error}"))?;
+    }
+    tick(&mut log, 5);
+    match log.admits(1000) && log.temporary_failure().is_none() {
+        true => Ok(()),
+        false => Err(format!("stuck: {:?} {:?}", log.status(), log.temporary_failure())),
+    }
+}
+
+#[test]
+fn random_shortages_lose_nothing() {
+    let run =
+        |seed| shortages(seed, seed % 5 != 0).err().map(|error| format!("seed {seed}, {error}"));
+    let failures: Vec<String> = (0..5).chain([337]).filter_map(run).collect();
+    assert!(failures.is_empty(), "{failures:?}");
+}
