@@ -2,6 +2,7 @@
 #include "harness.h"
 
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 
 static void make_and_close(const char *directory) {
@@ -153,6 +154,23 @@ static void a_directory_of_a_newer_format_is_refused(void) {
   expect_open(LIBRAFT_ERR_NEWER_FORMAT, &options);
 }
 
+static void a_directory_is_refused_without_descriptors_and_opens_when_there_are_some(void) {
+  const char *directory = fresh_directory();
+  libraft_node_options options = node_options(1, directory);
+  struct rlimit usual, none;
+  make_and_close(directory);
+  CHECK(getrlimit(RLIMIT_NOFILE, &usual) == 0);
+  none = usual;
+  none.rlim_cur = 0;
+  CHECK(setrlimit(RLIMIT_NOFILE, &none) == 0);
+  libraft_node *node = NULL;
+  int32_t code = libraft_node_open(&options, &node, NULL);
+  CHECK(setrlimit(RLIMIT_NOFILE, &usual) == 0);
+  record_code(code);
+  CHECK_EQ(code, LIBRAFT_ERR_RESOURCE_EXHAUSTED);
+  expect_open(LIBRAFT_OK, &options);
+}
+
 int main(void) {
   RUN(a_directory_that_this_user_cannot_write_is_refused); /* first: it forks */
   RUN(a_directory_in_use_is_refused_and_opens_when_it_is_free);
@@ -161,5 +179,6 @@ int main(void) {
   RUN(a_path_that_is_no_directory_is_refused);
   RUN(a_damaged_identity_is_refused_and_named);
   RUN(a_directory_of_a_newer_format_is_refused);
+  RUN(a_directory_is_refused_without_descriptors_and_opens_when_there_are_some);
   return 0;
 }
