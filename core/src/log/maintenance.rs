@@ -301,8 +301,8 @@ impl Log {
         (CheckpointPlan { segments, needed, durable_from: self.appended_lsn }, bytes)
     }
 
-    /// Processes the result of a job. **Errors**: `StorageFailed`, which is permanent, as in
-    /// `finish_barrier`. After a temporary error the job becomes due again: see [`Log::retry`].
+    /// Processes the result of a job. **Errors**: `StorageFailed` and `Corrupted`, which are
+    /// permanent. After a temporary error the job becomes due again: see [`Log::retry`].
     pub fn finish_maintenance(&mut self, finished: FinishedMaintenance) -> Result<()> {
         self.maintenance.is_under_way = false;
         // If the free space cannot be measured, the last measurement is the best estimate.
@@ -409,7 +409,9 @@ impl Log {
     }
 
     fn give_up(&mut self, error: Error) -> Result<()> {
-        self.fail(Code::StorageFailed, error.message);
+        // Damage has the same code whether it is found now or when the log is opened.
+        let code = if error.code == Code::Corrupted { error.code } else { Code::StorageFailed };
+        self.fail(code, error.message);
         self.check().map(|_| ())
     }
 }

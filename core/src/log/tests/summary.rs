@@ -55,7 +55,7 @@ fn needed_entries_are_read_and_damage_to_them_is_noticed() {
     damage(&disk);
     // A failed checkpoint is retried a few times before the error becomes permanent.
     let error = log.maintain().unwrap_err();
-    assert_eq!(error.code, Code::StorageFailed);
+    assert_eq!(error.code, Code::Corrupted);
     assert!(error.message.contains("00000001.segment is damaged at offset"), "{error}");
 }
 
