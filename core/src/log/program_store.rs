@@ -100,7 +100,8 @@ impl Adapter {
 
     fn write(&self, deleted: &[Range<&[u8]>], puts: &[(&[u8], &[u8])]) -> Result<()> {
         guarded(|| self.store.write(deleted, puts)).map_err(|error| match error.code {
-            Code::NoSpace => failed(Code::NoSpace, "write", &error),
+            // The batch is atomic, and the next attempt begins with what the store then holds.
+            Code::NoSpace | Code::ResourceExhausted => failed(error.code, "write", &error),
             _ => failed(Code::StorageFailed, "write", &error),
         })
     }

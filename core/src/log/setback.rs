@@ -31,12 +31,12 @@ impl Log {
     /// The error of a write that the disk has refused although it reports free space. A quota,
     /// or a lack of inodes, can end without any change in the free space.
     pub(super) fn refusal_despite_space(&self) -> Option<&Error> {
-        let needed_bytes = self.options.free_bytes_min + self.options.first_bytes();
-        let has_space = self.maintenance.available_bytes >= needed_bytes;
-        self.maintenance
-            .refusal
-            .as_ref()
-            .filter(|_| has_space && self.maintenance.starved_at.is_some())
+        let is_starved = self.maintenance.starved_at.is_some();
+        self.maintenance.refusal.as_ref().filter(|_| is_starved && self.disk_reports_space())
+    }
+
+    fn disk_reports_space(&self) -> bool {
+        self.maintenance.available_bytes >= self.options.free_bytes_min + self.options.first_bytes()
     }
 
     /// Whether a new file would probably fail for lack of descriptors or memory.
@@ -47,7 +47,8 @@ impl Log {
     /// Why work on the log's files is failing at present, unless the disk is simply full.
     pub fn temporary_failure(&self) -> Option<&Error> {
         let last = self.setback.as_ref().map(|setback| &setback.error);
-        let error = last.filter(|error| error.code != Code::NoSpace);
+        // The program's store may be full although the log's disk is not.
+        let error = last.filter(|error| error.code != Code::NoSpace || self.disk_reports_space());
         error.or(self.refusal_despite_space()).filter(|_| self.failed.is_none())
     }
 

@@ -72,9 +72,6 @@ impl Storage {
         };
         let presence = Presence::of(&data, &disks.log)?;
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
-        if let Some(store) = &checkpoint_store {
-            store.begin_running();
-        }
         log.keep_oldest(&mut recovered);
         let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);
         let mut own = match own {

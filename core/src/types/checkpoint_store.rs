@@ -26,11 +26,11 @@ use crate::types::error::{Code, Error, Result};
 /// several threads at once, also during `write` and `sync`. Those two run one at a time. The
 /// methods must not call the node.
 ///
-/// **Errors**: a panic counts as an error. A running node repeats a failed `first` until it
-/// succeeds, and a `write` that fails with [`Code::NoSpace`]. It waits for a call without limit.
-/// Meanwhile it is not healthy, and accepts entries until its journal is full. Any other error of
-/// `write` or `sync` takes the node out of service. [`Code::Corrupted`] from `first` means that
-/// data is lost, and is not retried. While a node is being opened, every error fails the opening.
+/// **Errors**: a panic counts as an error. A running node tries again after a failed `first`, and
+/// after a `write` that fails with [`Code::NoSpace`] or [`Code::ResourceExhausted`]. It waits for a
+/// call without limit. Meanwhile it is not healthy, and accepts entries until its journal is full.
+/// Any other error of `write` or `sync` takes the node out of service. [`Code::Corrupted`] from
+/// `first` means that data is lost. While a node is being opened, every error fails the opening.
 pub trait CheckpointStore: Send + Sync + 'static {
     /// Returns the smallest key in `keys` with its value, or `None` if there is none. It sees every
     /// batch whose `write` has returned, and a concurrent batch either completely or not at all.

@@ -37,6 +37,8 @@ struct State {
     /// Every `write` and `sync` fails once this many have succeeded.
     changes_max: Option<usize>,
     changes: usize,
+    /// A `write` of entries fails with `NoSpace` if the store would grow beyond this.
+    bytes_max: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -113,7 +115,13 @@ impl CheckpointStore for Store {
         assert!(puts
             .iter()
             .all(|(key, value)| key.len() <= 32 && (1..=64 << 10).contains(&value.len())));
-        state.rows.retain(|key, _| !deleted.iter().any(|keys| keys.contains(&&key[..])));
+        let is_kept = |key: &Vec<u8>| !deleted.iter().any(|keys| keys.contains(&&key[..]));
+        let kept = state.rows.iter().filter(|(key, _)| is_kept(key)).map(|(_, value)| value.len());
+        let added: usize = puts.iter().map(|(_, value)| value.len()).sum();
+        if state.bytes_max.is_some_and(|max| added > 10_000 && kept.sum::<usize>() + added > max) {
+            return Err(Error::rejected(Code::NoSpace, "the volume is full"));
+        }
+        state.rows.retain(|key, _| is_kept(key));
         state.rows.extend(puts.iter().map(|(key, value)| (key.to_vec(), value.to_vec())));
         Ok(())
     }
@@ -329,16 +337,16 @@ fn an_opening_that_ends_at_any_change_of_the_store_can_be_repeated() {
 }
 
 #[test]
-fn failed_reads_and_a_full_store_are_reported_and_end_without_a_restart() {
+fn failed_reads_and_a_shortage_are_reported_and_end_without_a_restart() {
     let (folder, store) = (Folder::new(), Store::new());
     let member = alone(&folder, &store);
-    let (fails, is_full) = (Fault::Fails(Code::Io), Fault::Fails(Code::NoSpace));
-    for (method, fault) in [("first", fails), ("first", Fault::Panics), ("write", is_full)] {
+    let (fails, is_short) = (Fault::Fails(Code::Io), Fault::Fails(Code::ResourceExhausted));
+    for (method, fault) in [("first", fails), ("first", Fault::Panics), ("write", is_short)] {
         let (bytes, calls) = (store.bytes(), store.state().faulty_calls);
         store.set_fault(Some((method, fault)));
         let proposals = begin_to_fill(&member);
         eventually("many retries", || (store.state().faulty_calls > calls + 5).then_some(()));
-        wait_for_problem(&member.node, &format!("`{method}` of the checkpoint store fails"));
+        wait_for_problem(&member.node, &format!("`{method}` of the checkpoint store failed"));
         wait_for_problem(&member.node, "out of order");
         store.set_fault(None);
         proposals.iter().for_each(|done| drop(done.recv_timeout(TIMEOUT).unwrap().unwrap()));
@@ -350,7 +358,7 @@ fn failed_reads_and_a_full_store_are_reported_and_end_without_a_restart() {
     let node = Node::open(options(&folder, 1, &store)).unwrap();
     store.set_fault(Some(("first", fails)));
     let member = run(node, group_options(&[]));
-    wait_for_problem(&member.node, "`first` of the checkpoint store fails");
+    wait_for_problem(&member.node, "`first` of the checkpoint store failed");
     store.set_fault(None);
     member.group.wait_ready(TIMEOUT).wait().unwrap();
     read(&member.group).unwrap();
@@ -358,8 +366,68 @@ fn failed_reads_and_a_full_store_are_reported_and_end_without_a_restart() {
     // Closing does not wait for the store to work again.
     store.set_fault(Some(("first", fails)));
     begin_to_fill(&member);
-    wait_for_problem(&member.node, "`first` of the checkpoint store fails");
+    wait_for_problem(&member.node, "`first` of the checkpoint store failed");
     close(member);
+}
+
+#[test]
+fn a_full_store_refuses_entries_until_it_has_space_again() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    store.set_fault(Some(("write", Fault::Fails(Code::NoSpace))));
+    assert_eq!(fill(&member).unwrap_err().code, Code::NoSpace);
+    wait_for_problem(&member.node, "`write` of the checkpoint store failed");
+    store.set_fault(None);
+    wait_until_healthy(&member.node);
+    fill(&member).unwrap();
+    let texts = close(member);
+    let member = restart(&folder, 1, &Store::with(store.state().synced.clone()));
+    read(&member.group).unwrap();
+    assert!(member.probe.texts() == texts);
+}
+
+#[test]
+fn a_full_store_gets_its_space_back_from_a_snapshot() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    spill(&member, &store);
+    close(member);
+    // Snapshots are automatic, but these entries are too few for a routine one.
+    let group = GroupOptions { snapshot_entries: 1_000, ..keeping_nothing(group_options(&[])) };
+    let member =
+        start(Node::open(options(&folder, 1, &store)).unwrap(), group, Behaviour::default());
+    let bytes = store.bytes();
+    store.state().bytes_max = Some(bytes);
+    let entry = "x".repeat(300_000);
+    for _ in 0..30 {
+        eventually("space for an entry", || match propose(&member.group, &entry) {
+            Err(error) if error.code == Code::NoSpace => None,
+            outcome => Some(outcome.unwrap()),
+        });
+    }
+    assert!(status(&member.group).snapshot_index > 0);
+}
+
+#[test]
+fn a_group_that_cannot_read_its_entries_does_not_stop_the_other_groups() {
+    for fault in [Fault::Fails(Code::Io), Fault::Hangs] {
+        let (folder, store) = (Folder::new(), Store::new());
+        let member = alone(&folder, &store);
+        spill(&member, &store);
+        let texts = close(member);
+        let node = Node::open(options(&folder, 1, &store)).unwrap();
+        let initial = group_options(&members_of(std::slice::from_ref(&node)));
+        let other = run(node.clone(), GroupOptions { group_id: 2, ..initial });
+        other.group.wait_ready(TIMEOUT).wait().unwrap();
+        store.set_fault(Some(("first", fault)));
+        let member = run(node, group_options(&[]));
+        wait_for_problem(&member.node, "group 1 has not started yet");
+        propose(&other.group, "meanwhile").unwrap();
+        store.set_fault(None);
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
+        read(&member.group).unwrap();
+        assert!(member.probe.texts() == texts);
+    }
 }
 
 #[test]
@@ -378,7 +446,7 @@ fn a_leader_whose_store_cannot_be_read_serves_and_later_supplies_a_lagging_membe
     eventually("the transfer", || transfer(&members[leader(&members)].group, 1).ok());
     stores[0].set_fault(Some(("first", Fault::Fails(Code::Timeout))));
     let lagging = restart(&folder, 3, &stores[2]);
-    wait_for_problem(&members[0].node, "`first` of the checkpoint store fails");
+    wait_for_problem(&members[0].node, "`first` of the checkpoint store failed");
     propose(&members[0].group, "meanwhile").unwrap();
     stores[0].set_fault(None);
     same_texts(&lagging.probe, &members[0].probe);

@@ -354,7 +354,7 @@ impl NodeHandle {
                 .lock()
                 .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
-            checkpoint_problem: self.checkpoint_store.as_ref().and_then(|store| store.problem()),
+            checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),
             oldest_storage_call: self.storage_calls.oldest(now),
             awaited_groups,
@@ -433,10 +433,6 @@ impl NodeHandle {
     pub(crate) fn begin_close(&self) {
         let begun = std::mem::replace(&mut self.end.lock().begun, true);
         if !begun {
-            // The event loop may be waiting for the store.
-            if let Some(store) = &self.checkpoint_store {
-                store.begin_close();
-            }
             // Only the event loop closes the inbox, and it does that after this command. So the
             // command is accepted.
             let _ = self.inbox.command(Command::Close);

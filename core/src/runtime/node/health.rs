@@ -39,8 +39,8 @@ pub(super) struct NodeFacts<'a> {
     pub shortages: Vec<String>,
     /// Why the snapshot store is not open.
     pub storage_problem: Option<String>,
-    /// Why the program's checkpoint store does not work.
-    pub checkpoint_problem: Option<String>,
+    /// The call of the program's checkpoint store that hangs.
+    pub checkpoint_hang: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
     pub oldest_storage_call: Option<(&'static str, Duration)>,
     /// The groups in which this node is a voter, and which the program has not started since it
@@ -116,7 +116,7 @@ impl NodeFacts<'_> {
         if status.disk_wait_ms >= 1000 {
             problems.push(format!("the disk has not answered for {} ms", status.disk_wait_ms));
         }
-        problems.extend(self.checkpoint_problem.clone());
+        problems.extend(self.checkpoint_hang.clone());
         problems.extend(self.storage_problem.clone());
         if let Some((method, age)) =
             self.oldest_storage_call.filter(|(_, age)| *age >= STORAGE_CALL_MAX)
@@ -153,7 +153,7 @@ mod tests {
             rollback_claim: None,
             shortages: Vec::new(),
             storage_problem: None,
-            checkpoint_problem: None,
+            checkpoint_hang: None,
             awaited_groups: Vec::new(),
             missed_groups: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),
