@@ -334,7 +334,14 @@ pub enum ManagedSnapshot {
         json: bool,
     },
     /// Remove the backup of a group at an index
-    Remove { archive: PathBuf, group: u64, index: u64 },
+    Remove {
+        archive: PathBuf,
+        group: u64,
+        index: u64,
+        /// The backup's formation, as `list` shows it; needed if several have a backup at the index
+        #[arg(long, value_name = "UUID")]
+        formation: Option<libraft::Uuid>,
+    },
 }
 
 #[derive(Args)]

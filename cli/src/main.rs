@@ -105,8 +105,8 @@ fn manage(command: ManagedSnapshot) -> Outcome<()> {
         ManagedSnapshot::List { archive, json } => snapshot::list(&archive, json),
         ManagedSnapshot::Verify { archive, json } => snapshot::verify(&archive, json),
         ManagedSnapshot::Prune { archive, json } => snapshot::prune(&archive, json),
-        ManagedSnapshot::Remove { archive, group, index } => {
-            snapshot::remove(&archive, group, index)
+        ManagedSnapshot::Remove { archive, group, index, formation } => {
+            snapshot::remove(&archive, group, formation, index)
         }
     }
 }

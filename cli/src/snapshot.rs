@@ -7,7 +7,7 @@ use std::sync::Arc;
 use libraft::backup::{self, ArchivedBackup};
 use libraft::disk::FileSystem;
 use libraft::snapshot::DirectoryStorage;
-use libraft::Backup;
+use libraft::{Backup, Uuid};
 
 use serde_json::{json, Value};
 
@@ -43,8 +43,12 @@ pub fn back_up(group: &GroupTarget, archive: &Path) -> Outcome<()> {
     Ok(())
 }
 
-pub fn remove(archive: &Path, group_id: u64, index: u64) -> Outcome<()> {
-    Ok(backup::remove(&open(archive)?, group_id, index)?)
+pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64) -> Outcome<()> {
+    let archive = &open(archive)?;
+    Ok(match formation {
+        Some(formation) => backup::remove_of_formation(archive, group_id, formation, index),
+        None => backup::remove(archive, group_id, index),
+    }?)
 }
 
 fn open(path: &Path) -> Outcome<DirectoryStorage> {

@@ -46,10 +46,16 @@ impl Place {
         }
     }
 
-    /// Whether two formations of one cluster have taken the same number.
-    pub(super) fn ties_with(&self, other: &Place) -> bool {
-        (self.cluster, self.number) == (other.cluster, other.number)
-            && self.formation != other.formation
+    /// Whether this backup is of another formation of the cluster, and has the number of `other` or
+    /// a later one.
+    pub(super) fn overtakes(&self, other: &Place) -> bool {
+        (self.cluster == other.cluster && self.formation != other.formation)
+            && self.number >= other.number
+    }
+
+    /// Identifies the state. Backups that overlap may each write a manifest of the same one.
+    pub(super) fn state(&self) -> (GroupId, u64, Uuid, Index) {
+        (self.group_id, self.cluster, self.formation, self.index)
     }
 
     pub(super) fn name(&self) -> String {
@@ -164,11 +170,28 @@ impl<'a> Archive<'a> {
         Err(Error::rejected(Code::InvalidArgument, message))
     }
 
-    pub(super) fn remove(&self, group_id: GroupId, index: Index) -> Result<()> {
+    /// Without a `formation`, only one formation may have a backup at `index`.
+    pub(super) fn remove(
+        &self,
+        group_id: GroupId,
+        formation: Option<Uuid>,
+        index: Index,
+    ) -> Result<()> {
         let mut places = self.places_of_one_cluster(group_id)?;
         places.retain(|place| place.index == index);
-        let Some(formation) = places.last().map(|place| place.formation) else { return Ok(()) };
-        for place in places.iter().filter(|place| place.formation == formation) {
+        places.retain(|place| formation.is_none_or(|formation| place.formation == formation));
+        let Some(newest) = places.last() else { return Ok(()) };
+        if let Some(older) = places.iter().find(|place| place.formation != newest.formation) {
+            let message = format!(
+                "several formations of group {group_id} have a backup at index {index}, so nothing \
+                 was removed. To remove the one of the older formation, run `raftctl snapshot \
+                 remove` with `--formation {}`, or delete {}",
+                older.formation,
+                self.storage.display(&older.name())
+            );
+            return Err(Error::rejected(Code::InvalidArgument, message));
+        }
+        for place in &places {
             self.storage.remove(&place.name())?;
         }
         if is_on(Bug::RemoveABackupWithoutASync) {

@@ -97,14 +97,19 @@ impl Mark {
 
     /// Fails if another operation has removed the mark as stale.
     pub(super) fn check(&self, archive: &dyn Storage) -> Result<()> {
+        self.expiry(archive)?.map_or(Ok(()), Err)
+    }
+
+    /// The error to report if the mark is known to be gone.
+    pub(super) fn expiry(&self, archive: &dyn Storage) -> Result<Option<Error>> {
         if archive.list(MARKS)?.contains(&self.name()) {
-            return Ok(());
+            return Ok(None);
         }
         let message = format!(
             "the {} stalled for more than an hour, and was presumed dead: start it again",
             self.work.name()
         );
-        Err(Error::rejected(Code::Timeout, message))
+        Ok(Some(Error::rejected(Code::Timeout, message)))
     }
 
     /// Best effort: a mark that cannot be removed expires after an hour.

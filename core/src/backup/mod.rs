@@ -9,7 +9,7 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use crate::types::error::Result;
-use crate::types::ids::{GroupId, Index, Term};
+use crate::types::ids::{GroupId, Index, Term, Uuid};
 use crate::types::storage::Storage;
 
 mod archive;
@@ -73,7 +73,18 @@ pub fn find(
 /// Removes the backup of a group at `index`, if it exists. Other backups may share its blocks, so
 /// they stay in the archive until [`prune`] removes the unreferenced ones.
 ///
-/// **Threads**: blocks until the removal is durable. **Errors**: as [`find`].
+/// **Threads**: blocks until the removal is durable. **Errors**: as [`find`]; `InvalidArgument` if
+/// several formations have a backup at `index`, as they may after a restore.
 pub fn remove(archive: &dyn Storage, group_id: GroupId, index: Index) -> Result<()> {
-    Archive::new(archive).remove(group_id, index)
+    Archive::new(archive).remove(group_id, None, index)
+}
+
+/// Like [`remove`], but only for one formation of the group, as [`list`] reports it.
+pub fn remove_of_formation(
+    archive: &dyn Storage,
+    group_id: GroupId,
+    formation: Uuid,
+    index: Index,
+) -> Result<()> {
+    Archive::new(archive).remove(group_id, Some(formation), index)
 }

@@ -167,3 +167,19 @@ fn backups_of_two_clusters_in_one_archive_are_never_taken_for_each_other() {
     ];
     assert!(errors.iter().all(|error| error.message.contains("several clusters")), "{errors:?}");
 }
+
+#[test]
+fn keeping_the_last_rows_of_the_list_keeps_that_many_states() {
+    let storage = open(&MemoryDisk::new());
+    for index in [10, 10, 20, 20, 30, 30, 30] {
+        back_up(&storage, index, 0).unwrap();
+    }
+    let indexes = || {
+        let backups = list(&*storage).unwrap();
+        Vec::from_iter(backups.into_iter().map(|found| found.unwrap().backup.index))
+    };
+    for index in indexes().into_iter().rev().skip(2) {
+        remove(&*storage, GROUP, index).unwrap();
+    }
+    assert_eq!(indexes(), [20, 30]);
+}

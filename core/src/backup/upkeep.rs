@@ -25,7 +25,8 @@ pub struct ArchivedBackup {
 }
 
 /// Lists all backups in an archive, by group and oldest first. A damaged manifest appears as an
-/// error in the list.
+/// error in the list. Overlapping backups of the same state appear once, since
+/// [`remove`](super::remove) removes them together.
 pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
     let archive = Archive::new(archive);
     let details = |place: &Place| {
@@ -39,12 +40,20 @@ pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
             backup,
         })
     };
-    Ok(archive.all_places()?.iter().map(details).collect())
+    let (mut backups, mut states) = (Vec::new(), BTreeSet::new());
+    for place in archive.all_places()?.iter().rev() {
+        let backup = details(place);
+        if backup.is_err() || states.insert(place.state()) {
+            backups.push(backup);
+        }
+    }
+    backups.reverse();
+    Ok(backups)
 }
 
 /// Reads each block that a backup references once, and verifies its hash. Returns an error for each
-/// damaged or missing object: an empty list means that every backup can be restored. Calls
-/// `progress` with the bytes read and the total.
+/// damaged or missing object: an empty list means that every backup can be restored, which
+/// is also true of an archive without backups. Calls `progress` with the bytes read and the total.
 pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
     let archive = Archive::new(archive);
     let (mut damage, mut blocks) = (Vec::new(), BTreeMap::new());

@@ -112,12 +112,14 @@ impl BackupWriter {
         };
         let place = Place::new(&self.origin, &self.point, self.number);
         self.check_not_overtaken(&place)?;
+        self.mark.check(&*self.archive)?;
         let name = place.name();
         self.put_object(&name, &manifest.encode())?;
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
-        // manifest, or the mark is gone.
-        if let Err(error) = self.mark.check(&*self.archive) {
+        // manifest, or the mark is gone. After any other error the manifest stays, since an
+        // overlapping backup may have returned it.
+        if let Some(error) = self.mark.expiry(&*self.archive)? {
             self.archive.remove(&name)?;
             return Err(error);
         }
@@ -128,7 +130,7 @@ impl BackupWriter {
     /// successor of this one, and a restore could not tell which of the two backups is newer.
     fn check_not_overtaken(&self, own: &Place) -> Result<()> {
         let places = Archive::new(&*self.archive).places(own.group_id)?;
-        if !places.iter().any(|place| place.ties_with(own)) {
+        if !places.iter().any(|place| place.overtakes(own)) {
             return Ok(());
         }
         let message = "another formation of the group was backed up into this archive in the \

@@ -604,7 +604,7 @@ fn a_state_that_is_known_to_be_wrong_does_not_become_the_backup() {
     back_up(&members[leads].group, &archive).unwrap();
     // An earlier backup at this index may come from the wrong member.
     back_up(&members[leads].group, &archive).unwrap();
-    assert_eq!(backup::list(&*archive).unwrap().len(), 2);
+    assert_eq!(archive.list("backups/").unwrap().len(), 2);
     assert_eq!(newest_texts(&archive), ["a", "b"]);
 }
 
@@ -728,4 +728,89 @@ fn a_backup_waits_until_the_group_has_formed() {
     let _second = start(nodes[1].clone(), options, Behaviour::default());
     backup.wait().unwrap();
     assert!(newest_texts(&archive).is_empty());
+}
+
+/// An archive whose listing fails once, after a manifest was stored.
+struct ListFailsOnce(Interrupted, Mutex<bool>);
+
+impl Storage for ListFailsOnce {
+    fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
+        *self.1.lock().unwrap() |= name.starts_with("backups/");
+        self.0.put(name, content)
+    }
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool, Error> {
+        self.0.get(name, content)
+    }
+    fn remove(&self, name: &str) -> Result<(), Error> {
+        self.0.remove(name)
+    }
+    fn list(&self, prefix: &str) -> Result<Vec<String>, Error> {
+        match std::mem::take(&mut *self.1.lock().unwrap()) {
+            true => Err(Error::rejected(Code::Io, "503 Slow Down")),
+            false => self.0.list(prefix),
+        }
+    }
+    fn sync(&self) -> Result<(), Error> {
+        self.0.sync()
+    }
+}
+
+#[test]
+fn a_backup_that_fails_at_its_end_leaves_the_overlapping_one() {
+    let folder = Folder::new();
+    let members = cluster(&folder, 1, |_| Behaviour::default());
+    let group = members[0].group.clone();
+    propose(&group, "backed up").unwrap();
+    let archive = open_archive(&folder.node(9));
+    let (sender, second) = mpsc::channel();
+    let (beside, shared) = (group.clone(), archive.clone());
+    let hook = Box::new(move || drop(sender.send(back_up(&beside, &shared))));
+    let slow = Interrupted { archive: archive.clone(), before: Step::Block, hook };
+    let flaky: Arc<dyn Storage> = Arc::new(ListFailsOnce(slow, Mutex::new(false)));
+    let first = back_up(&group, &flaky);
+    let second = second.recv().unwrap().expect("the second backup succeeds");
+    let found = backup::find(&*archive, 1, 0, true).unwrap();
+    assert!(found.is_some(), "the archive is empty after {second:?} and {first:?}");
+}
+
+#[test]
+fn a_backup_that_succeeds_is_the_newest_though_another_formation_overtook_it_twice() {
+    let (folder, other_folder) = (Folder::new(), Folder::new());
+    let archive = open_archive(&folder.node(9));
+    let old = cluster(&other_folder, 1, |_| Behaviour::default());
+    let members = cluster(&folder, 1, |_| Behaviour::default());
+    propose(&members[0].group, "kept").unwrap();
+    let (group, shared) = (old[0].group.clone(), archive.clone());
+    // A job that keeps only its latest backup.
+    let hook = Box::new(move || {
+        propose(&group, "given up").unwrap();
+        let first = back_up(&group, &shared).unwrap();
+        propose(&group, "given up").unwrap();
+        back_up(&group, &shared).unwrap();
+        backup::remove(&*shared, 1, first.index).unwrap();
+    });
+    let slow: Arc<dyn Storage> =
+        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
+    if back_up(&members[0].group, &slow).is_ok() {
+        assert_eq!(newest_texts(&archive), ["kept"]);
+    }
+}
+
+#[test]
+fn an_index_that_two_formations_have_is_removed_only_with_its_formation() {
+    let (folder, other_folder) = (Folder::new(), Folder::new());
+    let archive = open_archive(&folder.node(9));
+    let indexes = [(&other_folder, "given up"), (&folder, "kept")].map(|(folder, text)| {
+        let members = cluster(folder, 1, |_| Behaviour::default());
+        propose(&members[0].group, text).unwrap();
+        back_up(&members[0].group, &archive).unwrap().index
+    });
+    assert_eq!(indexes[0], indexes[1]);
+    let older = backup::list(&*archive).unwrap().remove(0).unwrap().formation;
+    let error = backup::remove(&*archive, 1, indexes[0]).unwrap_err();
+    assert!(error.message.contains(&format!("--formation {older}")), "{error}");
+    assert_eq!(backup::list(&*archive).unwrap().len(), 2);
+    backup::remove_of_formation(&*archive, 1, older, indexes[0]).unwrap();
+    assert_eq!(backup::list(&*archive).unwrap().len(), 1);
+    assert_eq!(newest_texts(&archive), ["kept"]);
 }
