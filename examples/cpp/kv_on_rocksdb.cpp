@@ -46,6 +46,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <charconv>
@@ -306,6 +307,20 @@ Settings read_settings(int argc, char **argv) {
   return settings;
 }
 
+std::shared_ptr<kv::RocksCheckpoint> open_checkpoint(const Settings &settings) {
+  using Access = kv::RocksCheckpoint::Access;
+  const std::string &command = settings.stopped_command, path = settings.directory + "/checkpoint";
+  if (command == "inspect" || command == "verify")
+    return std::make_shared<kv::RocksCheckpoint>(path, Access::read);
+  // RocksDB creates files whenever it opens, and the node could not read those of another user.
+  if (struct stat found; stat(path.c_str(), &found) == 0 && found.st_uid != geteuid())
+    throw std::runtime_error(path + " belongs to user " + std::to_string(found.st_uid) +
+                             ": run this program as that user");
+  if (!command.empty()) return std::make_shared<kv::RocksCheckpoint>(path, Access::write);
+  std::filesystem::create_directories(settings.directory);
+  return std::make_shared<kv::RocksCheckpoint>(path);
+}
+
 void inspect(const libraft::NodeOptions &options) {
   const libraft::Inspection node = libraft::stopped::inspect(options).value();
   std::cout << "node " << node.node_id << " of cluster " << node.cluster << "\n";
@@ -314,6 +329,7 @@ void inspect(const libraft::NodeOptions &options) {
     std::cout << "group " << group.group_id << " ends at term " << group.last_term << " index "
               << group.last_index << ", members";
     for (const libraft::Member &member : group.members) std::cout << " " << member.node_id;
+    if (group.lacks_snapshot) std::cout << ", but lacks its snapshot";
     std::cout << "\n";
   }
 }
@@ -337,6 +353,7 @@ Result<void> run_stopped(const Settings &settings) {
 
 int main(int argc, char **argv) try {
   Settings settings = read_settings(argc, argv);
+  umask(077);  // RocksDB's files hold the log and the state, so only their owner may read them
 
   // Block these signals before any thread starts, because `sigwait` below waits for them.
   sigset_t ending;
@@ -350,9 +367,7 @@ int main(int argc, char **argv) try {
   }).value();
 
   // This comes after the signal mask, because RocksDB starts threads.
-  if (settings.stopped_command.empty()) std::filesystem::create_directories(settings.directory);
-  settings.node.checkpoint_store =
-      std::make_shared<kv::RocksCheckpoint>(settings.directory + "/checkpoint");
+  settings.node.checkpoint_store = open_checkpoint(settings);
   if (!settings.stopped_command.empty()) {
     run_stopped(settings).value();
     return 0;

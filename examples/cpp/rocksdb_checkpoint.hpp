@@ -12,6 +12,7 @@
 #include <libraft.hpp>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,13 +21,21 @@ namespace kv {
 
 class RocksCheckpoint : public libraft::CheckpointStore {
  public:
-  // Opens the database in the folder `path`, or creates it. The folder above it must exist.
-  explicit RocksCheckpoint(const std::filesystem::path &path) {
+  enum class Access { create, write, read };
+
+  // Opens the database in the folder `path`. The folder above it must exist. With `read`, nothing
+  // on the disk changes.
+  explicit RocksCheckpoint(const std::filesystem::path &path, Access access = Access::create) {
+    // RocksDB would create the folder even without `create_if_missing`.
+    if (access != Access::create && !std::filesystem::exists(path / "CURRENT"))
+      throw std::runtime_error("there is no checkpoint store in " + path.string());
     rocksdb::Options options;
     options.create_if_missing = true;
     options.write_buffer_size = 16 << 20;
     rocksdb::DB *db = nullptr;
-    result(rocksdb::DB::Open(options, path, &db)).value();
+    const auto status = access == Access::read ? rocksdb::DB::OpenForReadOnly(options, path, &db)
+                                               : rocksdb::DB::Open(options, path, &db);
+    result(status).value();
     db_.reset(db);
     // RocksDB syncs the names in its folder, but not the name of the folder.
     std::unique_ptr<rocksdb::Directory> parent;
