@@ -2015,7 +2015,7 @@ typedef int32_t (*libraft_checkpoint_sync_callback)(void *user_data, libraft_req
  *
  * Keys have 1 to 32 bytes, and compare as with memcmp; a key sorts before its extensions. A value
  * is never empty. It has at most 64 KiB, except for one value per group, which grows with the
- * group's members and with the terms in its log. A batch usually has less than 1 MiB, and is
+ * group's members and with the terms in its log. A batch usually has less than 5 MiB, and is
  * larger if it holds a large entry or thousands of groups. Arguments are valid until the callback
  * returns.
  *

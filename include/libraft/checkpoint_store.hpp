@@ -26,7 +26,7 @@ LIBRAFT_NAMESPACE_BEGIN
 ///
 /// Keys have 1 to 32 bytes, and compare as std::string does. A value is never empty. It has at most
 /// 64 KiB, except for one value per group, which grows with the group's members and with the terms
-/// in its log. A batch usually has less than 1 MiB, and is larger if it holds a large entry or
+/// in its log. A batch usually has less than 5 MiB, and is larger if it holds a large entry or
 /// thousands of groups. Arguments are valid until the function returns.
 ///
 /// Threads: any thread may call any function, and the functions may block. `first` may run on

@@ -142,10 +142,7 @@ impl CheckpointStore for BuiltinStore {
     fn apply(&self, mut changes: Changes) -> Result<()> {
         let (tree, mut space) = (self.tree(), self.space.lock());
         if space.has_leftover {
-            let next = self.generation() + 1;
-            if self.folder.generations()?.contains(&next) {
-                self.folder.delete(next)?;
-            }
+            self.folder.delete(self.generation() + 1)?;
             space.has_leftover = false;
         }
         // By key, because ranges may overlap, and a reference must be released only once.
@@ -249,7 +246,14 @@ impl CheckpointStore for BuiltinStore {
         if space_for(space.tree_bytes, self.spare_bytes()) > available_bytes {
             return Ok(false);
         }
-        let old = self.current.read().clone();
+        let mut old = self.current.read().clone();
+        if old.tree.needs_reopening() {
+            // As after a crash: the journal still has whatever was not synced.
+            old.tree.close()?;
+            old.tree = self.folder.open(old.number)?;
+            space.recount(&*old.tree)?;
+            *self.current.write() = old.clone();
+        }
         let number = old.number + 1;
         space.has_leftover = true;
         let tree = generation::create(&*self.folder, number, &*old.tree)?;

@@ -63,6 +63,11 @@ pub(super) trait CheckpointStore: Send + Sync {
         Ok(())
     }
 
+    /// Whether an error has left the store unusable, even for reading, until it is opened again.
+    fn needs_reopening(&self) -> bool {
+        false
+    }
+
     /// Counts the renewals. The journal records it, for messages.
     fn generation(&self) -> u64 {
         0

@@ -68,9 +68,11 @@ impl CheckpointFolder for FileCheckpoints {
 
     fn delete(&self, generation: u64) -> Result<()> {
         let folder = FileCheckpoints::folder(generation);
-        self.disk
-            .delete_dir(&folder)
-            .map_err(|error| Error::from_io("delete", self.disk.display(&folder), &error))
+        let fail = |error| Error::from_io("delete", self.disk.display(&folder), &error);
+        match self.disk.exists(&folder).map_err(fail)? {
+            true => self.disk.delete_dir(&folder).map_err(fail),
+            false => Ok(()),
+        }
     }
 
     fn spare_bytes(&self) -> u64 {

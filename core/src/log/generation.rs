@@ -17,6 +17,7 @@ pub(super) trait CheckpointFolder: Send + Sync {
     fn generations(&self) -> Result<Vec<u64>>;
     /// Opens a generation, or creates it.
     fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>>;
+    /// Deletes a generation, if it exists. It is durably gone when this returns.
     fn delete(&self, generation: u64) -> Result<()>;
     /// See [`CheckpointStore::spare_bytes`].
     fn spare_bytes(&self) -> u64;

@@ -82,8 +82,7 @@ pub(super) struct LiveSegment {
 /// writer at a time.
 pub(super) struct Writer {
     pub files: Arc<SegmentFiles>,
-    /// The active segment. `None` after the log is opened: the first barrier starts a new segment,
-    /// because the old one may end in a torn write.
+    /// The active segment. `None` after the log is opened, unless it is resumed.
     pub active: Option<LiveSegment>,
     pub next_sequence: u64,
     pub next_batch: u64,
@@ -154,6 +153,19 @@ impl Writer {
     /// Bytes left in the active segment.
     pub fn room(&self) -> u64 {
         self.active.as_ref().map_or(0, |active| active.segment.file.bytes - active.end)
+    }
+
+    /// Continues the last segment of the previous opening. A torn batch may follow its end, and
+    /// must not reappear if the next write is torn too. So its header is erased first.
+    pub fn resume(&mut self, last: LiveSegment) -> Result<()> {
+        let file = &last.segment.file;
+        if last.end < file.bytes {
+            file.write(&[0; BLOCK_BYTES], last.end)?;
+            file.sync()?;
+        }
+        self.files.attach(&mut self.direct, file);
+        self.active = Some(last);
+        Ok(())
     }
 
     /// Writes and syncs the pending records: as one batch if they fit into the segment, in

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::admission::Admission;
-use super::checkpoint::CheckpointState;
+use super::checkpoint::{damaged, CheckpointState};
 use super::checkpointer::CheckpointPlan;
 use super::maintenance_job::{Checkpointed, Done, FinishedMaintenance, MaintenanceJob, Work};
 use super::reclaim::Reclaim;
@@ -114,9 +114,10 @@ impl Maintenance {
         self.starved_at.is_some()
     }
 
-    fn set_checkpoint(&mut self, checkpointed: Checkpointed) {
-        self.reclaim.on_written(&checkpointed);
-        self.state = checkpointed.state;
+    /// Call this after every job that wrote to the store. Only a checkpoint that succeeds advances
+    /// `state`: the store's own position may be that of a failed one, and not durable.
+    fn on_written(&mut self, checkpointed: Checkpointed) {
+        self.reclaim.on_written(self.state.checkpointed_lsn, &checkpointed);
         self.disk_bytes = checkpointed.disk_bytes;
         self.generation = checkpointed.generation;
         self.is_renewal_due = checkpointed.excess_bytes > self.disk_bytes_min;
@@ -315,27 +316,34 @@ impl Log {
             Done::Prepared(Err(error)) | Done::Probed(Err(error)) => self.set_back(error),
             Done::Probed(Ok(())) => self.maintenance.starved_at = None,
             Done::Checkpointed(plan, Ok(checkpointed)) => {
-                self.maintenance.set_checkpoint(checkpointed);
+                self.maintenance.state = checkpointed.state;
+                self.maintenance.on_written(checkpointed);
                 // A successful renewal does not reset this: it does not repair a damaged segment.
                 (self.maintenance.failures, self.maintenance.temporary_failures) = (0, 0);
                 self.setback = None;
                 self.maintenance.is_checkpoint_next = false;
                 self.recycle(plan);
             }
-            Done::Reclaimed(Ok((lsn, mut checkpointed))) => {
-                // The store's own position may be that of a failed checkpoint, and not durable.
-                checkpointed.state = self.maintenance.state;
+            Done::Reclaimed(Ok((lsn, checkpointed))) => {
                 self.maintenance.reclaim.forget_up_to(lsn);
                 // A renewal that is due after an error stays due.
                 let is_renewal_due = self.maintenance.is_renewal_due;
-                self.maintenance.set_checkpoint(checkpointed);
+                self.maintenance.on_written(checkpointed);
                 self.maintenance.is_renewal_due |= is_renewal_due;
             }
             Done::Reclaimed(Err(error)) => {
                 self.maintenance.reclaim.suspend();
                 return self.retry_checkpoint(error);
             }
-            Done::Renewed(Ok(checkpointed)) => self.maintenance.set_checkpoint(checkpointed),
+            Done::Renewed(Ok(checkpointed)) => {
+                let held = checkpointed.state.checkpointed_lsn;
+                let needed = self.maintenance.state.checkpointed_lsn;
+                if held < needed {
+                    let what = format!("it ends at position {held}, and should reach {needed}");
+                    return self.give_up(damaged(&*self.checkpoint, &what));
+                }
+                self.maintenance.on_written(checkpointed);
+            }
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
             Done::Renewed(Err(error)) => return self.retry_checkpoint(error),
             // Delete a prepared file to make room, then retry the checkpoint.

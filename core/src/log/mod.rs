@@ -270,7 +270,8 @@ impl Log {
         let own = recovered.live.iter().map(|live| live.segment.file.bytes);
         let own_bytes =
             own.sum::<u64>() + recovered.free.iter().map(|file| file.bytes).sum::<u64>();
-        let all_bytes = files.available_bytes()? + own_bytes + disk_bytes;
+        let available_bytes = files.available_bytes()?;
+        let all_bytes = available_bytes + own_bytes + disk_bytes;
         let is_simulated = matches!(options.checkpoint, CheckpointPlace::Files);
         if own_bytes == 0 && !is_simulated && all_bytes < DISK_BYTES_MIN {
             return Err(too_small(&files, all_bytes));
@@ -281,7 +282,12 @@ impl Log {
         let usable = |file: &SegmentFile| options.suits(file);
         let (ready, surplus): (Vec<_>, Vec<_>) = recovered.free.into_iter().partition(usable);
         let mut ready = VecDeque::from(ready);
-        if ready.is_empty() {
+        // A full disk has no prepared segments. If each opening created one, restarts would use up
+        // the space that a checkpoint needs to free any.
+        let is_full = available_bytes < options.free_bytes_min + first_bytes;
+        let can_resume = ready.is_empty() && is_full && !recovered.has_partial_end;
+        let resumed = recovered.live.back().filter(|_| can_resume).cloned();
+        if ready.is_empty() && resumed.is_none() {
             ready.push_back(files.create(first_bytes, first_bytes)?);
         }
         let maintenance = Maintenance::new(
@@ -291,7 +297,7 @@ impl Log {
             surplus,
             capacity_bytes,
         );
-        let writer = Writer {
+        let mut writer = Writer {
             files: Arc::clone(&files),
             active: None,
             next_sequence: recovered.next_sequence,
@@ -306,7 +312,9 @@ impl Log {
             scratch: Batch::new(),
             direct: DirectWriter::default(),
         };
+        resumed.map_or(Ok(()), |last| writer.resume(last))?;
         let mut log = Log {
+            room: writer.room(),
             options,
             segment_bytes: first_bytes,
             capacity_bytes,
@@ -319,7 +327,6 @@ impl Log {
             writer: Some(writer),
             barrier_bytes: 0,
             usual_barrier_bytes: 0,
-            room: 0,
             ready_bytes: ready.iter().map(|file| file.bytes).sum(),
             ready,
             live: recovered.live,

@@ -2,6 +2,7 @@
 //! directory, so the log first verifies that the two belong together: see `pairing.rs`.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
 use super::checkpoint::{self, damaged, Changes, CheckpointState, Visit, STATE_KEY};
@@ -34,7 +35,7 @@ impl ProgramStore {
         let (mut recovered, found) = self.verify(Arc::clone(&disk))?;
         let next = Opening { count: found.count + 1, random };
         let owner_row = OwnerRow { owner: self.owner.clone(), opening: next }.encode();
-        let store = Arc::new(Adapter { store: Arc::clone(&self.store), owner_row });
+        let store = Arc::new(Adapter::new(&self.store, owner_row));
         // A process that crashed may have left batches that are visible but not durable.
         store.sync_store()?;
         // After a crash at any step, the directory accepts what the store then holds.
@@ -50,7 +51,7 @@ impl ProgramStore {
     /// Recovers the log if the store matches it. Also returns the store's last opening.
     fn verify(&self, disk: Arc<dyn Disk>) -> Result<(Recovered, Opening)> {
         let pairing = Pairing::read(&*disk)?;
-        let store = Arc::new(Adapter { store: Arc::clone(&self.store), owner_row: Vec::new() });
+        let store = Arc::new(Adapter::new(&self.store, Vec::new()));
         let mut opening = Opening::NONE;
         let recovered = recovery::recover(Arc::clone(&disk), |mark| {
             let is_new = mark == CheckpointMark::default();
@@ -80,11 +81,17 @@ impl ProgramStore {
 /// Presents the program's store to the log, and does not trust its answers.
 struct Adapter {
     store: Arc<dyn CheckpointStore>,
-    /// What this opening has written. Empty until then, so that `check_owner` prevents any write.
+    /// What this opening has written. Empty until then, which prevents any write.
     owner_row: Vec<u8>,
+    /// The journal position in the last progress row that this opening has written.
+    written_lsn: AtomicU64,
 }
 
 impl Adapter {
+    fn new(store: &Arc<dyn CheckpointStore>, owner_row: Vec<u8>) -> Adapter {
+        Adapter { store: Arc::clone(store), owner_row, written_lsn: AtomicU64::new(0) }
+    }
+
     fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
         match guarded(|| self.store.first(keys.clone())) {
             Ok(Some((key, _))) if !keys.contains(&&key[..]) => {
@@ -103,7 +110,12 @@ impl Adapter {
             // The batch is atomic, and the next attempt begins with what the store then holds.
             Code::NoSpace | Code::ResourceExhausted => failed(error.code, "write", &error),
             _ => failed(Code::StorageFailed, "write", &error),
-        })
+        })?;
+        let progress = puts.iter().find(|(key, _)| *key == STATE_KEY);
+        if let Some(state) = progress.and_then(|(_, row)| CheckpointState::decode(row)) {
+            self.written_lsn.store(state.checkpointed_lsn, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     fn sync_store(&self) -> Result<()> {
@@ -122,20 +134,33 @@ impl Adapter {
         }
     }
 
-    /// Fails if the store was emptied, replaced or opened by another node since this opening.
-    fn check_owner(&self) -> Result<()> {
-        if self.value(OWNER_KEY)?.is_some_and(|row| !row.is_empty() && row == self.owner_row) {
-            return Ok(());
+    /// Returns the progress row. Fails if the store was emptied, replaced, opened by another node
+    /// or rolled back since this opening. The next batch would hide that from later openings.
+    fn checked_progress(&self) -> Result<Option<Vec<u8>>> {
+        if !self.value(OWNER_KEY)?.is_some_and(|row| !row.is_empty() && row == self.owner_row) {
+            let message = "the checkpoint store was emptied, replaced or given to another node \
+                           while this node was running";
+            return Err(Error::rejected(Code::StorageFailed, message));
         }
-        let message = "the checkpoint store was emptied, replaced or given to another node while \
-                       this node was running";
-        Err(Error::rejected(Code::StorageFailed, message))
+        let (row, written) = (self.value(STATE_KEY)?, self.written_lsn.load(Ordering::Relaxed));
+        let state = row.as_deref().and_then(CheckpointState::decode);
+        if let Some(held) = state.map(|state| state.checkpointed_lsn).filter(|lsn| *lsn < written) {
+            let message = format!(
+                "the checkpoint store has lost batches while this node was running: it ends at \
+                 journal position {held}, and had reached {written}"
+            );
+            return Err(Error::rejected(Code::StorageFailed, message));
+        }
+        Ok(row)
     }
 }
 
 impl checkpoint::CheckpointStore for Adapter {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.value(key)
+        match key == STATE_KEY && !self.owner_row.is_empty() {
+            true => self.checked_progress(),
+            false => self.value(key),
+        }
     }
 
     fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()> {
@@ -150,7 +175,7 @@ impl checkpoint::CheckpointStore for Adapter {
     }
 
     fn apply(&self, changes: Changes) -> Result<()> {
-        self.check_owner()?;
+        self.checked_progress()?;
         let ranges = changes.deleted_ranges.iter().map(|(low, high)| (low, successor(high)));
         let (mut ranges, mut puts) = (ranges.collect::<Vec<_>>(), Vec::new());
         for (key, value) in &changes.values {
@@ -165,7 +190,7 @@ impl checkpoint::CheckpointStore for Adapter {
 
     fn sync(&self) -> Result<()> {
         self.sync_store()?;
-        self.check_owner()
+        self.checked_progress().map(drop)
     }
 
     /// Only the program knows the size of its store.

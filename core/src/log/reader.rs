@@ -59,6 +59,10 @@ impl EntryReader for Reader {
                 Ok(()) => attempts = 0,
                 Err(_) if attempts < ATTEMPTS_MAX => attempts += 1,
                 Err(_) if !collected.entries.is_empty() => break,
+                // sled repeats the error of a failed write until it is renewed.
+                Err(error) if error.code == Code::NoSpace => {
+                    return Err(Error { code: Code::Io, ..error });
+                }
                 Err(error) => return Err(error),
             }
             next = low + collected.entries.len() as u64;

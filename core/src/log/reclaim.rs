@@ -55,9 +55,9 @@ impl Reclaim {
         self.deletions.push_back(deletion);
     }
 
-    /// Call this after every job that wrote to the store.
-    pub fn on_written(&mut self, checkpointed: &Checkpointed) {
-        self.forget_up_to(checkpointed.state.checkpointed_lsn);
+    /// Call this after every job that wrote to the store, which is durable up to `lsn`.
+    pub fn on_written(&mut self, lsn: Lsn, checkpointed: &Checkpointed) {
+        self.forget_up_to(lsn);
         self.garbage_collection_bytes = checkpointed.garbage_collection_bytes;
         self.resume();
     }

@@ -19,7 +19,7 @@ use super::summary::Summary;
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
 use crate::disk::Disk;
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Error, Result};
 use crate::types::ids::Index;
 
 /// Everything that was recovered.
@@ -38,6 +38,8 @@ pub(super) struct Recovered {
     pub last_lsn: Lsn,
     pub next_log_id: LogId,
     pub is_sealed: bool,
+    /// The last live segment ends with a part of a record that a crash left incomplete.
+    pub has_partial_end: bool,
     pub store: Arc<dyn CheckpointStore>,
     pub state: CheckpointState,
     /// The replayed records that delete entries.
@@ -79,6 +81,7 @@ pub(super) fn recover(
         last_lsn: state.checkpointed_lsn,
         next_log_id: state.next_log_id.max(1),
         is_sealed: true,
+        has_partial_end: false,
         store,
         state,
         deletions: Vec::new(),
@@ -164,6 +167,7 @@ impl Recovered {
             return Err(Error::damaged(message));
         }
         if let Some(lsn) = replay.assembly.partial_lsn() {
+            self.has_partial_end = true;
             self.forget_partial(lsn);
         }
         self.check_tail(&segments, start, &replay, &unreadable)?;
@@ -213,14 +217,12 @@ impl Recovered {
     /// Either their file is missing, or it was deleted after they were checkpointed, and the
     /// checkpoint has lost them.
     fn blame_missing(&self, later: &Segment) -> Error {
-        let missing = self.files.missing(later.header.previous);
+        let missing = self.files.display_segment(later.header.previous);
         let (checkpoint, moved) = (self.store.display(), self.state.checkpointed_lsn);
-        let message = format!(
-            "{}; unless that was no longer needed, and {checkpoint} is damaged, which holds what was \
-             moved up to position {moved}",
-            missing.message
-        );
-        Error::rejected(Code::Corrupted, message)
+        Error::damaged(format!(
+            "{missing} is missing; unless that was no longer needed, and {checkpoint} is damaged, \
+             which holds what was moved up to position {moved}"
+        ))
     }
 
     /// The error if whole segments are gone as if they had been checkpointed, but the checkpoint

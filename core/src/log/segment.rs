@@ -234,7 +234,11 @@ impl SegmentFiles {
 
     /// The error for a file that should exist and does not.
     pub fn missing(&self, number: u64) -> Error {
-        Error::damaged(format!("{} is missing", self.disk.display(&segment_path(number))))
+        Error::damaged(format!("{} is missing", self.display_segment(number)))
+    }
+
+    pub fn display_segment(&self, number: u64) -> String {
+        self.disk.display(&segment_path(number))
     }
 
     /// Opens the file `newest`, which names the newest segment, and writes `newest` into it.

@@ -106,7 +106,9 @@ impl SledCheckpoints {
         }
         match self.copy(name, partial) {
             Err(error) if Error::from_io("", "", &error).code == Code::NoSpace => {
-                self.disk.delete_dir(partial)?;
+                if self.disk.exists(partial)? {
+                    self.disk.delete_dir(partial)?;
+                }
                 return Ok(false);
             }
             result => result?,
@@ -404,8 +406,9 @@ impl SledCheckpoint {
         call(self.open.read().as_ref().ok_or_else(|| self.closed())?)
     }
 
+    /// The error is temporary, since a renewal replaces or reopens the database.
     fn closed(&self) -> Error {
-        Error::rejected(Code::Closed, format!("{} is closed", self.folder.display()))
+        Error::rejected(Code::Io, format!("{} is closed", self.folder.display()))
     }
 
     /// Waits until sled's lock is released. sled's own threads may keep the file open briefly after
@@ -538,6 +541,12 @@ impl CheckpointStore for SledCheckpoint {
             true => Err(Error::file_replaced(self.display())),
             false => Ok(()),
         }
+    }
+
+    /// sled evicts pages before they are written. After a failed write, reading one of those
+    /// returns that error for ever.
+    fn needs_reopening(&self) -> bool {
+        self.open.read().as_ref().is_none_or(|open| open.database.context.global_error().is_err())
     }
 
     fn close(&self) -> Result<()> {

@@ -152,9 +152,10 @@ impl ValueFiles {
         let (disk, folder) = (&*self.disk, Path::new(FOLDER));
         let number = self.next_number;
         let path = path_of(number);
-        let fail = |error| Error::from_io("create", disk.display(&path), &error);
-        disk.create_dir(folder).map_err(fail)?;
+        let fail = |error| failure("create", disk, &path, &error);
+        // A folder with files is not created again: the operator may have to move it back.
         if self.files.is_empty() {
+            disk.create_dir(folder).map_err(fail)?;
             // The process that created the folder may have died before it synced the name.
             disk.sync_dir(Path::new("")).map_err(fail)?;
         }

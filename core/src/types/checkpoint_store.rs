@@ -20,7 +20,7 @@ use crate::types::error::{Code, Error, Result};
 ///
 /// **Sizes**: a key has 1 to 32 bytes. A value is never empty. It has at most 64 KiB, except for
 /// one value per group, which grows with the group's members and with the terms in its log. A batch
-/// usually has less than 1 MiB, and is larger if it holds a large entry or thousands of groups.
+/// usually has less than 5 MiB, and is larger if it holds a large entry or thousands of groups.
 ///
 /// **Threads**: any thread may call any method, and the methods may block. `first` may run on
 /// several threads at once, also during `write` and `sync`. Those two run one at a time. The

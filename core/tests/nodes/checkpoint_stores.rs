@@ -485,6 +485,20 @@ fn a_store_that_is_emptied_under_a_running_node_takes_it_out_of_service() {
 }
 
 #[test]
+fn a_store_that_is_rolled_back_under_a_running_node_is_refused_then_and_later() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    spill(&member, &store);
+    let earlier = store.rows();
+    spill(&member, &store);
+    store.state().rows = earlier;
+    let _ = fill(&member);
+    wait_for_problem(&member.node, "has lost batches while this node was running");
+    assert!(member.node.close().wait().is_err());
+    assert!(Node::open(options(&folder, 1, &store)).is_err());
+}
+
+#[test]
 fn a_store_that_hangs_is_reported_and_keeps_only_its_directory_from_being_released() {
     let (folder, store) = (Folder::new(), Store::new());
     let member = alone(&folder, &store);

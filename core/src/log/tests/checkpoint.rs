@@ -63,7 +63,7 @@ fn sled_keeps_what_the_journal_recycles_and_can_be_opened_again_after_close() {
     let before = reader.read(1, 482, u64::MAX).unwrap();
     assert_eq!(before.len(), 481);
     log.close().unwrap();
-    assert_eq!(reader.read(1, 2, 1).unwrap_err().code, Code::Closed);
+    assert!(reader.read(1, 2, 1).unwrap_err().message.ends_with("is closed"));
     for _ in 0..3 {
         let (log, groups) = folder.open(small()).unwrap();
         assert_eq!(log.read_all(&groups[0]).unwrap(), before);

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Mutex;
 
-use super::checkpoint::fill;
+use super::checkpoint::{fill, Folder};
 use super::model::{Model, ModelGroup};
 use super::*;
 use crate::disk::{File, OpenMode};
@@ -288,4 +288,43 @@ fn random_shortages_lose_nothing() {
         |seed| shortages(seed, seed % 5 != 0).err().map(|error| format!("seed {seed}, {error}"));
     let failures: Vec<String> = (0..5).chain([337]).filter_map(run).collect();
     assert!(failures.is_empty(), "{failures:?}");
+}
+
+/// Makes the descriptors of sled's current files read-only, so that its next write fails.
+#[cfg(target_os = "linux")]
+fn break_writes_of_sled(folder: &Folder) {
+    use std::os::fd::AsRawFd;
+    for entry in std::fs::read_dir("/proc/self/fd").unwrap().flatten() {
+        let Ok(path) = std::fs::read_link(entry.path()) else { continue };
+        if path.starts_with(&folder.0) && path.ends_with("db") {
+            let number = entry.file_name().to_str().unwrap().parse().unwrap();
+            let read_only = std::fs::File::open(path).unwrap();
+            // SAFETY: both descriptors are open. `number` stays so, and refers to the same file.
+            assert_eq!(unsafe { libc::dup2(read_only.as_raw_fd(), number) }, number);
+        }
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_failed_write_of_sled_is_repaired_without_a_restart() {
+    let folder = Folder::new("failed-write");
+    let (mut log, _) = folder.open(small()).unwrap();
+    // So many rows make sled evict pages before it has written them.
+    let groups = Vec::from_iter((1..=400).map(|group_id| log.create_group(group_id)));
+    for index in 1..=12 {
+        if index % 3 == 0 {
+            break_writes_of_sled(&folder);
+        }
+        for log_id in &groups {
+            log.append(*log_id, entries(index, 1, 1, 200), true);
+        }
+        log.barrier().unwrap();
+        tick(&mut log, 4);
+        assert!(log.temporary_failure().is_none(), "{:?}", log.temporary_failure());
+    }
+    assert!(log.maintenance.generation > 2, "no write has failed");
+    log.close().unwrap();
+    let (log, groups) = folder.open(small()).unwrap();
+    assert!(groups.iter().all(|group| log.read_all(group).unwrap().len() == 12));
 }

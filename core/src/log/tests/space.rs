@@ -173,3 +173,60 @@ fn a_barrier_that_finds_no_space_loses_nothing_and_is_made_up_for_when_space_ret
     let (log, groups) = open(&disk.crash(1), 2).unwrap();
     assert_eq!(log.read_all(&groups[0]).unwrap().len(), 306);
 }
+
+/// A log whose entries have filled its disk, and the last of them. No segment is prepared.
+fn filled(disk: &MemoryDisk) -> (LogId, Index) {
+    disk.set_capacity(Some(16 * SEGMENT));
+    let (mut log, _) = open(disk, 1).unwrap();
+    let (log_id, mut last) = (log.create_group(1), 0);
+    while log.admits(3000) {
+        log.append(log_id, entries(last + 1, 3, 1, 1000), true);
+        last += 3;
+        log.barrier().unwrap();
+        log.maintain().unwrap();
+    }
+    for file in std::mem::take(&mut log.ready) {
+        log.files.delete(&file).unwrap();
+    }
+    disk.set_capacity(Some(disk.used_bytes() + SEGMENT / 2));
+    (log_id, last)
+}
+
+#[test]
+fn restarts_on_a_full_disk_take_no_more_space_than_their_records() {
+    let disk = MemoryDisk::new();
+    let (log_id, last) = filled(&disk);
+    for term in 1..=8 {
+        let (mut log, groups) = open(&disk, term + 1).unwrap();
+        assert_eq!((groups[0].last_index, groups[0].hard_state.term), (last, term - 1));
+        // Whether or not the last segment has room for all eight, one more is enough.
+        if term == 1 && log.room < SEGMENT / 2 {
+            disk.set_capacity(Some(disk.used_bytes() + 3 * SEGMENT / 2));
+        }
+        let hard_state = HardState { term, vote: RaftId::new(1), commit: 1 };
+        let lsn = log.append(log_id, Record::HardState(hard_state), true);
+        assert_eq!(log.barrier().unwrap(), lsn);
+    }
+}
+
+#[test]
+fn power_cuts_in_a_resumed_segment_lose_nothing_and_bring_nothing_back() {
+    let full = MemoryDisk::new();
+    let (log_id, last) = filled(&full);
+    for seed in 0..60 {
+        let (mut disk, mut random) = (full.crash(seed), super::Random(seed));
+        // The terms of the last entry that a recovery may find.
+        let mut possible = vec![1];
+        for term in 2..8 {
+            disk.set_capacity(Some(disk.used_bytes()));
+            let (mut log, groups) = open(&disk, term).unwrap();
+            disk.set_capacity(None);
+            let found = log.read_all(&groups[0]).unwrap().pop().unwrap();
+            assert!(found.index == last && possible.contains(&found.term), "seed {seed}");
+            disk.stop_after(random.below(3));
+            log.append(log_id, entries(last, 1, term, random.below(12_000) as usize), true);
+            possible = if log.barrier().is_ok() { vec![term] } else { vec![found.term, term] };
+            disk = disk.crash(random.next());
+        }
+    }
+}
