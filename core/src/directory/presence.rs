@@ -9,7 +9,8 @@ use std::sync::Arc;
 use super::identity::{Identity, FILE};
 use super::lock::FILE as LOCK_FILE;
 use crate::disk::{is_replaced, Disk, File, OpenMode};
-use crate::types::error::{Error, Result};
+use crate::os::lock::Mutex;
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
 /// The directories that must still exist for a node to acknowledge entries, each at the
@@ -25,6 +26,8 @@ pub(crate) struct Presence {
     log: Arc<dyn Disk>,
     /// The log's identity file, which is never rewritten. A copy of it has a different inode.
     log_identity: Option<Arc<dyn File>>,
+    /// The shortage that the last check has met. Clones share it.
+    shortage: Arc<Mutex<Option<Error>>>,
 }
 
 impl Presence {
@@ -36,30 +39,44 @@ impl Presence {
             lock: open(&**data, LOCK_FILE)?,
             log: log.clone(),
             log_identity: open(&**log, FILE)?,
+            shortage: Arc::default(),
         })
     }
 
-    /// The disk whose directory was replaced, if any. I/O errors are ignored: they prove nothing,
-    /// and may be transient.
-    fn replaced(&self) -> Option<&dyn Disk> {
-        let is_other_start = |start| start_of(&*self.data).is_ok_and(|found| found != Some(start));
+    /// The file that was replaced, if any. I/O errors are ignored: they prove nothing, and may be
+    /// transient.
+    fn replaced(&self) -> Option<String> {
+        let (identity, lock) = (Path::new(FILE), Path::new(LOCK_FILE));
+        let found = start_of(&*self.data);
+        let error = found.as_ref().err();
+        *self.shortage.lock() = error.filter(|it| it.code == Code::ResourceExhausted).cloned();
+        let is_other_start = |start| match &found {
+            Ok(found) => *found != Some(start),
+            Err(error) => error.code == Code::Corrupted,
+        };
+        if self.start.is_some_and(is_other_start) {
+            return Some(self.data.display(identity));
+        }
         // A lock file that was only deleted costs no data.
-        let lock = Path::new(LOCK_FILE);
         let is_other_lock = self.lock.as_ref().is_some_and(|held| {
             is_replaced(&*self.data, lock, &**held) && self.data.exists(lock).unwrap_or(false)
         });
-        if self.start.is_some_and(is_other_start) || is_other_lock {
-            return Some(&*self.data);
+        if is_other_lock {
+            return Some(self.data.display(lock));
         }
         let held = self.log_identity.as_ref()?;
-        is_replaced(&*self.log, Path::new(FILE), &**held).then_some(&*self.log)
+        is_replaced(&*self.log, identity, &**held).then(|| self.log.display(identity))
     }
 
-    /// **Threads**: may block on disk I/O. **Errors**: `Corrupted` if an identity is missing or
-    /// was replaced.
+    /// **Threads**: may block on disk I/O. **Errors**: `Corrupted` if an identity is missing,
+    /// damaged or was replaced.
     pub(crate) fn check(&self) -> Result<()> {
-        let Some(disk) = self.replaced() else { return Ok(()) };
-        Err(Error::file_replaced(disk.display(Path::new(FILE))))
+        self.replaced().map_or(Ok(()), |path| Err(Error::file_replaced(path)))
+    }
+
+    /// The check opens a file, so it notices a lack of descriptors before other work does.
+    pub(crate) fn shortage(&self) -> Option<Error> {
+        self.shortage.lock().clone()
     }
 }
 

@@ -212,6 +212,17 @@ impl StoppedNode {
             self.log.append(log_id, record, true);
         }
         self.sync()?;
+        self.update_mark(group_id).map_err(|error| {
+            let message = format!(
+                "group {group_id} was recovered on this node, so recover it on no other. But the \
+                 directory may still be marked: {}. Repeat the command here",
+                error.message
+            );
+            Error::unknown(error.code, message)
+        })
+    }
+
+    fn update_mark(&mut self, group_id: GroupId) -> Result<()> {
         match (self.mark()?, &self.undecided_groups()?[..]) {
             (None, _) => Ok(()),
             (Some(_), undecided) if undecided.iter().all(|other| *other == group_id) => {

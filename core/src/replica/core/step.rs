@@ -82,7 +82,11 @@ impl<C> Replica<C> {
             Event::EntriesRead { low, entries } => self.on_entries_read(low, entries)?,
             Event::Space { admission, of_refused, is_scarce } => {
                 self.cx.outbox.on_space(admission, of_refused, is_scarce, self.cx.clock.now());
+                if self.cx.outbox.space().is_full() {
+                    self.with_snapshots(|snapshots| snapshots.compact_again());
+                }
             }
+            Event::Shortage { is_short } => self.health.on_shortage(is_short, self.cx.now()),
             Event::StorageFailed { error } => return Err(error),
 
             // The state machine.
@@ -275,7 +279,7 @@ impl<C> Replica<C> {
             Opened::Waiting => {}
             Opened::Restoring { index } => self.snapshots.on_restoring(index),
             Opened::Resumed { snapshot_wanted } => {
-                self.with_snapshots(|snapshots| snapshots.on_resumed());
+                self.with_snapshots(|snapshots| snapshots.compact_again());
                 self.on_state_ready(snapshot_wanted);
             }
         }

@@ -187,6 +187,10 @@ pub enum Event<C> {
         /// The disk has no room for more log than the options ask for.
         is_scarce: bool,
     },
+    /// The node has begun or ceased to lack descriptors, threads or memory.
+    Shortage {
+        is_short: bool,
+    },
     /// Storage failed permanently: the replica no longer votes or acknowledges.
     StorageFailed {
         error: Error,

@@ -31,6 +31,8 @@ pub enum Impairment {
     Saving = 14,
     /// Reads of its log keep failing.
     LogUnreadable = 15,
+    /// Its node lacks descriptors, threads or memory.
+    Shortage = 16,
     /// A reason that only a newer libraft knows.
     Other = 127,
 }
@@ -54,6 +56,7 @@ impl Impairment {
             RestoreDelayed,
             Saving,
             LogUnreadable,
+            Shortage,
         ];
         let found = known.into_iter().find(|impairment| *impairment as u64 == number);
         found.or((number != 0).then_some(Other))
@@ -67,7 +70,8 @@ impl Impairment {
 
     /// Whether the member could still serve as the leader if there is no better candidate.
     pub fn is_mild(self) -> bool {
-        matches!(self, Impairment::StateDiffers | Impairment::Lags | Impairment::SnapshotsFail)
+        use Impairment::*;
+        matches!(self, StateDiffers | Lags | SnapshotsFail | Shortage)
     }
 
     /// A description that completes a sentence such as "node 3 ...".
@@ -88,6 +92,7 @@ impl Impairment {
             Impairment::RestoreDelayed => "cannot read the snapshot that it is to restore",
             Impairment::Saving => "is saving a snapshot",
             Impairment::LogUnreadable => "cannot read its log",
+            Impairment::Shortage => "lacks file descriptors, threads or memory",
             Impairment::Other => "reports a problem that this version of libraft does not know",
         }
     }

@@ -110,6 +110,10 @@ impl<'a, C> Diagnosis<'a, C> {
         self.lasting(self.phase.consensus()?.read_failures().oldest().map(|(_, since)| since))
     }
 
+    pub(super) fn lacks_resources(&self) -> bool {
+        self.lasting(self.health.symptoms.short_since).is_some()
+    }
+
     fn lasting(&self, since: Option<Tick>) -> Option<Tick> {
         since.filter(|since| self.cx.clock.has_lasted(*since))
     }

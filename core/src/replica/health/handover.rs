@@ -21,6 +21,7 @@ use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::data::report::Impairment;
 use crate::replica::members::Roster;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
@@ -80,6 +81,8 @@ enum Reason {
     Snapshots,
     /// Members that lag would get no entries.
     LogUnreadable,
+    /// Members that lag, or reconnect, may get nothing.
+    Shortage,
     /// It is about to pause for a snapshot: see `turns.rs`.
     Pause(Successor),
     /// Another voter has a priority above this one.
@@ -148,7 +151,7 @@ impl<C> Handover<C> {
                 Reason::Machine { applied, has_state } => {
                     !has_state && is_well || peer.reported.applied_index > applied
                 }
-                Reason::Snapshots | Reason::LogUnreadable => is_well,
+                Reason::Snapshots | Reason::LogUnreadable | Reason::Shortage => is_well,
                 Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
                 // A preferred member that has handed over for its snapshot must take that first.
                 Reason::Outranked { priority } => is_idle && peer.reported.priority > priority,
@@ -248,6 +251,8 @@ impl<C> HealthHandler<'_, C> {
             Some(Reason::LogUnreadable)
         } else if cannot_save || machine.comparisons().is_outvoted(self.cx.raft_id()) {
             Some(Reason::Snapshots)
+        } else if diagnosis.lacks_resources() {
+            Some(Reason::Shortage)
         } else if let Some(successor) = diagnosis.successor_for_pause() {
             Some(Reason::Pause(successor))
         } else {
@@ -264,6 +269,10 @@ impl<C> HealthHandler<'_, C> {
             (Reason::Leaving, _) => {}
             (Reason::Pause(_), _) => {
                 tracing::info!(group, node, "{what}: this node is about to save a snapshot");
+            }
+            (Reason::Shortage, _) => {
+                let why = Impairment::Shortage.description();
+                tracing::warn!(group, node, "{what}: this node {why}");
             }
             (Reason::Outranked { .. }, _) | (_, None) => {
                 tracing::info!(group, node, "{what}: it has a higher priority");

@@ -49,6 +49,8 @@ struct Symptoms {
     stalled_since: Option<Tick>,
     /// When a leader was last heard; 0 if never.
     led_at: Tick,
+    /// Since when the node has lacked descriptors, threads or memory.
+    short_since: Option<Tick>,
 }
 
 /// What was last reported to the listener and the log.
@@ -71,6 +73,10 @@ impl<C> Health<C> {
             turns: Turns::default(),
             rivals: Rivals::default(),
         }
+    }
+
+    pub fn on_shortage(&mut self, is_short: bool, now: Tick) {
+        self.symptoms.short_since = is_short.then_some(self.symptoms.short_since.unwrap_or(now));
     }
 }
 

@@ -152,6 +152,7 @@ impl<C> Diagnosis<'_, C> {
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
             (self.roster().is_some_and(|roster| self.lags(&roster)), Impairment::Lags),
             (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
+            (self.lacks_resources(), Impairment::Shortage),
         ];
         ailments.into_iter().find_map(|(has, impairment)| has.then_some(impairment))
     }

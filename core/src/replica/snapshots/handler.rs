@@ -98,9 +98,9 @@ impl<C> SnapshotHandler<'_, C> {
         self.compact();
     }
 
-    /// The state machine has started from its own state. The node may have stopped between its last
-    /// snapshot and the compaction.
-    pub fn on_resumed(&mut self) {
+    /// Compacts the log without a new snapshot. A node may have stopped between its last snapshot
+    /// and the compaction, and a full disk retains no entries that a snapshot covers.
+    pub fn compact_again(&mut self) {
         let snapshot_index = self.consensus.log().snapshot_index();
         if self.machine.has_state() && self.machine.applied() >= snapshot_index {
             self.snapshots.compaction.defer();

@@ -144,6 +144,25 @@ fn a_leader_whose_disk_is_full_hands_over() {
 }
 
 #[test]
+fn a_leader_that_lacks_resources_hands_over_to_a_member_that_does_not() {
+    let mut world = World::formed(3);
+    world.step(1, Event::Shortage { is_short: true });
+    live(&mut world, 3, &[], &[]);
+    world.step(1, Event::Shortage { is_short: false });
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(leader(&world), Some(1), "a brief shortage moves nothing");
+    (1..=3).for_each(|node_id| world.step(node_id, Event::Shortage { is_short: true }));
+    live(&mut world, 60, &[], &[]);
+    let short = leader(&world).expect("somebody leads");
+    live(&mut world, 60, &[], &[]);
+    assert_eq!(leader(&world), Some(short), "there is nothing to gain");
+    let recovered = short % 3 + 1;
+    world.step(recovered, Event::Shortage { is_short: false });
+    live(&mut world, 60, &[], &[]);
+    assert_eq!(leader(&world), Some(recovered));
+}
+
+#[test]
 fn a_member_that_waits_for_space_does_not_say_that_its_disk_hangs() {
     let mut world = World::formed(3);
     world.propose(1, "admitted, but the disk has no room for it");

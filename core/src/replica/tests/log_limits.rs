@@ -6,8 +6,8 @@ use std::sync::Arc;
 use raft::eraftpb::Entry;
 
 use super::handover::{live, machine_fails};
-use super::world::{options_with, Reader, World};
-use crate::log::{EntryReader, Record};
+use super::world::{options_with, space, Reader, World};
+use crate::log::{Admission, EntryReader, Record};
 use crate::machine::MachineKind;
 use crate::options::GroupOptions;
 use crate::replica::{Event, MachineWork, Replica, ReplicaOptions};
@@ -65,6 +65,23 @@ fn the_log_stays_within_its_limits_however_often_the_replica_restarts() {
             }
             assert_eq!(world.applied(1).len(), 120 / entries_per_run * entries_per_run);
         }
+    }
+}
+
+#[test]
+fn a_full_disk_frees_the_retained_entries_of_an_idle_group() {
+    for kind in KINDS {
+        let mut world = alone(kind, |group| group.retained_entries = 1_000);
+        write(&mut world, 10, 1_000);
+        let completion = world.call(1);
+        world.step(1, Event::TakeSnapshot { completion });
+        world.quiesce();
+        world.sync_machine(1);
+        world.quiesce();
+        assert!(log_bytes(&world, 1) >= 10_000);
+        world.step(1, space(Admission::Full));
+        world.quiesce();
+        assert_eq!(world.node(1).durable.entries.len(), 0, "{kind:?}");
     }
 }
 

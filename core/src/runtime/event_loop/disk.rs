@@ -70,6 +70,10 @@ impl Disk {
         }
     }
 
+    pub(super) fn shortage(&self) -> Option<Error> {
+        self.presence.shortage()
+    }
+
     /// How long the running barrier has taken so far.
     pub(super) fn waiting_for(&self, now: Instant) -> Option<Duration> {
         self.barrier_since.map(|since| now.saturating_duration_since(since))

@@ -283,6 +283,7 @@ impl EventLoop {
                 self.dirty.push(key);
                 // Send the current admission state; later changes reach every running replica.
                 self.step(key, self.space_event());
+                self.step(key, self.shortage_event());
                 self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
                 self.resume_waiting(key);
                 if awaits_backup {

@@ -6,10 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use super::super::calls::completions::Call;
 use super::super::calls::GroupKey;
 use super::groups::Stage;
 use super::EventLoop;
-use crate::types::error::Error;
+use crate::replica::Event;
+use crate::types::error::{Code, Error};
 use crate::types::ids::GroupId;
 use crate::types::shortage::retry_delay;
 
@@ -19,6 +21,8 @@ pub(super) struct Shortages {
     starts: BTreeMap<GroupKey, DelayedStart>,
     /// When the log may repeat the work that has failed.
     log_retry_at: Option<Instant>,
+    /// Whether the node lacks a resource, as the replicas were last told.
+    is_short: bool,
 }
 
 struct DelayedStart {
@@ -53,10 +57,27 @@ impl EventLoop {
         errors.extend(self.network.shortage().cloned());
         errors.extend(self.node.control.shortage());
         errors.extend(self.node.backups.delayed_fetches.lock().values().cloned());
+        let lacks_resource = |error: &Error| error.code == Code::ResourceExhausted;
+        if !errors.iter().any(lacks_resource) {
+            errors.extend(self.disk.shortage());
+        }
+        self.tell_replicas_of_shortage(errors.iter().any(lacks_resource));
         let starts = self.shortages.starts.values().map(|start| start.problem.clone());
         self.report_shortages(
             errors.into_iter().map(|error| error.message).chain(starts).collect(),
         );
+    }
+
+    fn tell_replicas_of_shortage(&mut self, is_short: bool) {
+        if std::mem::replace(&mut self.shortages.is_short, is_short) != is_short {
+            for key in self.keys_of_running_groups() {
+                self.step(key, self.shortage_event());
+            }
+        }
+    }
+
+    pub(super) fn shortage_event(&self) -> Event<Call> {
+        Event::Shortage { is_short: self.shortages.is_short }
     }
 
     fn retry_log(&mut self, now: Instant) {

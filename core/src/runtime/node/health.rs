@@ -109,7 +109,8 @@ impl NodeFacts<'_> {
         problems.extend(self.shortages.iter().cloned());
         if status.full {
             problems.push(format!(
-                "the disk is full: new entries are refused until {} MiB are free",
+                "the disk is full: new entries are refused, since the log cannot grow and leave \
+                 {} MiB free",
                 status.free_bytes_min.div_ceil(1 << 20)
             ));
         }
