@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::checkpoint::{
-    is_chunk_key, is_later_part, space_for, Changes, CheckpointState, CheckpointStore, KeyRange,
+    is_chunk_key, is_later_part, space_for, Changes, CheckpointState, KeyRange, KeyValueStore,
     Visit,
 };
 use super::generation::{self, CheckpointFolder};
@@ -40,7 +40,7 @@ pub(super) struct BuiltinStore {
 #[derive(Clone)]
 struct Generation {
     number: u64,
-    tree: Arc<dyn CheckpointStore>,
+    tree: Arc<dyn KeyValueStore>,
     /// The size on disk after the renewal that created it, or 0.
     renewed_bytes: u64,
 }
@@ -54,7 +54,7 @@ struct Space {
 }
 
 impl Space {
-    fn recount(&mut self, tree: &dyn CheckpointStore) -> Result<()> {
+    fn recount(&mut self, tree: &dyn KeyValueStore) -> Result<()> {
         let (mut tree_bytes, mut live_bytes) = (0, BTreeMap::new());
         tree.scan(&[], HIGHEST_KEY, &mut |key, row| {
             tree_bytes += (key.len() + row.len()) as u64;
@@ -85,7 +85,7 @@ impl BuiltinStore {
         disk: Arc<dyn Disk>,
         segment_bytes: u64,
         mark: CheckpointMark,
-    ) -> Result<(Arc<dyn CheckpointStore>, CheckpointState)> {
+    ) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)> {
         let (number, tree, state) = generation::open(&*folder, mark)?;
         let values = ValueFiles::open(Arc::clone(&disk), segment_bytes)?;
         let mut space = Space { values, tree_bytes: 0, has_leftover: false };
@@ -94,7 +94,7 @@ impl BuiltinStore {
         Ok((Arc::new(BuiltinStore { folder, disk, current, space: Mutex::new(space) }), state))
     }
 
-    fn tree(&self) -> Arc<dyn CheckpointStore> {
+    fn tree(&self) -> Arc<dyn KeyValueStore> {
         Arc::clone(&self.current.read().tree)
     }
 
@@ -125,7 +125,7 @@ impl BuiltinStore {
     }
 }
 
-impl CheckpointStore for BuiltinStore {
+impl KeyValueStore for BuiltinStore {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let row = self.tree().get(key)?;
         row.map(|row| self.value(key, &row).map(Cow::into_owned)).transpose()

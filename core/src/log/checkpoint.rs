@@ -19,7 +19,7 @@ const VALUE_BYTES_MAX: usize = 64 << 10;
 /// ones have defaults that suit a store that manages its own space.
 ///
 /// **Threads**: all methods from any thread; those that write from one at a time.
-pub(super) trait CheckpointStore: Send + Sync {
+pub(super) trait KeyValueStore: Send + Sync {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>>;
     /// Calls `visit` with the keys from `low` to `high` inclusive, in ascending order, until it
     /// returns `false` or fails. `visit` does not call this store.
@@ -183,7 +183,7 @@ impl CheckpointState {
     }
 
     /// `None` for a store that was never completed.
-    pub fn read(store: &dyn CheckpointStore) -> Result<Option<CheckpointState>> {
+    pub fn read(store: &dyn KeyValueStore) -> Result<Option<CheckpointState>> {
         let Some(row) = store.get(STATE_KEY)? else { return Ok(None) };
         let damaged = || damaged(store, "its progress row");
         CheckpointState::decode(&row).ok_or_else(damaged).map(Some)
@@ -251,7 +251,7 @@ pub(super) fn put_chunk(changes: &mut Changes, log_id: LogId, entries: &[Entry])
 /// Returns the last chunk that begins at or before `index`: its first index, and its entries as
 /// encoded by [`put_entries`]. `None` if there is none.
 pub(super) fn chunk_at(
-    store: &dyn CheckpointStore,
+    store: &dyn KeyValueStore,
     log_id: LogId,
     index: Index,
 ) -> Result<Option<(Index, Bytes)>> {
@@ -286,7 +286,7 @@ pub(super) fn delete_chunks(changes: &mut Changes, log_id: LogId, low: Index, hi
 }
 
 /// The first index of the last chunk that begins at or before `index`.
-fn chunk_start(store: &dyn CheckpointStore, log_id: LogId, index: Index) -> Result<Option<Index>> {
+fn chunk_start(store: &dyn KeyValueStore, log_id: LogId, index: Index) -> Result<Option<Index>> {
     let key = store.first_key(&chunk_key(log_id, index, 0), &chunk_key(log_id, 0, u32::MAX))?;
     Ok(key.and_then(|key| first_in(&key)))
 }
@@ -294,7 +294,7 @@ fn chunk_start(store: &dyn CheckpointStore, log_id: LogId, index: Index) -> Resu
 /// Deletes the chunks of a group whose entries are all compacted, if there are any. A chunk that
 /// also holds later entries is kept. The store holds no entry after `last`.
 pub(super) fn compact_chunks(
-    store: &dyn CheckpointStore,
+    store: &dyn KeyValueStore,
     changes: &mut Changes,
     log_id: LogId,
     compacted: Index,
@@ -312,7 +312,7 @@ pub(super) fn compact_chunks(
 
 /// Deletes the entries of a group starting at `from`, even in the middle of a chunk.
 pub(super) fn truncate_chunks(
-    store: &dyn CheckpointStore,
+    store: &dyn KeyValueStore,
     changes: &mut Changes,
     log_id: LogId,
     from: Index,
@@ -337,6 +337,6 @@ pub(super) fn truncate_chunks(
     Ok(())
 }
 
-pub(super) fn damaged(store: &dyn CheckpointStore, what: &str) -> Error {
+pub(super) fn damaged(store: &dyn KeyValueStore, what: &str) -> Error {
     Error::damaged(format!("{} is damaged: {what}", store.display()))
 }

@@ -9,7 +9,7 @@ use raft::eraftpb::Entry;
 use super::assembly::{Assembled, Assembly, RawRecord};
 use super::checkpoint::{
     compact_chunks, damaged, delete_chunks, group_key, put_chunk, row_crc, truncate_chunks,
-    Changes, CheckpointState, CheckpointStore, STATE_KEY,
+    Changes, CheckpointState, KeyValueStore, STATE_KEY,
 };
 use super::codec::{decode_change, frames, take_entries, Change, EntriesHeader, Frame};
 use super::journal::LiveSegment;
@@ -46,7 +46,7 @@ impl CheckpointPlan {
     }
 
     /// Moves the records into the checkpoint. They are durable there when this returns.
-    pub fn run(&self, store: Arc<dyn CheckpointStore>) -> Result<CheckpointState> {
+    pub fn run(&self, store: Arc<dyn KeyValueStore>) -> Result<CheckpointState> {
         let state = CheckpointState::read(&*store)?
             .ok_or_else(|| damaged(&*store, "its progress row is missing"))?;
         let mut checkpointer = Checkpointer {
@@ -129,7 +129,7 @@ impl CheckpointPlan {
 
 struct Checkpointer<'a> {
     plan: &'a CheckpointPlan,
-    store: Arc<dyn CheckpointStore>,
+    store: Arc<dyn KeyValueStore>,
     state: CheckpointState,
     changes: Changes,
     groups: BTreeMap<LogId, CheckpointedGroup>,

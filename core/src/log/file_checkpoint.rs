@@ -7,7 +7,7 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::checkpoint::{Changes, CheckpointStore, Visit};
+use super::checkpoint::{Changes, KeyValueStore, Visit};
 use super::codec::Fields;
 use super::generation::CheckpointFolder;
 use crate::disk::{Disk, OpenMode};
@@ -47,7 +47,7 @@ impl CheckpointFolder for FileCheckpoints {
         Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
     }
 
-    fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>> {
+    fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
         let folder = FileCheckpoints::folder(generation);
         let fail = |error| Error::from_io("open", self.disk.display(&folder), &error);
         self.disk.create_dir(&folder).map_err(fail)?;
@@ -106,7 +106,7 @@ impl FileCheckpoint {
     }
 }
 
-impl CheckpointStore for FileCheckpoint {
+impl KeyValueStore for FileCheckpoint {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let values = self.lock();
         let values = values.as_ref().ok_or_else(|| self.closed())?;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::checkpoint::{damaged, Changes, CheckpointState, CheckpointStore, STATE_KEY};
+use super::checkpoint::{damaged, Changes, CheckpointState, KeyValueStore, STATE_KEY};
 use super::segment::CheckpointMark;
 use super::Lsn;
 use crate::types::error::{Code, Error, Result};
@@ -16,10 +16,10 @@ pub(super) trait CheckpointFolder: Send + Sync {
     /// The generations that exist, in ascending order.
     fn generations(&self) -> Result<Vec<u64>>;
     /// Opens a generation, or creates it.
-    fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>>;
+    fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>>;
     /// Deletes a generation, if it exists. It is durably gone when this returns.
     fn delete(&self, generation: u64) -> Result<()>;
-    /// See [`CheckpointStore::spare_bytes`].
+    /// See [`KeyValueStore::spare_bytes`].
     fn spare_bytes(&self) -> u64;
     /// For messages.
     fn display(&self) -> String;
@@ -30,7 +30,7 @@ pub(super) trait CheckpointFolder: Send + Sync {
 pub(super) fn open(
     folder: &dyn CheckpointFolder,
     mark: CheckpointMark,
-) -> Result<(u64, Arc<dyn CheckpointStore>, CheckpointState)> {
+) -> Result<(u64, Arc<dyn KeyValueStore>, CheckpointState)> {
     let generations = folder.generations()?;
     let (mut failure, mut chosen, mut found) = (None, None, None);
     for &generation in generations.iter().rev() {
@@ -79,8 +79,8 @@ pub(super) fn open(
 pub(super) fn create(
     folder: &dyn CheckpointFolder,
     generation: u64,
-    old: &dyn CheckpointStore,
-) -> Result<Arc<dyn CheckpointStore>> {
+    old: &dyn KeyValueStore,
+) -> Result<Arc<dyn KeyValueStore>> {
     if folder.generations()?.contains(&generation) {
         // An earlier attempt left this behind.
         folder.delete(generation)?;
@@ -94,7 +94,7 @@ pub(super) fn create(
     Ok(new)
 }
 
-fn copy(old: &dyn CheckpointStore, new: &dyn CheckpointStore) -> Result<()> {
+fn copy(old: &dyn KeyValueStore, new: &dyn KeyValueStore) -> Result<()> {
     let state =
         CheckpointState::read(old)?.ok_or_else(|| damaged(old, "its progress row is missing"))?;
     let mut changes = Changes::default();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::checkpoint::{damaged, space_for, CheckpointState, CheckpointStore};
+use super::checkpoint::{damaged, space_for, CheckpointState, KeyValueStore};
 use super::checkpointer::CheckpointPlan;
 use super::reclaim::{self, Deletion};
 use super::segment::{SegmentFile, SegmentFiles};
@@ -14,7 +14,7 @@ use crate::types::error::Result;
 pub struct MaintenanceJob {
     pub(super) work: Work,
     pub(super) files: Arc<SegmentFiles>,
-    pub(super) checkpoint: Arc<dyn CheckpointStore>,
+    pub(super) checkpoint: Arc<dyn KeyValueStore>,
     /// Large buffers. They are freed here, because freeing can be slow.
     pub(super) garbage: Vec<Vec<u8>>,
 }
@@ -61,9 +61,9 @@ pub(super) struct Checkpointed {
     pub state: CheckpointState,
     /// The size of the checkpoint on disk in bytes.
     pub disk_bytes: u64,
-    /// See [`CheckpointStore::excess_bytes`].
+    /// See [`KeyValueStore::excess_bytes`].
     pub excess_bytes: u64,
-    /// See [`CheckpointStore::garbage_collection_bytes`].
+    /// See [`KeyValueStore::garbage_collection_bytes`].
     pub garbage_collection_bytes: Option<u64>,
     pub generation: u64,
 }
@@ -109,7 +109,7 @@ impl MaintenanceJob {
     }
 }
 
-fn checkpointed(store: &dyn CheckpointStore, state: CheckpointState) -> Result<Checkpointed> {
+fn checkpointed(store: &dyn KeyValueStore, state: CheckpointState) -> Result<Checkpointed> {
     let (disk_bytes, excess_bytes) = (store.disk_bytes()?, store.excess_bytes()?);
     let (garbage_collection_bytes, generation) =
         (store.garbage_collection_bytes(), store.generation());
@@ -118,12 +118,12 @@ fn checkpointed(store: &dyn CheckpointStore, state: CheckpointState) -> Result<C
 
 /// Whether there is room to write `bytes` into the checkpoint. Check before sled writes, because
 /// sled can hang forever on a full disk.
-fn has_space(files: &SegmentFiles, store: &dyn CheckpointStore, bytes: u64) -> Result<bool> {
+fn has_space(files: &SegmentFiles, store: &dyn KeyValueStore, bytes: u64) -> Result<bool> {
     Ok(space_for(bytes, store.spare_bytes()) <= files.available_bytes()?)
 }
 
 /// `None` if there is no room for the renewal.
-fn renew(store: &dyn CheckpointStore, files: &SegmentFiles) -> Result<Option<Checkpointed>> {
+fn renew(store: &dyn KeyValueStore, files: &SegmentFiles) -> Result<Option<Checkpointed>> {
     if !store.renew(files.available_bytes()?)? {
         return Ok(None);
     }

@@ -57,7 +57,7 @@ pub use record::{HardState, LogId, Record, RecoveredGroup};
 
 use batch::{Batch, BLOCK_BYTES};
 use builtin_store::BuiltinStore;
-use checkpoint::CheckpointStore;
+use checkpoint::KeyValueStore;
 use codec::{EntriesHeader, Kind, Part};
 use file_checkpoint::FileCheckpoints;
 use generation::CheckpointFolder;
@@ -222,7 +222,7 @@ pub struct Log {
     /// was opened, the previously active one.
     live: VecDeque<LiveSegment>,
     files: Arc<SegmentFiles>,
-    checkpoint: Arc<dyn CheckpointStore>,
+    checkpoint: Arc<dyn KeyValueStore>,
     newest_file: NewestFile,
     maintenance: Maintenance,
     setback: Option<Setback>,

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::checkpoint::CheckpointStore;
+use super::checkpoint::KeyValueStore;
 use super::newest::NewestFile;
 use super::segment::{Found, SegmentFile, SegmentFiles, SegmentHeader};
 use super::Log;
@@ -16,7 +16,7 @@ pub struct OpenFiles {
     /// With its header, if the segment is in use.
     segments: Vec<(SegmentFile, Option<SegmentHeader>)>,
     newest: NewestFile,
-    checkpoint: Arc<dyn CheckpointStore>,
+    checkpoint: Arc<dyn KeyValueStore>,
 }
 
 impl Log {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use super::checkpoint::{self, damaged, Changes, CheckpointState, Visit, STATE_KEY};
+use super::checkpoint::{damaged, Changes, CheckpointState, KeyValueStore, Visit, STATE_KEY};
 use super::pairing::{self, Found, Opening, OwnerRow, Pairing, StoreOwner, OWNER_KEY};
 use super::recovery::{self, Recovered};
 use super::segment::CheckpointMark;
@@ -66,7 +66,7 @@ impl ProgramStore {
                 let how = format!("it ends at journal position {held}, and should reach {needed}");
                 return Err(pairing::older(&*disk, &how));
             }
-            Ok((store as Arc<dyn checkpoint::CheckpointStore>, state))
+            Ok((store as Arc<dyn KeyValueStore>, state))
         })?;
         let held = recovered.state.checkpointed_lsn;
         let end = recovered.live.back().map_or(0, |live| live.last_lsn);
@@ -155,7 +155,7 @@ impl Adapter {
     }
 }
 
-impl checkpoint::CheckpointStore for Adapter {
+impl KeyValueStore for Adapter {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         match key == STATE_KEY && !self.owner_row.is_empty() {
             true => self.checked_progress(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
-use super::checkpoint::{chunk_at, damaged, CheckpointStore};
+use super::checkpoint::{chunk_at, damaged, KeyValueStore};
 use super::codec::{check_frame, take_entries, Kind, FRAME_HEADER_BYTES};
 use super::index::{FrameAt, GroupIndex, Location, Place, Run};
 use super::EntryReader;
@@ -20,7 +20,7 @@ const ATTEMPTS_MAX: usize = 4;
 
 pub(super) struct Reader {
     pub group: Arc<GroupIndex>,
-    pub checkpoint: Arc<dyn CheckpointStore>,
+    pub checkpoint: Arc<dyn KeyValueStore>,
 }
 
 /// The entries that were read so far.

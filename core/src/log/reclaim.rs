@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::checkpoint::{
-    compact_chunks, damaged, group_key, space_for, Changes, CheckpointState, CheckpointStore,
+    compact_chunks, damaged, group_key, space_for, Changes, CheckpointState, KeyValueStore,
 };
 use super::maintenance_job::{Checkpointed, Work};
 use super::record::{LogId, RecoveredGroup};
@@ -30,7 +30,7 @@ pub(super) struct Deletion {
 pub(super) struct Reclaim {
     /// The records that the checkpoint does not reflect yet, in ascending order of position.
     deletions: VecDeque<Deletion>,
-    /// See [`CheckpointStore::garbage_collection_bytes`].
+    /// See [`KeyValueStore::garbage_collection_bytes`].
     garbage_collection_bytes: Option<u64>,
     turn: Turn,
 }
@@ -46,7 +46,7 @@ enum Turn {
 }
 
 impl Reclaim {
-    pub fn new(deletions: Vec<Deletion>, store: &dyn CheckpointStore) -> Reclaim {
+    pub fn new(deletions: Vec<Deletion>, store: &dyn KeyValueStore) -> Reclaim {
         let garbage_collection_bytes = store.garbage_collection_bytes();
         Reclaim { deletions: deletions.into(), garbage_collection_bytes, turn: Turn::Others }
     }
@@ -118,7 +118,7 @@ impl Log {
 /// Deletes the entries, and collects garbage. Returns the position up to which `deletions` are
 /// done, which is 0 if the disk has no room for that.
 pub(super) fn run(
-    store: &dyn CheckpointStore,
+    store: &dyn KeyValueStore,
     files: &SegmentFiles,
     deletions: &[Deletion],
 ) -> Result<(Lsn, CheckpointState)> {
@@ -135,7 +135,7 @@ pub(super) fn run(
     Ok((done, state))
 }
 
-fn delete(store: &dyn CheckpointStore, checkpointed_lsn: Lsn, all: &[Deletion]) -> Result<()> {
+fn delete(store: &dyn KeyValueStore, checkpointed_lsn: Lsn, all: &[Deletion]) -> Result<()> {
     let mut indexes: BTreeMap<LogId, Index> = BTreeMap::new();
     // A checkpoint that failed halfway may have passed a record, and stored entries that follow it.
     for deletion in all.iter().filter(|deletion| deletion.lsn > checkpointed_lsn) {

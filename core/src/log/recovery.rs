@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::assembly::{Assembled, Assembly, RawRecord};
 use super::batch::{BATCH_HEADER_BYTES, BLOCK_BYTES};
 use super::checkpoint::{
-    chunk_at, damaged, group_key, log_id_in, row_crc, CheckpointState, CheckpointStore,
+    chunk_at, damaged, group_key, log_id_in, row_crc, CheckpointState, KeyValueStore,
 };
 use super::codec::{self, decode_change, entries_header, frames, Change, Frame, Kind};
 use super::index::{FrameAt, GroupIndex, Location};
@@ -40,7 +40,7 @@ pub(super) struct Recovered {
     pub is_sealed: bool,
     /// The last live segment ends with a part of a record that a crash left incomplete.
     pub has_partial_end: bool,
-    pub store: Arc<dyn CheckpointStore>,
+    pub store: Arc<dyn KeyValueStore>,
     pub state: CheckpointState,
     /// The replayed records that delete entries.
     pub deletions: Vec<Deletion>,
@@ -50,7 +50,7 @@ pub(super) struct Recovered {
 /// recovered state durable. `open_store` is told what the checkpoint must hold at least.
 pub(super) fn recover(
     disk: Arc<dyn Disk>,
-    open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn CheckpointStore>, CheckpointState)>,
+    open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)>,
 ) -> Result<Recovered> {
     let (files, found) = SegmentFiles::open(disk)?;
     let numbers: BTreeSet<u64> = found.iter().map(|file| file.number).collect();

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
-use super::checkpoint::{Changes, CheckpointState, CheckpointStore, Visit, STATE_KEY};
+use super::checkpoint::{Changes, CheckpointState, KeyValueStore, Visit, STATE_KEY};
 use super::generation::CheckpointFolder;
 use super::Lsn;
 use crate::disk::{is_missing, Disk, FileSystem, OpenMode};
@@ -179,7 +179,7 @@ impl CheckpointFolder for SledCheckpoints {
 
     /// sled takes a failed read for the end of its log, and erases the rest. So if it recovers less
     /// than was synced, it gets a second attempt, from the copy.
-    fn open(&self, generation: u64) -> Result<Arc<dyn CheckpointStore>> {
+    fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
         let name = format!("{generation:08}");
         let folder = self.folder.join(&name);
         let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
@@ -465,7 +465,7 @@ fn drop_database(folder: &Path, database: sled::Db) -> Result<()> {
     dropped.map_err(|error| Error { code: Code::StorageFailed, ..error })
 }
 
-impl CheckpointStore for SledCheckpoint {
+impl KeyValueStore for SledCheckpoint {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.with(|open| match open.torn.read().get(key) {
             Some(value) => Ok(value.clone()),

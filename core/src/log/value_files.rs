@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::batch::BLOCK_BYTES;
-use super::checkpoint::CheckpointStore;
+use super::checkpoint::KeyValueStore;
 use super::codec::Fields;
 use crate::disk::{is_missing, Disk, OpenMode};
 use crate::types::error::{Code, Error, Result};
@@ -56,7 +56,7 @@ impl Reference {
 
     /// Reads and verifies the value. It may run concurrently with anything, and fails if the file
     /// was deleted meanwhile. `tree` holds this reference.
-    pub fn read(&self, disk: &dyn Disk, tree: &dyn CheckpointStore) -> Result<Vec<u8>> {
+    pub fn read(&self, disk: &dyn Disk, tree: &dyn KeyValueStore) -> Result<Vec<u8>> {
         let path = path_of(self.file);
         let mut value = vec![0; self.length as usize];
         let file = disk.open(&path, OpenMode::Read);
