@@ -45,6 +45,13 @@ pub fn back_up(group: &GroupTarget, archive: &Path) -> Outcome<()> {
 
 pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64) -> Outcome<()> {
     let archive = &open(archive)?;
+    let is_meant = |found: ArchivedBackup| {
+        (found.backup.group_id, Some(found.formation), found.backup.index)
+            == (group_id, formation, index)
+    };
+    if formation.is_some() && !backup::list(archive)?.into_iter().flatten().any(is_meant) {
+        return Err("there is no such backup of that formation: see `raftctl snapshot list`".into());
+    }
     Ok(match formation {
         Some(formation) => backup::remove_of_formation(archive, group_id, formation, index),
         None => backup::remove(archive, group_id, index),

@@ -198,7 +198,8 @@ pub unsafe extern "C" fn libraft_backup_find(
 ///
 /// **Threads**: any thread, but not in a callback. Blocks until the removal is durable.
 /// **Ownership**: not transferred.
-/// **Errors**: as libraft_backup_find, except LIBRAFT_ERR_NOT_FOUND.
+/// **Errors**: as libraft_backup_find, except LIBRAFT_ERR_NOT_FOUND;
+/// LIBRAFT_ERR_INVALID_ARGUMENT if several formations of the group have a backup at `index`.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_backup_remove(
     archive: *const libraft_storage,

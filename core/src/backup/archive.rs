@@ -184,8 +184,11 @@ impl<'a> Archive<'a> {
         if let Some(older) = places.iter().find(|place| place.formation != newest.formation) {
             let message = format!(
                 "several formations of group {group_id} have a backup at index {index}, so nothing \
-                 was removed. To remove the one of the older formation, run `raftctl snapshot \
-                 remove` with `--formation {}`, or delete {}",
+                 was removed. Name the formation (`raftctl snapshot remove --formation`, or \
+                 `remove_of_formation` in Rust), or delete its manifest: the newest is {} with {}, \
+                 and an older one is {} with {}",
+                newest.formation,
+                self.storage.display(&newest.name()),
                 older.formation,
                 self.storage.display(&older.name())
             );

@@ -52,8 +52,9 @@ pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
 }
 
 /// Reads each block that a backup references once, and verifies its hash. Returns an error for each
-/// damaged or missing object: an empty list means that every backup can be restored, which
-/// is also true of an archive without backups. Calls `progress` with the bytes read and the total.
+/// damaged or missing object: an empty list means that every backup can be restored. An
+/// archive that is empty or missing passes, so check [`list`] too. Calls `progress` with the bytes
+/// read and the total.
 pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
     let archive = Archive::new(archive);
     let (mut damage, mut blocks) = (Vec::new(), BTreeMap::new());

@@ -117,13 +117,24 @@ impl BackupWriter {
         self.put_object(&name, &manifest.encode())?;
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
-        // manifest, or the mark is gone. After any other error the manifest stays, since an
-        // overlapping backup may have returned it.
+        // manifest, or the mark is gone. An overlapping backup may have returned the same manifest,
+        // so it is removed only if its blocks are in danger.
         if let Some(error) = self.mark.expiry(&*self.archive)? {
-            self.archive.remove(&name)?;
+            if !self.has_survived_prune(&manifest)? {
+                self.archive.remove(&name)?;
+            }
             return Err(error);
         }
         Ok(manifest.backup())
+    }
+
+    /// Whether no prune is running, and the archive has all blocks. Later prunes see the manifest.
+    fn has_survived_prune(&self, manifest: &BackupManifest) -> Result<bool> {
+        if !self.mark.others(&*self.archive)?.is_empty() {
+            return Ok(false);
+        }
+        let present = Archive::new(&*self.archive).blocks()?;
+        Ok(manifest.snapshot.blocks.iter().all(|block| present.contains(&block.hash)))
     }
 
     /// Fails if another formation was backed up since the archive was listed. That one may be the

@@ -808,7 +808,7 @@ fn an_index_that_two_formations_have_is_removed_only_with_its_formation() {
     assert_eq!(indexes[0], indexes[1]);
     let older = backup::list(&*archive).unwrap().remove(0).unwrap().formation;
     let error = backup::remove(&*archive, 1, indexes[0]).unwrap_err();
-    assert!(error.message.contains(&format!("--formation {older}")), "{error}");
+    assert!(error.message.contains(&format!("an older one is {older}")), "{error}");
     assert_eq!(backup::list(&*archive).unwrap().len(), 2);
     backup::remove_of_formation(&*archive, 1, older, indexes[0]).unwrap();
     assert_eq!(backup::list(&*archive).unwrap().len(), 1);
