@@ -251,7 +251,8 @@ const char *const usage =
     "    --segment-bytes N     the size of a file of the journal (64 MiB)\n"
     "    --segments N          above N files, the journal moves its oldest entries to RocksDB (8)\n"
     "    --stopped COMMAND     instead of running: inspect, verify, recover, forget-group, lift-mark\n"
-    "    --confirm yes         for the last three, which can lose data: see docs/operations.md\n";
+    "    --confirm yes         for the last three, which can lose data: see docs/operations.md\n"
+    "    --confirm force       for forget-group --force\n";
 
 Settings read_settings(int argc, char **argv) {
   Settings settings;
@@ -328,7 +329,10 @@ void inspect(const libraft::NodeOptions &options) {
   for (const libraft::StoppedGroup &group : node.groups) {
     std::cout << "group " << group.group_id << " ends at term " << group.last_term << " index "
               << group.last_index << ", members";
-    for (const libraft::Member &member : group.members) std::cout << " " << member.node_id;
+    for (const libraft::Member &member : group.members)
+      std::cout << " " << member.node_id
+                << (member.role == libraft::MemberRole::learner ? " (learner)" : "");
+    if (group.recoveries > 0) std::cout << ", recovered " << group.recoveries << " times";
     if (group.lacks_snapshot) std::cout << ", but lacks its snapshot";
     std::cout << "\n";
   }
@@ -342,13 +346,14 @@ Result<void> run_stopped(const Settings &settings) {
   if (command == "inspect") return {};
   if (command != "recover" && command != "forget-group" && command != "lift-mark")
     throw std::invalid_argument("there is no command " + command);
-  if (settings.confirmation != "yes")
+  const bool is_forced = settings.confirmation == "force";
+  if (settings.confirmation != "yes" && !is_forced)
     throw std::invalid_argument(command + " can lose acknowledged writes, so nothing was changed: " +
                                 "read docs/operations.md, then repeat this with --confirm yes");
   const std::uint64_t group_id = settings.group.group_id;
   if (command == "recover") return libraft::stopped::recover(settings.node, group_id);
   if (command == "lift-mark") return libraft::stopped::lift_mark(settings.node);
-  return libraft::stopped::forget_group(settings.node, group_id, true);
+  return libraft::stopped::forget_group(settings.node, group_id, is_forced);
 }
 
 int main(int argc, char **argv) try {
@@ -370,6 +375,7 @@ int main(int argc, char **argv) try {
   settings.node.checkpoint_store = open_checkpoint(settings);
   if (!settings.stopped_command.empty()) {
     run_stopped(settings).value();
+    std::cout << settings.stopped_command << ": done\n";
     return 0;
   }
 

@@ -6,7 +6,9 @@
 #define ROCKSDB_CHECKPOINT_HPP
 
 #include <rocksdb/db.h>
+#include <sys/stat.h>
 
+#include <cerrno>
 #include <cstdint>
 #include <filesystem>
 #include <libraft.hpp>
@@ -17,6 +19,8 @@
 #include <utility>
 #include <vector>
 
+#include "rocksdb_logger.hpp"
+
 namespace kv {
 
 class RocksCheckpoint : public libraft::CheckpointStore {
@@ -25,18 +29,21 @@ class RocksCheckpoint : public libraft::CheckpointStore {
 
   // Opens the database in the folder `path`. The folder above it must exist. With `read`, nothing
   // on the disk changes.
-  explicit RocksCheckpoint(const std::filesystem::path &path, Access access = Access::create) {
+  explicit RocksCheckpoint(const std::filesystem::path &path, Access access = Access::create)
+      : lock_(path / "LOCK") {
     // RocksDB would create the folder even without `create_if_missing`.
     if (access != Access::create && !std::filesystem::exists(path / "CURRENT"))
       throw std::runtime_error("there is no checkpoint store in " + path.string());
     rocksdb::Options options;
     options.create_if_missing = true;
     options.write_buffer_size = 16 << 20;
+    options.info_log = std::make_shared<RocksLogger>();
     rocksdb::DB *db = nullptr;
     const auto status = access == Access::read ? rocksdb::DB::OpenForReadOnly(options, path, &db)
                                                : rocksdb::DB::Open(options, path, &db);
     result(status).value();
     db_.reset(db);
+    if (struct stat found; stat(lock_.c_str(), &found) == 0) lock_inode_ = found.st_ino;
     // RocksDB syncs the names in its folder, but not the name of the folder.
     std::unique_ptr<rocksdb::Directory> parent;
     result(options.env->NewDirectory(path / "..", &parent)).value();
@@ -44,6 +51,9 @@ class RocksCheckpoint : public libraft::CheckpointStore {
   }
 
   libraft::Result<std::optional<Found>> first(Range keys) override {
+    if (is_replaced())
+      return libraft::Error(libraft::Code::corrupted,
+                            lock_.parent_path().string() + " was deleted, moved or replaced");
     const rocksdb::Slice end = slice(keys.end);
     rocksdb::ReadOptions options;
     options.iterate_upper_bound = &end;
@@ -74,6 +84,13 @@ class RocksCheckpoint : public libraft::CheckpointStore {
   }
 
  private:
+  // RocksDB would go on with files that no later opening finds.
+  bool is_replaced() const {
+    struct stat found;
+    if (!lock_inode_) return false;
+    return stat(lock_.c_str(), &found) == 0 ? found.st_ino != *lock_inode_ : errno == ENOENT;
+  }
+
   // RocksDB frees space when later writes cause a compaction. Once a long log is compacted, hardly
   // anything is written here, so the space would stay in use.
   void free_deleted() {
@@ -90,15 +107,16 @@ class RocksCheckpoint : public libraft::CheckpointStore {
     return {bytes.text().data(), bytes.size()};
   }
 
-  // The code decides whether the node tries again.
+  // After `no_space` or `resource_exhausted` the node would write again, but RocksDB must be opened
+  // again after a failed write. With `io`, the node is out of service until it is restarted.
   static libraft::Result<void> result(const rocksdb::Status &status) {
     if (status.ok()) return {};
-    const libraft::Code code = status.IsNoSpace()      ? libraft::Code::no_space
-                               : status.IsCorruption() ? libraft::Code::corrupted
-                                                       : libraft::Code::io;
+    const libraft::Code code = status.IsCorruption() ? libraft::Code::corrupted : libraft::Code::io;
     return libraft::Error(code, "RocksDB: " + status.ToString());
   }
 
+  const std::filesystem::path lock_;
+  std::optional<ino_t> lock_inode_;
   std::unique_ptr<rocksdb::DB> db_;
   // The ranges deleted since the last sync. `write` and `sync` never run at the same time.
   std::vector<std::pair<std::string, std::string>> deleted_;

@@ -16,6 +16,8 @@
 #include <string>
 #include <vector>
 
+#include "rocksdb_logger.hpp"
+
 namespace kv {
 
 namespace fs = std::filesystem;
@@ -280,7 +282,7 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<Folders>> {
     options.enable_blob_files = options_.blob_bytes > 0;
     options.min_blob_size = options_.blob_bytes;
     options.enable_blob_garbage_collection = true;  // else deleted values keep their space
-    options.keep_log_file_num = 10;
+    options.info_log = std::make_shared<RocksLogger>();
     rocksdb::DB *db = nullptr;
     check(rocksdb::DB::Open(options, folders->recent, &db));
     return std::make_shared<Database>(
