@@ -36,6 +36,19 @@ pub trait Stream: Send {
     fn try_clone(&self) -> io::Result<Box<dyn Stream>>;
 }
 
+/// A call that fails for another reason than a lost connection says nothing about the input. The
+/// caller would wait for data that never comes.
+fn has_input(socket: SockRef<'_>) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, NotConnected, TimedOut};
+    let flags = libc::MSG_PEEK | libc::MSG_DONTWAIT;
+    match socket.recv_with_flags(&mut [std::mem::MaybeUninit::uninit()], flags) {
+        Ok(_) => true,
+        Err(error) => {
+            matches!(error.kind(), BrokenPipe | ConnectionReset | NotConnected | TimedOut)
+        }
+    }
+}
+
 impl fmt::Debug for dyn Stream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Stream")
@@ -73,10 +86,7 @@ impl Stream for TcpStream {
     }
 
     fn has_input(&self) -> bool {
-        let peeked = self.set_nonblocking(true).and_then(|()| self.peek(&mut [0]));
-        let restored = self.set_nonblocking(false);
-        !matches!(peeked, Err(error) if error.kind() == io::ErrorKind::WouldBlock)
-            || restored.is_err()
+        has_input(SockRef::from(self))
     }
 
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {
@@ -110,11 +120,7 @@ impl Stream for UnixStream {
     }
 
     fn has_input(&self) -> bool {
-        let peeked = SockRef::from(self).recv_with_flags(
-            &mut [std::mem::MaybeUninit::uninit()],
-            libc::MSG_PEEK | libc::MSG_DONTWAIT,
-        );
-        !matches!(peeked, Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+        has_input(SockRef::from(self))
     }
 
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {
