@@ -2025,10 +2025,11 @@ typedef int32_t (*libraft_checkpoint_sync_callback)(void *user_data, libraft_req
  *
  * Each callback returns LIBRAFT_OK, or one of LIBRAFT_ERR_...; say why with
  * libraft_request_set_message. A running node tries again after a failed `first`, and after a
- * `write` that fails with LIBRAFT_ERR_NO_SPACE or LIBRAFT_ERR_RESOURCE_EXHAUSTED. It waits for a
- * call without limit. Meanwhile it is not healthy, and accepts entries until its journal is full.
- * Any other error of `write` or `sync` takes the node out of service. LIBRAFT_ERR_CORRUPTED from
- * `first` means that data is lost. While a node is being opened, every error fails the opening.
+ * `write` that fails with LIBRAFT_ERR_RESOURCE_EXHAUSTED. It waits for a call without limit.
+ * Meanwhile it is not healthy, and accepts entries until its journal is full. After
+ * LIBRAFT_ERR_NO_SPACE from `write` it behaves as on a full disk. Any other error of `write` or
+ * `sync` takes the node out of service. LIBRAFT_ERR_CORRUPTED from `first` means that data is
+ * lost. An error that lasts while a node is being opened fails the opening.
  */
 typedef struct {
   /**
@@ -3447,7 +3448,8 @@ int32_t libraft_backup_find(const libraft_storage *archive,
  *
  * **Threads**: any thread, but not in a callback. Blocks until the removal is durable.
  * **Ownership**: not transferred.
- * **Errors**: as libraft_backup_find, except LIBRAFT_ERR_NOT_FOUND.
+ * **Errors**: as libraft_backup_find, except LIBRAFT_ERR_NOT_FOUND;
+ * LIBRAFT_ERR_INVALID_ARGUMENT if several formations of the group have a backup at `index`.
  */
 int32_t libraft_backup_remove(const libraft_storage *archive,
                               uint64_t group_id,

@@ -107,10 +107,11 @@ pub type libraft_checkpoint_sync_callback =
 ///
 /// Each callback returns LIBRAFT_OK, or one of LIBRAFT_ERR_...; say why with
 /// libraft_request_set_message. A running node tries again after a failed `first`, and after a
-/// `write` that fails with LIBRAFT_ERR_NO_SPACE or LIBRAFT_ERR_RESOURCE_EXHAUSTED. It waits for a
-/// call without limit. Meanwhile it is not healthy, and accepts entries until its journal is full.
-/// Any other error of `write` or `sync` takes the node out of service. LIBRAFT_ERR_CORRUPTED from
-/// `first` means that data is lost. While a node is being opened, every error fails the opening.
+/// `write` that fails with LIBRAFT_ERR_RESOURCE_EXHAUSTED. It waits for a call without limit.
+/// Meanwhile it is not healthy, and accepts entries until its journal is full. After
+/// LIBRAFT_ERR_NO_SPACE from `write` it behaves as on a full disk. Any other error of `write` or
+/// `sync` takes the node out of service. LIBRAFT_ERR_CORRUPTED from `first` means that data is
+/// lost. An error that lasts while a node is being opened fails the opening.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_checkpoint_callbacks {

@@ -34,11 +34,12 @@ LIBRAFT_NAMESPACE_BEGIN
 /// functions must not call the node.
 ///
 /// Errors: a function returns an Error, or throws in a program with exceptions. A running node
-/// repeats a failed `first` until it succeeds, and a `write` that fails with Code::no_space. It
-/// waits for a call without limit. Meanwhile it is not healthy, and accepts entries until its
-/// journal is full. Any other error of `write` or `sync` takes the node out of service.
-/// Code::corrupted from `first` means that data is lost, and is not retried. While a node is being
-/// opened, every error fails the opening.
+/// tries again after a failed `first`, and after a `write` that fails with
+/// Code::resource_exhausted. It waits for a call without limit. Meanwhile it is not healthy, and
+/// accepts entries until its journal is full. After Code::no_space from `write` it behaves as on a
+/// full disk. Any other error of `write` or `sync` takes the node out of service. Code::corrupted
+/// from `first` means that data is lost. An error that lasts while a node is being opened fails the
+/// opening.
 class CheckpointStore {
  public:
   /// The keys from `start` on and below `end`, which is greater than `start`.

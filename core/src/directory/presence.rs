@@ -65,7 +65,9 @@ impl Presence {
             return Some(self.data.display(lock));
         }
         let held = self.log_identity.as_ref()?;
-        is_replaced(&*self.log, identity, &**held).then(|| self.log.display(identity))
+        let is_lost =
+            is_replaced(&*self.log, identity, &**held) || held.len().is_ok_and(|it| it == 0);
+        is_lost.then(|| self.log.display(identity))
     }
 
     /// **Threads**: may block on disk I/O. **Errors**: `Corrupted` if an identity is missing,

@@ -27,8 +27,8 @@ impl Admission {
             )),
             Admission::Full => Some(Error::rejected(
                 Code::NoSpace,
-                "the disk of the log is full (`free_bytes_min` bytes stay free): proposals are accepted again when space \
-                 is freed",
+                "the log has no space left: proposals are accepted again when space is freed, and \
+                 the node's health says where",
             )),
         }
     }

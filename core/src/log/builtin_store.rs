@@ -14,9 +14,10 @@ use super::checkpoint::{
 use super::generation::{self, CheckpointFolder};
 use super::segment::CheckpointMark;
 use super::value_files::{Reference, ValueFiles};
+use super::Lsn;
 use crate::disk::Disk;
 use crate::os::lock::{Mutex, RwLock};
-use crate::types::error::Result;
+use crate::types::error::{Code, Error, Result};
 
 /// Larger values of entries go into the value files.
 const INLINE_BYTES_MAX: usize = 256;
@@ -51,6 +52,8 @@ struct Space {
     tree_bytes: u64,
     /// A failed renewal may have left a complete generation, which recovery would prefer.
     has_leftover: bool,
+    /// The position that the tree held at its last sync.
+    synced_lsn: Lsn,
 }
 
 impl Space {
@@ -67,6 +70,10 @@ impl Space {
         self.values.recount(&live_bytes);
         Ok(())
     }
+}
+
+fn position_of(tree: &dyn KeyValueStore) -> Result<Lsn> {
+    Ok(CheckpointState::read(tree)?.map_or(0, |state| state.checkpointed_lsn))
 }
 
 fn reference_in(key: &[u8], row: &[u8]) -> Option<Reference> {
@@ -88,7 +95,12 @@ impl BuiltinStore {
     ) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)> {
         let (number, tree, state) = generation::open(&*folder, mark)?;
         let values = ValueFiles::open(Arc::clone(&disk), segment_bytes)?;
-        let mut space = Space { values, tree_bytes: 0, has_leftover: false };
+        let mut space = Space {
+            values,
+            tree_bytes: 0,
+            has_leftover: false,
+            synced_lsn: state.checkpointed_lsn,
+        };
         space.recount(&*tree)?;
         let current = RwLock::new(Generation { number, tree, renewed_bytes: 0 });
         Ok((Arc::new(BuiltinStore { folder, disk, current, space: Mutex::new(space) }), state))
@@ -103,6 +115,27 @@ impl BuiltinStore {
             Some(reference) => reference.read(&*self.disk, self).map(Cow::Owned),
             None => Ok(Cow::Borrowed(row)),
         }
+    }
+
+    /// Opens the current generation again, as after a crash: the journal still has whatever was not
+    /// synced. sled takes a failed read for the end of its data, so a tree that lacks anything else
+    /// is closed unconfirmed, and the error is temporary.
+    fn reopen(&self, space: &mut Space) -> Result<()> {
+        self.tree().close()?;
+        let tree = self.folder.reopen(self.generation())?;
+        let mut is_complete = position_of(&*tree)? >= space.synced_lsn;
+        tree.scan(&[], HIGHEST_KEY, &mut |key, row| {
+            is_complete &= reference_in(key, row).is_none_or(|at| space.values.has(at.file));
+            Ok(is_complete)
+        })?;
+        if !is_complete {
+            let message = format!("{} could not be read completely", tree.display());
+            return tree.close().and(Err(Error::rejected(Code::Io, message)));
+        }
+        space.recount(&*tree)?;
+        tree.confirm()?;
+        self.current.write().tree = tree;
+        Ok(())
     }
 
     /// Copies the live values of these files to the active file.
@@ -201,8 +234,11 @@ impl KeyValueStore for BuiltinStore {
     }
 
     fn sync(&self) -> Result<()> {
+        let lsn = position_of(&*self.tree())?;
         self.tree().sync()?;
-        self.space.lock().values.delete_unreferenced();
+        let mut space = self.space.lock();
+        space.synced_lsn = lsn;
+        space.values.delete_unreferenced();
         Ok(())
     }
 
@@ -220,6 +256,13 @@ impl KeyValueStore for BuiltinStore {
 
     fn spare_bytes(&self) -> u64 {
         self.folder.spare_bytes()
+    }
+
+    fn confirm(&self) -> Result<()> {
+        self.tree().confirm()?;
+        let mut others = self.folder.generations()?;
+        others.retain(|other| *other != self.generation());
+        others.into_iter().try_for_each(|other| self.folder.delete(other))
     }
 
     fn check_files(&self) -> Result<()> {
@@ -246,14 +289,10 @@ impl KeyValueStore for BuiltinStore {
         if space_for(space.tree_bytes, self.spare_bytes()) > available_bytes {
             return Ok(false);
         }
-        let mut old = self.current.read().clone();
-        if old.tree.needs_reopening() {
-            // As after a crash: the journal still has whatever was not synced.
-            old.tree.close()?;
-            old.tree = self.folder.open(old.number)?;
-            space.recount(&*old.tree)?;
-            *self.current.write() = old.clone();
+        if self.tree().needs_reopening() {
+            self.reopen(&mut space)?;
         }
+        let old = self.current.read().clone();
         let number = old.number + 1;
         space.has_leftover = true;
         let tree = generation::create(&*self.folder, number, &*old.tree)?;

@@ -63,6 +63,12 @@ pub(super) trait KeyValueStore: Send + Sync {
         Ok(())
     }
 
+    /// Recovery has accepted what the store holds. Until then it is only read, and closing it
+    /// undoes what opening it has changed.
+    fn confirm(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Whether an error has left the store unusable, even for reading, until it is opened again.
     fn needs_reopening(&self) -> bool {
         false

@@ -17,6 +17,11 @@ pub(super) trait CheckpointFolder: Send + Sync {
     fn generations(&self) -> Result<Vec<u64>>;
     /// Opens a generation, or creates it.
     fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>>;
+    /// Opens a generation while the log is running. Fails if that could not be undone: see
+    /// [`KeyValueStore::confirm`].
+    fn reopen(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
+        self.open(generation)
+    }
     /// Deletes a generation, if it exists. It is durably gone when this returns.
     fn delete(&self, generation: u64) -> Result<()>;
     /// See [`KeyValueStore::spare_bytes`].
@@ -25,8 +30,7 @@ pub(super) trait CheckpointFolder: Send + Sync {
     fn display(&self) -> String;
 }
 
-/// Opens the newest generation that holds everything the journal no longer has, and
-/// deletes the others.
+/// Opens the newest generation that holds everything the journal no longer has.
 pub(super) fn open(
     folder: &dyn CheckpointFolder,
     mark: CheckpointMark,
@@ -53,8 +57,8 @@ pub(super) fn open(
             Err(error) => return Err(error),
         }
     }
-    let (generation, store, state) = match (chosen, failure) {
-        (Some(chosen), _) => chosen,
+    match (chosen, failure) {
+        (Some(chosen), _) => Ok(chosen),
         // No checkpointed segment has been overwritten yet, so the journal still has everything.
         // Start with an empty generation.
         (None, _) if mark.checkpointed_lsn == 0 => {
@@ -65,14 +69,10 @@ pub(super) fn open(
             changes.put(STATE_KEY.to_vec(), state.encode());
             store.apply(changes)?;
             store.sync()?;
-            (generation, store, state)
+            Ok((generation, store, state))
         }
-        (None, failure) => return Err(lost(folder, mark, failure, found)),
-    };
-    for other in generations.into_iter().filter(|other| *other != generation) {
-        folder.delete(other)?;
+        (None, failure) => Err(lost(folder, mark, failure, found)),
     }
-    Ok((generation, store, state))
 }
 
 /// Copies a store into a new generation, which is complete and durable when this returns.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::admission::Admission;
-use super::checkpoint::{damaged, CheckpointState};
+use super::checkpoint::CheckpointState;
 use super::checkpointer::CheckpointPlan;
 use super::maintenance_job::{Checkpointed, Done, FinishedMaintenance, MaintenanceJob, Work};
 use super::reclaim::Reclaim;
@@ -335,15 +335,7 @@ impl Log {
                 self.maintenance.reclaim.suspend();
                 return self.retry_checkpoint(error);
             }
-            Done::Renewed(Ok(checkpointed)) => {
-                let held = checkpointed.state.checkpointed_lsn;
-                let needed = self.maintenance.state.checkpointed_lsn;
-                if held < needed {
-                    let what = format!("it ends at position {held}, and should reach {needed}");
-                    return self.give_up(damaged(&*self.checkpoint, &what));
-                }
-                self.maintenance.on_written(checkpointed);
-            }
+            Done::Renewed(Ok(checkpointed)) => self.maintenance.on_written(checkpointed),
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
             Done::Renewed(Err(error)) => return self.retry_checkpoint(error),
             // Delete a prepared file to make room, then retry the checkpoint.

@@ -16,6 +16,9 @@ use crate::types::error::{Code, Error, Result};
 /// The store may be on the log's disk, so the log leaves as much room for it as for sled.
 const SPARE_BYTES: u64 = 32 << 20;
 
+/// A checkpoint makes thousands of reads, and would never complete if each error restarted it.
+const READ_ATTEMPTS_MAX: usize = 3;
+
 /// A store of the program, and the node that it must belong to.
 #[derive(Clone, Debug)]
 pub struct ProgramStore {
@@ -93,7 +96,12 @@ impl Adapter {
     }
 
     fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-        match guarded(|| self.store.first(keys.clone())) {
+        let attempt = || guarded(|| self.store.first(keys.clone()));
+        let found = (1..READ_ATTEMPTS_MAX).fold(attempt(), |found, _| match found {
+            Err(error) if error.code != Code::Corrupted => attempt(),
+            found => found,
+        });
+        match found {
             Ok(Some((key, _))) if !keys.contains(&&key[..]) => {
                 let message = "`first` of the checkpoint store returned a key outside the range: \
                                correct the store, which must compare keys as unsigned bytes";
@@ -191,6 +199,14 @@ impl KeyValueStore for Adapter {
     fn sync(&self) -> Result<()> {
         self.sync_store()?;
         self.checked_progress().map(drop)
+    }
+
+    /// A read that merely fails proves nothing.
+    fn check_files(&self) -> Result<()> {
+        match self.checked_progress() {
+            Err(error) if !error.is_temporary() => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Only the program knows the size of its store.

@@ -89,6 +89,7 @@ pub(super) fn recover(
     recovered.load_groups()?;
     recovered.replay(segments, unreadable)?;
     recovered.verify_checkpoint()?;
+    recovered.store.confirm()?;
     Ok(recovered)
 }
 

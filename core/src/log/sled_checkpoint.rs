@@ -17,7 +17,7 @@ use super::checkpoint::{Changes, CheckpointState, KeyValueStore, Visit, STATE_KE
 use super::generation::CheckpointFolder;
 use super::Lsn;
 use crate::disk::{is_missing, Disk, FileSystem, OpenMode};
-use crate::os::lock::RwLock;
+use crate::os::lock::{Mutex, RwLock};
 use crate::types::error::{Code, Error, Result};
 
 /// sled puts tree nodes that are larger than a quarter of this into separate files, and
@@ -54,6 +54,14 @@ struct SledCheckpoint {
     open: RwLock<Option<OpenSled>>,
     /// If the database file is shorter than this, another program has truncated it.
     bytes_min: AtomicU64,
+    /// The copy from before the opening, until that is confirmed.
+    copy: Mutex<Option<KeptCopy>>,
+}
+
+/// A copy that `SledCheckpoints::keep` has made.
+struct KeptCopy {
+    checkpoints: SledCheckpoints,
+    name: String,
 }
 
 struct OpenSled {
@@ -80,26 +88,17 @@ impl SledCheckpoints {
     /// durable first. A power cut in between could lose both the old segments and the new file.
     ///
     /// Returns whether there is a copy. A database of one segment needs none unless it has synced
-    /// records, and on a full disk there is no room for one.
-    pub(super) fn keep(&self, name: &str) -> io::Result<bool> {
+    /// records, and on a full disk there is no room for one. If it `is_required`, that is an error.
+    pub(super) fn keep(&self, name: &str, is_required: bool) -> io::Result<bool> {
+        self.restore(name)?;
         let (before, partial) = (format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"));
         let (name, before, partial) = (Path::new(name), Path::new(&before), Path::new(&partial));
-        if self.disk.exists(partial)? {
-            self.disk.delete_dir(partial)?;
-        }
-        if self.disk.exists(before)? {
-            // The previous open was interrupted.
-            if self.disk.exists(name)? {
-                self.disk.delete_dir(name)?;
-            }
-            self.disk.rename(before, name)?;
-            self.disk.sync_dir(Path::new(""))?;
-        }
         let database = name.join(DATABASE);
         if !self.disk.exists(&database)? {
             return Ok(false);
         }
-        if self.disk.open(&database, OpenMode::Read)?.len()? <= SEGMENT_BYTES as u64
+        if !is_required
+            && self.disk.open(&database, OpenMode::Read)?.len()? <= SEGMENT_BYTES as u64
             && self.synced_lsn(name)? == 0
         {
             return Ok(false);
@@ -109,13 +108,52 @@ impl SledCheckpoints {
                 if self.disk.exists(partial)? {
                     self.disk.delete_dir(partial)?;
                 }
-                return Ok(false);
+                return if is_required { Err(error) } else { Ok(false) };
             }
             result => result?,
         }
         self.disk.rename(partial, before)?;
         self.disk.sync_dir(Path::new(""))?;
         Ok(true)
+    }
+
+    /// Replaces a database with its copy, if there is one.
+    fn restore(&self, name: &str) -> io::Result<()> {
+        let (before, partial) = (format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"));
+        let (name, before, partial) = (Path::new(name), Path::new(&before), Path::new(&partial));
+        if self.disk.exists(partial)? {
+            self.disk.delete_dir(partial)?;
+        }
+        if self.disk.exists(before)? {
+            if self.disk.exists(name)? {
+                self.disk.delete_dir(name)?;
+            }
+            self.disk.rename(before, name)?;
+            self.disk.sync_dir(Path::new(""))?;
+        }
+        Ok(())
+    }
+
+    /// sled takes a failed read for the end of its log, and erases the rest. So if it recovers less
+    /// than was synced, it gets a second attempt, from the copy. That is kept until the result is
+    /// confirmed.
+    fn open_with_copy(&self, generation: u64, is_required: bool) -> Result<Arc<dyn KeyValueStore>> {
+        let name = format!("{generation:08}");
+        let folder = self.folder.join(&name);
+        let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
+        let mut is_kept = self.keep(&name, is_required).map_err(fail)?;
+        let synced_lsn = self.synced_lsn(Path::new(&name)).map_err(fail)?;
+        let mut opened = SledCheckpoint::open(&folder);
+        if is_kept && !has_reached(&opened, synced_lsn)? {
+            drop(opened);
+            is_kept = self.keep(&name, true).map_err(fail)?;
+            opened = SledCheckpoint::open(&folder);
+        }
+        // If this fails too, the next opening restores the copy.
+        let store = opened.inspect_err(|_| drop(self.restore(&name)))?;
+        let checkpoints = SledCheckpoints::new(self.folder.clone());
+        *store.copy.lock() = is_kept.then_some(KeptCopy { checkpoints, name });
+        Ok(Arc::new(store))
     }
 
     /// A position that the database is known to have reached; 0 if there is none.
@@ -155,8 +193,8 @@ impl SledCheckpoints {
         }
     }
 
-    /// Deletes the copy once the database is open. It is renamed first, so that the next open
-    /// cannot restore a partly deleted copy.
+    /// Deletes the copy. It is renamed first, so that the next open cannot restore a partly
+    /// deleted copy.
     fn forget(&self, name: &str) -> io::Result<()> {
         let (before, partial) = (format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"));
         self.disk.rename(Path::new(&before), Path::new(&partial))?;
@@ -177,25 +215,12 @@ impl CheckpointFolder for SledCheckpoints {
         Ok(generations)
     }
 
-    /// sled takes a failed read for the end of its log, and erases the rest. So if it recovers less
-    /// than was synced, it gets a second attempt, from the copy.
     fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
-        let name = format!("{generation:08}");
-        let folder = self.folder.join(&name);
-        let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
-        let mut is_kept = self.keep(&name).map_err(fail)?;
-        let synced_lsn = self.synced_lsn(Path::new(&name)).map_err(fail)?;
-        let mut opened = SledCheckpoint::open(&folder);
-        if is_kept && !has_reached(&opened, synced_lsn)? {
-            drop(opened);
-            is_kept = self.keep(&name).map_err(fail)?;
-            opened = SledCheckpoint::open(&folder);
-        }
-        let store = opened?;
-        if is_kept {
-            self.forget(&name).map_err(fail)?;
-        }
-        Ok(Arc::new(store))
+        self.open_with_copy(generation, false)
+    }
+
+    fn reopen(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
+        self.open_with_copy(generation, true)
     }
 
     fn delete(&self, generation: u64) -> Result<()> {
@@ -369,7 +394,7 @@ impl SledCheckpoint {
         };
         let bytes_min = AtomicU64::new(length_min(&file));
         let open = RwLock::new(Some(OpenSled { database, file, synced, torn: RwLock::default() }));
-        Ok(SledCheckpoint { folder: folder.to_path_buf(), open, bytes_min })
+        Ok(SledCheckpoint { folder: folder.to_path_buf(), open, bytes_min, copy: Mutex::default() })
     }
 
     /// Applies `values` in one batch with the torn one, if there is one.
@@ -498,6 +523,7 @@ impl KeyValueStore for SledCheckpoint {
     }
 
     fn apply(&self, changes: Changes) -> Result<()> {
+        debug_assert!(self.copy.lock().is_none(), "closing would undo this batch");
         let mut values = changes.values;
         // sled cannot delete a range.
         for (low, high) in &changes.deleted_ranges {
@@ -543,6 +569,12 @@ impl KeyValueStore for SledCheckpoint {
         }
     }
 
+    fn confirm(&self) -> Result<()> {
+        let Some(KeptCopy { checkpoints, name }) = self.copy.lock().take() else { return Ok(()) };
+        let fail = |error| Error::from_io("open", self.folder.display(), &error);
+        checkpoints.forget(&name).map_err(fail)
+    }
+
     /// sled evicts pages before they are written. After a failed write, reading one of those
     /// returns that error for ever.
     fn needs_reopening(&self) -> bool {
@@ -559,7 +591,10 @@ impl KeyValueStore for SledCheckpoint {
             }
         }
         drop_database(&self.folder, open.database)?;
-        self.wait_unlocked(&open.file)
+        self.wait_unlocked(&open.file)?;
+        let Some(KeptCopy { checkpoints, name }) = self.copy.lock().take() else { return Ok(()) };
+        let fail = |error| Error::from_io("restore", self.folder.display(), &error);
+        checkpoints.restore(&name).map_err(fail)
     }
 
     fn display(&self) -> String {

@@ -13,7 +13,7 @@ use raft::eraftpb::Entry;
 
 use super::background::{catch_panic, Jobs};
 use super::system::{Signal, System};
-use crate::log::EntryReader;
+use crate::log::{EntryReader, LogId};
 use crate::os::lock::Mutex;
 use crate::types::checkpoint_store::{guarded, CheckpointStore};
 use crate::types::error::{Code, Error, Result};
@@ -35,6 +35,20 @@ pub(in crate::runtime) struct WatchedStore {
     blocking_reads: Arc<Jobs>,
     /// The running calls, oldest first.
     calls: Mutex<BTreeMap<u64, Call>>,
+    /// When `first` last succeeded.
+    read_at: Mutex<Instant>,
+    /// The reads for which the event loop has waited in vain. It does not wait for the same log
+    /// again until such a read has succeeded in the background.
+    failed_reads: Mutex<BTreeMap<LogId, FailedRead>>,
+}
+
+/// The arguments of [`EntryReader::read`].
+type ReadRange = (Index, Index, u64);
+
+struct FailedRead {
+    range: ReadRange,
+    error: Error,
+    is_running: bool,
 }
 
 struct Call {
@@ -49,7 +63,17 @@ impl WatchedStore {
     ) -> WatchedStore {
         let background_reads = Jobs::new(&system, "libraft-store", 1);
         let blocking_reads = Jobs::new(&system, "libraft-store", 1);
-        WatchedStore { store, system, background_reads, blocking_reads, calls: Mutex::default() }
+        let (read_at, calls, failed_reads) =
+            (Mutex::new(system.now()), Mutex::default(), Mutex::default());
+        WatchedStore {
+            store,
+            system,
+            background_reads,
+            blocking_reads,
+            calls,
+            read_at,
+            failed_reads,
+        }
     }
 
     /// Waits until no thread calls the store: neither its own nor those of `users`. If a call
@@ -89,12 +113,13 @@ impl WatchedStore {
     }
 
     /// Wraps the reader of a replica, which uses it on the event loop while its group starts. If
-    /// the store hangs, the read fails, and the start is repeated later.
+    /// the store hangs or keeps failing, the read fails, and the start is repeated later.
     pub(in crate::runtime) fn interruptible(
         self: &Arc<WatchedStore>,
+        log_id: LogId,
         reader: Arc<dyn EntryReader>,
     ) -> Arc<dyn EntryReader> {
-        Arc::new(InterruptibleReader { store: self.clone(), reader })
+        Arc::new(InterruptibleReader { store: self.clone(), log_id, reader })
     }
 
     fn watch<T>(&self, method: &'static str, call: impl FnOnce() -> Result<T>) -> Result<T> {
@@ -110,7 +135,9 @@ impl WatchedStore {
 
 impl CheckpointStore for WatchedStore {
     fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-        self.watch("first", || self.store.first(keys))
+        let found = self.watch("first", || self.store.first(keys))?;
+        *self.read_at.lock() = self.system.now();
+        Ok(found)
     }
 
     fn write(&self, deleted: &[Range<&[u8]>], puts: &[(&[u8], &[u8])]) -> Result<()> {
@@ -122,28 +149,75 @@ impl CheckpointStore for WatchedStore {
     }
 }
 
+#[derive(Clone)]
 struct InterruptibleReader {
     store: Arc<WatchedStore>,
+    log_id: LogId,
     reader: Arc<dyn EntryReader>,
 }
 
 impl EntryReader for InterruptibleReader {
     fn read(&self, low: Index, high: Index, max_bytes: u64) -> Result<Vec<Entry>> {
         self.store.check_reads()?;
+        self.check_failed_read()?;
+        let range = (low, high, max_bytes);
+        self.wait_for(range).inspect_err(|error| self.note(range, Some(error)))
+    }
+}
+
+impl InterruptibleReader {
+    fn run(&self, (low, high, bytes_max): ReadRange) -> Result<Vec<Entry>> {
+        catch_panic("reading the log", || self.reader.read(low, high, bytes_max))
+    }
+
+    /// Records how a read has ended.
+    fn note(&self, range: ReadRange, error: Option<&Error>) {
+        let mut failed_reads = self.store.failed_reads.lock();
+        match error.filter(|error| error.is_temporary()).cloned() {
+            Some(error) => {
+                failed_reads.insert(self.log_id, FailedRead { range, error, is_running: false })
+            }
+            None => failed_reads.remove(&self.log_id),
+        };
+    }
+
+    /// Fails with the error of the failed read, if there is one, and repeats it in the background.
+    fn check_failed_read(&self) -> Result<()> {
+        let mut failed_reads = self.store.failed_reads.lock();
+        let Some(failed) = failed_reads.get_mut(&self.log_id) else { return Ok(()) };
+        let (range, error) = (failed.range, failed.error.clone());
+        let was_running = std::mem::replace(&mut failed.is_running, true);
+        drop(failed_reads);
+        if !was_running {
+            let this = self.clone();
+            let repeat = move || this.note(range, this.run(range).err().as_ref());
+            self.store.background_reads.run(repeat);
+        }
+        Err(error)
+    }
+
+    /// Reads on another thread, and waits for as long as the store answers.
+    fn wait_for(&self, range: ReadRange) -> Result<Vec<Entry>> {
+        let (store, begun) = (&self.store, self.store.system.now());
         let answer = Arc::new((Mutex::new(None), Signal::default()));
-        let (for_thread, reader) = (answer.clone(), self.reader.clone());
-        self.store.blocking_reads.try_run(move || {
-            let entries = catch_panic("reading the log", || reader.read(low, high, max_bytes));
+        let (for_thread, this) = (answer.clone(), self.clone());
+        store.blocking_reads.try_run(move || {
+            let entries = this.run(range);
             *for_thread.0.lock() = Some(entries);
             for_thread.1.give();
         })?;
         loop {
-            self.store.system.wait(&answer.1, POLL_INTERVAL);
+            store.system.wait(&answer.1, POLL_INTERVAL);
             if let Some(entries) = answer.0.lock().take() {
                 return entries;
             }
-            self.store.check_reads()?;
-            self.store.blocking_reads.start_missing_thread();
+            store.check_reads()?;
+            let silent_since = begun.max(*store.read_at.lock());
+            if store.system.now().saturating_duration_since(silent_since) >= CALL_MAX {
+                let message = "no read of the checkpoint store has succeeded for 5 s";
+                return Err(Error::rejected(Code::Io, message));
+            }
+            store.blocking_reads.start_missing_thread();
         }
     }
 }

@@ -212,6 +212,10 @@ impl<P: FnMut(u64) + Send> Sender<P> {
 
     fn answer(&mut self) -> Result<Message<'_>> {
         match Message::decode(self.framed.receive(CONTROL_BYTES_MAX)?)? {
+            // This node would take the peer's shortage for its own.
+            Message::Refused(reason) if reason.code == Code::ResourceExhausted => {
+                Err(Error { code: Code::Busy, ..reason })
+            }
             Message::Refused(reason) => Err(reason),
             message => Ok(message),
         }

@@ -25,7 +25,8 @@ use crate::wire::{FrameReader, Hello, Intent, PeerInfo};
 /// the stream.
 ///
 /// **Threads**: blocks for up to `timeout`, so never call it on the event loop. **Errors**:
-/// `AddressInvalid`; `Unreachable`; `HandshakeRefused` with the reason, from either end.
+/// `AddressInvalid`; `Unreachable`; `ResourceExhausted`; `HandshakeRefused` with the reason, from
+/// either end.
 pub fn dial_blocking<K>(
     own: &PeerInfo,
     security: Option<&Security>,
@@ -159,5 +160,8 @@ fn time_left(deadline: Instant) -> Option<Duration> {
 
 fn unreachable(address: &str, error: &io::Error) -> Error {
     let message = format!("no node could be reached at {address}: {error}");
-    Error::rejected(Code::Unreachable, message)
+    let shortage = Error::of_shortage(format_args!("cannot connect to {address}"), error);
+    // A timeout may be reported as EAGAIN.
+    let shortage = shortage.filter(|_| error.kind() != io::ErrorKind::WouldBlock);
+    shortage.unwrap_or_else(|| Error::rejected(Code::Unreachable, message))
 }

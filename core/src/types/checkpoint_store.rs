@@ -27,10 +27,11 @@ use crate::types::error::{Code, Error, Result};
 /// methods must not call the node.
 ///
 /// **Errors**: a panic counts as an error. A running node tries again after a failed `first`, and
-/// after a `write` that fails with [`Code::NoSpace`] or [`Code::ResourceExhausted`]. It waits for a
-/// call without limit. Meanwhile it is not healthy, and accepts entries until its journal is full.
-/// Any other error of `write` or `sync` takes the node out of service. [`Code::Corrupted`] from
-/// `first` means that data is lost. While a node is being opened, every error fails the opening.
+/// after a `write` that fails with [`Code::ResourceExhausted`]. It waits for a call without limit.
+/// Meanwhile it is not healthy, and accepts entries until its journal is full. After
+/// [`Code::NoSpace`] from `write` it behaves as on a full disk. Any other error of `write` or
+/// `sync` takes the node out of service. [`Code::Corrupted`] from `first` means that data is lost.
+/// An error that lasts while a node is being opened fails the opening.
 pub trait CheckpointStore: Send + Sync + 'static {
     /// Returns the smallest key in `keys` with its value, or `None` if there is none. It sees every
     /// batch whose `write` has returned, and a concurrent batch either completely or not at all.

@@ -44,6 +44,8 @@ struct State {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Fault {
     Fails(Code),
+    /// Every tenth call fails.
+    Flaky,
     Panics,
     Hangs,
 }
@@ -81,6 +83,8 @@ impl Store {
             state.faulty_calls += 1;
             match fault {
                 Fault::Fails(code) => return Err(Error::rejected(code, "out of order")),
+                Fault::Flaky if state.faulty_calls % 10 != 0 => {}
+                Fault::Flaky => return Err(Error::rejected(Code::Io, "out of order")),
                 Fault::Panics => {
                     drop(state);
                     std::panic::resume_unwind(Box::new("out of order"));
@@ -371,12 +375,25 @@ fn failed_reads_and_a_shortage_are_reported_and_end_without_a_restart() {
 }
 
 #[test]
+fn reads_that_fail_now_and_then_do_not_stop_the_checkpoints_of_many_groups() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    store.set_fault(Some(("first", Fault::Flaky)));
+    let initial = group_options(&members_of(std::slice::from_ref(&member.node)));
+    let start = |group_id| run(member.node.clone(), GroupOptions { group_id, ..initial.clone() });
+    let _others: Vec<Member> = (2..20).map(start).collect();
+    spill(&member, &store);
+}
+
+#[test]
 fn a_full_store_refuses_entries_until_it_has_space_again() {
     let (folder, store) = (Folder::new(), Store::new());
     let member = alone(&folder, &store);
     store.set_fault(Some(("write", Fault::Fails(Code::NoSpace))));
     assert_eq!(fill(&member).unwrap_err().code, Code::NoSpace);
     wait_for_problem(&member.node, "`write` of the checkpoint store failed");
+    let problems = member.node.health().unwrap().problems;
+    assert!(!problems.iter().any(|problem| problem.contains("disk")), "{problems:?}");
     store.set_fault(None);
     wait_until_healthy(&member.node);
     fill(&member).unwrap();
@@ -479,8 +496,8 @@ fn a_store_that_is_emptied_under_a_running_node_takes_it_out_of_service() {
     // Only the owner row goes, as if another node had taken the store.
     store.state().rows.remove(&[0, 1][..]).unwrap();
     let changes = store.state().changes;
-    let _ = fill(&member);
     wait_for_problem(&member.node, "was emptied, replaced or given to another node");
+    assert!(fill(&member).is_err());
     assert_eq!(store.state().changes, changes);
 }
 

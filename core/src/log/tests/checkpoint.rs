@@ -159,6 +159,27 @@ fn an_opening_of_sled_that_was_interrupted_starts_again_from_the_previous_state(
     log.close().unwrap();
 }
 
+/// After a failed read, sled erases what it has not recovered.
+#[test]
+fn an_opening_that_is_not_confirmed_is_undone() {
+    let folder = Folder::new("unconfirmed");
+    let (mut log, _) = folder.open(small()).unwrap();
+    let log_id = log.create_group(1);
+    fill(&mut log, log_id, 1, 60);
+    log.close().unwrap();
+    for is_killed in [false, true] {
+        let store = SledCheckpoints::new(folder.0.join("sled")).open(1).unwrap();
+        std::fs::write(folder.0.join("sled/00000001/db"), b"").unwrap();
+        match is_killed {
+            true => std::mem::forget(store),
+            false => store.close().unwrap(),
+        }
+        let (log, groups) = folder.open(small()).unwrap();
+        assert_eq!(log.read_all(&groups[0]).unwrap().len(), 480);
+        log.close().unwrap();
+    }
+}
+
 /// When sled opens a database it overwrites free segments with zeros, and only the snapshot file
 /// that it then writes records that they were free. A copy without that file looked empty to sled.
 #[test]
@@ -173,11 +194,13 @@ fn an_opening_of_sled_that_was_interrupted_after_another_loses_nothing() {
             let value = store.get(&[key]).unwrap();
             assert!(value == Some(vec![step; 32_000]), "key {key} after step {step}, {after}");
         }
+        store.confirm().unwrap();
         store.close().unwrap();
     };
     let mut copies = 0;
     for step in 0..16u8 {
         let store = checkpoints.open(1).unwrap();
+        store.confirm().unwrap();
         for key in (0..KEYS).cycle().take(64 + usize::from(step) % 3 * 64) {
             let mut changes = Changes::default();
             changes.put(vec![key], vec![step; 32_000]);
@@ -185,7 +208,7 @@ fn an_opening_of_sled_that_was_interrupted_after_another_loses_nothing() {
         }
         store.sync().unwrap();
         store.close().unwrap();
-        if checkpoints.keep("00000001").unwrap() {
+        if checkpoints.keep("00000001", false).unwrap() {
             copies += 1;
             std::fs::remove_file(path.join("00000001/db")).unwrap();
         }

@@ -244,6 +244,7 @@ impl<C> Replica<C> {
     }
 
     fn on_entries_read(&mut self, low: Index, entries: Result<Vec<Entry>>) -> Result<()> {
+        self.cx.outbox.on_read_ended(low);
         let compacted = self.phase.consensus().map_or(0, |raft| raft.log().compacted_index());
         if let Some(failures) = self.phase.consensus_mut().map(Consensus::read_failures_mut) {
             match &entries {

@@ -29,7 +29,7 @@ pub enum Impairment {
     RestoreDelayed = 13,
     /// A snapshot pauses its state machine: see `health/turns.rs`.
     Saving = 14,
-    /// Reads of its log keep failing.
+    /// Reads of its log keep failing, or hang.
     LogUnreadable = 15,
     /// Its node lacks descriptors, threads or memory.
     Shortage = 16,

@@ -19,6 +19,10 @@ use crate::types::ids::{Index, RaftId, Term};
 /// member has won by then, and this one may have the only complete log.
 const LAST_RESORT_ELECTIONS: u64 = 3;
 
+/// A read of the log counts as hanging after this many election timeouts. It may have to wait for
+/// those of other groups.
+const READ_ELECTIONS_MAX: u64 = 4;
+
 /// A read-only view of all parts.
 pub struct Diagnosis<'a, C> {
     pub cx: &'a Context<C>,
@@ -107,7 +111,14 @@ impl<'a, C> Diagnosis<'a, C> {
     }
 
     pub(super) fn log_unreadable_since(&self) -> Option<Tick> {
-        self.lasting(self.phase.consensus()?.read_failures().oldest().map(|(_, since)| since))
+        let failing = self.phase.consensus()?.read_failures().oldest();
+        self.lasting(failing.map(|(_, since)| since)).or(self.read_hangs_since())
+    }
+
+    pub(super) fn read_hangs_since(&self) -> Option<Tick> {
+        let clock = self.cx.clock;
+        let hangs = |since: &Tick| clock.since(*since) >= clock.elections(READ_ELECTIONS_MAX);
+        self.cx.outbox.reads_since().filter(hangs)
     }
 
     pub(super) fn lacks_resources(&self) -> bool {

@@ -105,6 +105,7 @@ impl<C> HealthHandler<'_, C> {
     /// Called at every tick.
     pub fn check(&mut self) {
         self.check_machine();
+        self.cx.outbox.time_reads(self.cx.clock.now());
         if self.hears_leader() {
             self.health.symptoms.led_at = self.cx.now();
         }

@@ -198,7 +198,10 @@ impl<C> Diagnosis<'_, C> {
         let is_stuck = || self.machine_stuck_since().is_some();
         match problem {
             Problem::SecondGroup => self.health.rivals.warning(self.cx.now()).is_some(),
-            Problem::LogUnreadable => roster.consensus.read_failures().oldest().is_some(),
+            Problem::LogUnreadable => {
+                roster.consensus.read_failures().oldest().is_some()
+                    || self.read_hangs_since().is_some()
+            }
             // Entries also wait when the disk is full, which needs a different remedy.
             Problem::LogFull => is_full(),
             Problem::DiskHangs => hangs() && !is_full(),
@@ -268,7 +271,13 @@ impl<C> Diagnosis<'_, C> {
             Problem::LostState => machine.loss().cloned(),
             Problem::SecondGroup => self.health.rivals.warning(cx.now()).cloned(),
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
-            Problem::LogUnreadable => Some(roster.consensus.read_failures().oldest()?.0.clone()),
+            Problem::LogUnreadable => match roster.consensus.read_failures().oldest() {
+                Some((error, _)) => Some(error.clone()),
+                None => {
+                    let seconds = self.seconds_since(self.read_hangs_since()?);
+                    said(Code::Timeout, &format!("a read of the log has hung for {seconds:.1} s"))
+                }
+            },
             Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.cause(),
             Problem::DiskHangs => {
                 let seconds = self.seconds_since(self.disk_hangs_since()?);

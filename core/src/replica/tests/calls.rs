@@ -294,7 +294,7 @@ fn a_failed_wait_for_room_reports_the_reason() {
     }
     assert_eq!(world.code(late), (Code::Timeout, Outcome::Rejected));
     let message = &world.outcome(late).as_ref().unwrap_err().message;
-    assert!(message.contains("disk of the log is full"), "{message}");
+    assert!(message.contains("the log has no space left"), "{message}");
     let stopped = world.wait_for_room(1, Wanted::default());
     world.step(1, Event::Stop { error: Error::rejected(Code::Stopped, "stopped") });
     assert_eq!(world.code(stopped), (Code::Stopped, Outcome::Rejected));

@@ -288,6 +288,26 @@ fn a_leader_that_cannot_read_its_log_says_so_and_lets_a_member_lead_that_can() {
 }
 
 #[test]
+fn a_leader_whose_read_hangs_says_so_and_lets_another_member_lead() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        world.add(options_with(node_id, &[1, 2, 3], |group| group.entry_cache_bytes = 1)).unwrap();
+    }
+    live(&mut world, 5, &[], &[]);
+    world.crash(3);
+    world.propose(1, "missed");
+    live(&mut world, 5, &[], &[]);
+    world.node_mut(1).do_reads_hang = true;
+    world.restart(3).unwrap();
+    live(&mut world, 70, &[], &[]);
+    assert_says(&world, 1, "a read of the log has hung");
+    assert_eq!(world.applied(3), ["missed"]);
+    world.node_mut(1).do_reads_hang = false;
+    live(&mut world, 5, &[], &[]);
+    assert_eq!(problems(&world, 1), "");
+}
+
+#[test]
 fn a_state_machine_gets_its_entries_once_the_log_can_be_read_again() {
     let mut world = running(1);
     world.crash(1);

@@ -245,6 +245,8 @@ impl EventLoop {
         }
         // A log that is behind only slows its callers down. Health reports it if that lasts.
         match (is_full(before.0, before.1), is_full(admission, of_refused)) {
+            // Each retry ends the refusal for a moment. The cause is logged as a shortage.
+            _ if self.log.temporary_failure().is_some_and(|it| it.code == Code::NoSpace) => {}
             (true, false) => tracing::info!("the log accepts proposals again"),
             (false, true) => {
                 tracing::error!("the disk is full: proposals are refused until there is space")
@@ -411,8 +413,10 @@ impl EventLoop {
         }
         self.disk.maintenance_may_be_due = false;
         let now = self.now();
-        let is_check_due =
-            now.saturating_duration_since(self.disk.presence_checked) >= PRESENCE_INTERVAL;
+        // The replicas measure how long a shortage lasts, so its end must be noticed at once.
+        let tick = Duration::from_millis(self.node.options.tick_ms);
+        let interval = if self.disk.shortage().is_some() { tick } else { PRESENCE_INTERVAL };
+        let is_check_due = now.saturating_duration_since(self.disk.presence_checked) >= interval;
         if is_check_due {
             // Request the cheapest job, just to run the presence check.
             self.log.measure_free_space();

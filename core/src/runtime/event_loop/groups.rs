@@ -269,7 +269,7 @@ impl EventLoop {
         let snapshot_log_bytes = &mut options.group.snapshot_log_bytes;
         *snapshot_log_bytes = (*snapshot_log_bytes).min(self.log.compact_after_bytes());
         let reader = match &self.node.checkpoint_store {
-            Some(store) => store.interruptible(self.log.reader(log_id)),
+            Some(store) => store.interruptible(log_id, self.log.reader(log_id)),
             None => self.log.reader(log_id),
         };
         match Replica::open(options, recovered.as_ref(), reader) {

@@ -4,7 +4,7 @@
 //! Each part keeps the error of its last attempt, so a report never outlasts its cause.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::super::calls::completions::Call;
 use super::super::calls::GroupKey;
@@ -57,8 +57,12 @@ impl EventLoop {
         errors.extend(self.network.shortage().cloned());
         errors.extend(self.node.control.shortage());
         errors.extend(self.node.backups.delayed_fetches.lock().values().cloned());
+        // Long enough for the replicas to notice, and to transfer their leadership.
+        let election_ms = self.node.options.election_ticks * self.node.options.tick_ms;
+        errors.extend(self.node.transfers.shortage(Duration::from_millis(3 * election_ms)));
         let lacks_resource = |error: &Error| error.code == Code::ResourceExhausted;
-        if !errors.iter().any(lacks_resource) {
+        // A node that is out of service no longer checks its files.
+        if !errors.iter().any(lacks_resource) && self.failure.is_none() {
             errors.extend(self.disk.shortage());
         }
         self.tell_replicas_of_shortage(errors.iter().any(lacks_resource));

@@ -153,6 +153,7 @@ impl NodeHandle {
         let groups = Arc::<RunningGroups>::default();
         let transfers = Arc::new(Transfers {
             node_id: identity.node_id,
+            send_shortage: Mutex::default(),
             dial_timeout: options.handshake_timeout(DIAL_TIMEOUT_MIN),
             send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),
             receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),

@@ -107,7 +107,10 @@ impl NodeFacts<'_> {
             self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
         problems.extend(doubt.map(|(by, _)| describe_rollback_claim(by)));
         problems.extend(self.shortages.iter().cloned());
-        if status.full {
+        // If a write has failed although the disk has space, the shortages name the cause.
+        if status.full
+            && (self.shortages.is_empty() || status.free_bytes < 2 * status.free_bytes_min)
+        {
             problems.push(format!(
                 "the disk is full: new entries are refused, since the log cannot grow and leave \
                  {} MiB free",

@@ -145,6 +145,7 @@ impl SnapshotTransfer {
     fn report(self, result: Result<()>) {
         let (to, peer, group) = (self.order.to, self.order.peer.node_id, self.group_id);
         let Moved { bytes, total_bytes } = self.progress.ended(result.as_ref().err());
+        self.transfers.note_sent(result.as_ref().err());
         match &result {
             Ok(()) => tracing::info!(group, peer, bytes, "a snapshot was sent"),
             Err(error) => {
