@@ -45,11 +45,12 @@ pub fn back_up(group: &GroupTarget, archive: &Path) -> Outcome<()> {
 
 pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64) -> Outcome<()> {
     let archive = &open(archive)?;
-    let is_meant = |found: ArchivedBackup| {
-        (found.backup.group_id, Some(found.formation), found.backup.index)
-            == (group_id, formation, index)
+    // A damaged manifest does not say which backup it is.
+    let may_be_meant = |found: Result<ArchivedBackup, _>| {
+        let ids = found.map(|it| (it.backup.group_id, Some(it.formation), it.backup.index));
+        ids.ok().is_none_or(|ids| ids == (group_id, formation, index))
     };
-    if formation.is_some() && !backup::list(archive)?.into_iter().flatten().any(is_meant) {
+    if formation.is_some() && !backup::list(archive)?.into_iter().any(may_be_meant) {
         return Err("there is no such backup of that formation: see `raftctl snapshot list`".into());
     }
     Ok(match formation {

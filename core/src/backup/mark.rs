@@ -63,14 +63,9 @@ impl Mark {
         format!("{MARKS}{}-{id:032x}-{}", self.work.name(), self.put_at)
     }
 
-    /// The names of the marks of the other kind.
-    pub(super) fn others(&self, archive: &dyn Storage) -> Result<Vec<String>> {
-        let prefix = format!("{MARKS}{}-", self.work.other().name());
-        Ok(archive.list(MARKS)?.into_iter().filter(|name| name.starts_with(&prefix)).collect())
-    }
-
     fn check_others(&self, archive: &dyn Storage, now: u64) -> Result<()> {
-        for name in &self.others(archive)? {
+        let prefix = format!("{MARKS}{}-", self.work.other().name());
+        for name in archive.list(MARKS)?.iter().filter(|name| name.starts_with(&prefix)) {
             let put_at = name.rsplit('-').next().and_then(|seconds| seconds.parse::<u64>().ok());
             if put_at.is_some_and(|put_at| put_at.saturating_add(DEAD_AFTER_SECONDS) < now) {
                 archive.remove(name)?;

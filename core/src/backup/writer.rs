@@ -118,9 +118,9 @@ impl BackupWriter {
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
         // manifest, or the mark is gone. An overlapping backup may have returned the same manifest,
-        // so it is removed only if its blocks are in danger.
+        // so it is removed only if a block is gone.
         if let Some(error) = self.mark.expiry(&*self.archive)? {
-            if !self.has_survived_prune(&manifest)? {
+            if !self.has_blocks_of(&manifest)? {
                 self.archive.remove(&name)?;
             }
             return Err(error);
@@ -128,11 +128,7 @@ impl BackupWriter {
         Ok(manifest.backup())
     }
 
-    /// Whether no prune is running, and the archive has all blocks. Later prunes see the manifest.
-    fn has_survived_prune(&self, manifest: &BackupManifest) -> Result<bool> {
-        if !self.mark.others(&*self.archive)?.is_empty() {
-            return Ok(false);
-        }
+    fn has_blocks_of(&self, manifest: &BackupManifest) -> Result<bool> {
         let present = Archive::new(&*self.archive).blocks()?;
         Ok(manifest.snapshot.blocks.iter().all(|block| present.contains(&block.hash)))
     }

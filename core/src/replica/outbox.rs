@@ -24,8 +24,6 @@ pub struct Outbox<C> {
     synced: Ticket,
     durable: Ticket,
     space: Space,
-    /// The reads that have not ended: their first index, and the first tick that they have seen.
-    reads: Vec<(Index, Option<Tick>)>,
 }
 
 /// Whether the log has room for entries: see [`super::Event::Space`].
@@ -60,7 +58,6 @@ impl<C> Outbox<C> {
             synced: Ticket::default(),
             durable: Ticket::default(),
             space: Space::default(),
-            reads: Vec::new(),
         }
     }
 
@@ -137,23 +134,6 @@ impl<C> Outbox<C> {
     /// Reads the entries in `[low, high)` from the log, up to `bytes_max`.
     pub fn read(&mut self, low: Index, high: Index, bytes_max: u64) {
         self.effects.reads.push((low, high, bytes_max));
-        self.reads.push((low, None));
-    }
-
-    pub fn on_read_ended(&mut self, low: Index) {
-        if let Some(position) = self.reads.iter().position(|(first, _)| *first == low) {
-            self.reads.remove(position);
-        }
-    }
-
-    /// Call this at every tick.
-    pub fn time_reads(&mut self, now: Tick) {
-        self.reads.iter_mut().for_each(|(_, since)| *since = since.or(Some(now)));
-    }
-
-    /// Since when the oldest read has been running.
-    pub fn reads_since(&self) -> Option<Tick> {
-        self.reads.first()?.1
     }
 
     pub fn submit(&mut self, work: MachineWork) {

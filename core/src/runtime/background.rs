@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use super::request_slots;
 use super::system::System;
@@ -89,6 +90,8 @@ struct State {
     /// Why the last thread could not be started, if it could not.
     spawn_failure: Option<Error>,
     threads: usize,
+    /// When the last job began, until a thread finds none.
+    begun_at: Option<Instant>,
     stopped: bool,
 }
 
@@ -196,6 +199,12 @@ impl Jobs {
         }
     }
 
+    /// For how long the current job has been running, if there is only one thread.
+    pub(in crate::runtime) fn running_for(&self) -> Duration {
+        let begun_at = self.state.lock().begun_at;
+        begun_at.map_or(Duration::ZERO, |at| self.system.now().saturating_duration_since(at))
+    }
+
     /// Whether none of its threads is running.
     pub(in crate::runtime) fn is_idle(&self) -> bool {
         self.state.lock().threads == 0
@@ -218,10 +227,11 @@ impl Jobs {
             let mut state = self.state.lock();
             state.spawn_failure = None;
             let Some((_, job)) = state.waiting.pop_front() else {
-                state.threads -= 1;
+                (state.threads, state.begun_at) = (state.threads - 1, None);
                 self.thread_ended.notify_all();
                 return;
             };
+            state.begun_at = Some(self.system.now());
             drop(state);
             if catch_unwind(AssertUnwindSafe(job)).is_err() {
                 tracing::error!(thread = self.thread_name, "a background job panicked");

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,7 +21,7 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Index;
 
 /// A call counts as hanging after this long.
-const CALL_MAX: Duration = Duration::from_secs(5);
+pub(in crate::runtime) const CALL_MAX: Duration = Duration::from_secs(5);
 /// How often a thread that waits for the store checks whether a call hangs.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often `close` checks whether the calls have ended.
@@ -37,6 +38,8 @@ pub(in crate::runtime) struct WatchedStore {
     calls: Mutex<BTreeMap<u64, Call>>,
     /// When `first` last succeeded.
     read_at: Mutex<Instant>,
+    /// The event loop has waited in vain since then. It waits for no other log meanwhile.
+    is_silent: AtomicBool,
     /// The reads for which the event loop has waited in vain. It does not wait for the same log
     /// again until such a read has succeeded in the background.
     failed_reads: Mutex<BTreeMap<LogId, FailedRead>>,
@@ -72,6 +75,7 @@ impl WatchedStore {
             blocking_reads,
             calls,
             read_at,
+            is_silent: AtomicBool::new(false),
             failed_reads,
         }
     }
@@ -107,7 +111,7 @@ impl WatchedStore {
     }
 
     /// Fails with a temporary error while a read hangs.
-    fn check_reads(&self) -> Result<()> {
+    pub(in crate::runtime) fn check_reads(&self) -> Result<()> {
         let hang = self.hang_of(|method| method == "first");
         hang.map_or(Ok(()), |hang| Err(Error::rejected(Code::Io, hang)))
     }
@@ -137,6 +141,7 @@ impl CheckpointStore for WatchedStore {
     fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
         let found = self.watch("first", || self.store.first(keys))?;
         *self.read_at.lock() = self.system.now();
+        self.is_silent.store(false, Ordering::Relaxed);
         Ok(found)
     }
 
@@ -160,6 +165,9 @@ impl EntryReader for InterruptibleReader {
     fn read(&self, low: Index, high: Index, max_bytes: u64) -> Result<Vec<Entry>> {
         self.store.check_reads()?;
         self.check_failed_read()?;
+        if self.store.is_silent.load(Ordering::Relaxed) {
+            return Err(silence());
+        }
         let range = (low, high, max_bytes);
         self.wait_for(range).inspect_err(|error| self.note(range, Some(error)))
     }
@@ -214,10 +222,14 @@ impl InterruptibleReader {
             store.check_reads()?;
             let silent_since = begun.max(*store.read_at.lock());
             if store.system.now().saturating_duration_since(silent_since) >= CALL_MAX {
-                let message = "no read of the checkpoint store has succeeded for 5 s";
-                return Err(Error::rejected(Code::Io, message));
+                store.is_silent.store(true, Ordering::Relaxed);
+                return Err(silence());
             }
             store.blocking_reads.start_missing_thread();
         }
     }
+}
+
+fn silence() -> Error {
+    Error::rejected(Code::Io, "no read of the checkpoint store has succeeded for 5 s")
 }

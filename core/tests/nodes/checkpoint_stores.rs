@@ -470,6 +470,17 @@ fn a_leader_whose_store_cannot_be_read_serves_and_later_supplies_a_lagging_membe
 }
 
 #[test]
+fn a_leader_whose_store_hangs_lets_another_member_lead() {
+    let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
+    let members = cluster(&folder, &stores);
+    let hanging = leader(&members);
+    stores[hanging].set_fault(Some(("first", Fault::Hangs)));
+    eventually("another leader", || (leader(&members) != hanging).then_some(()));
+    stores[hanging].set_fault(None);
+    wait_until_healthy(&members[hanging].node);
+}
+
+#[test]
 fn a_failed_write_or_sync_is_final_and_loses_nothing() {
     let fails = Fault::Fails(Code::Busy);
     let is_full = Fault::Fails(Code::NoSpace);

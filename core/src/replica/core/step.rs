@@ -87,6 +87,7 @@ impl<C> Replica<C> {
                 }
             }
             Event::Shortage { is_short } => self.health.on_shortage(is_short, self.cx.now()),
+            Event::ReadHangs { does_hang } => self.health.on_read_hangs(does_hang),
             Event::StorageFailed { error } => return Err(error),
 
             // The state machine.
@@ -244,7 +245,6 @@ impl<C> Replica<C> {
     }
 
     fn on_entries_read(&mut self, low: Index, entries: Result<Vec<Entry>>) -> Result<()> {
-        self.cx.outbox.on_read_ended(low);
         let compacted = self.phase.consensus().map_or(0, |raft| raft.log().compacted_index());
         if let Some(failures) = self.phase.consensus_mut().map(Consensus::read_failures_mut) {
             match &entries {

@@ -191,6 +191,10 @@ pub enum Event<C> {
     Shortage {
         is_short: bool,
     },
+    /// A read of the node's log has begun or ceased to hang. All groups wait behind it.
+    ReadHangs {
+        does_hang: bool,
+    },
     /// Storage failed permanently: the replica no longer votes or acknowledges.
     StorageFailed {
         error: Error,

@@ -19,10 +19,6 @@ use crate::types::ids::{Index, RaftId, Term};
 /// member has won by then, and this one may have the only complete log.
 const LAST_RESORT_ELECTIONS: u64 = 3;
 
-/// A read of the log counts as hanging after this many election timeouts. It may have to wait for
-/// those of other groups.
-const READ_ELECTIONS_MAX: u64 = 4;
-
 /// A read-only view of all parts.
 pub struct Diagnosis<'a, C> {
     pub cx: &'a Context<C>,
@@ -110,15 +106,10 @@ impl<'a, C> Diagnosis<'a, C> {
         self.lasting(self.phase.consensus()?.waits_since(&self.cx.outbox))
     }
 
-    pub(super) fn log_unreadable_since(&self) -> Option<Tick> {
-        let failing = self.phase.consensus()?.read_failures().oldest();
-        self.lasting(failing.map(|(_, since)| since)).or(self.read_hangs_since())
-    }
-
-    pub(super) fn read_hangs_since(&self) -> Option<Tick> {
-        let clock = self.cx.clock;
-        let hangs = |since: &Tick| clock.since(*since) >= clock.elections(READ_ELECTIONS_MAX);
-        self.cx.outbox.reads_since().filter(hangs)
+    /// Whether a read of the log hangs, or has kept failing for an election timeout.
+    pub(super) fn is_log_unreadable(&self) -> bool {
+        let failing = self.phase.consensus().and_then(|raft| raft.read_failures().oldest());
+        self.health.symptoms.does_read_hang || self.lasting(failing.map(|it| it.1)).is_some()
     }
 
     pub(super) fn lacks_resources(&self) -> bool {

@@ -247,7 +247,7 @@ impl<C> HealthHandler<'_, C> {
             Some(Reason::LogFull)
         } else if !has_state || diagnosis.machine_stuck_since().is_some() {
             Some(Reason::Machine { applied: machine.applied(), has_state })
-        } else if diagnosis.log_unreadable_since().is_some() {
+        } else if diagnosis.is_log_unreadable() {
             Some(Reason::LogUnreadable)
         } else if cannot_save || machine.comparisons().is_outvoted(self.cx.raft_id()) {
             Some(Reason::Snapshots)

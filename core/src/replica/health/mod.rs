@@ -51,6 +51,7 @@ struct Symptoms {
     led_at: Tick,
     /// Since when the node has lacked descriptors, threads or memory.
     short_since: Option<Tick>,
+    does_read_hang: bool,
 }
 
 /// What was last reported to the listener and the log.
@@ -73,6 +74,10 @@ impl<C> Health<C> {
             turns: Turns::default(),
             rivals: Rivals::default(),
         }
+    }
+
+    pub fn on_read_hangs(&mut self, does_hang: bool) {
+        self.symptoms.does_read_hang = does_hang;
     }
 
     pub fn on_shortage(&mut self, is_short: bool, now: Tick) {
@@ -105,7 +110,6 @@ impl<C> HealthHandler<'_, C> {
     /// Called at every tick.
     pub fn check(&mut self) {
         self.check_machine();
-        self.cx.outbox.time_reads(self.cx.clock.now());
         if self.hears_leader() {
             self.health.symptoms.led_at = self.cx.now();
         }

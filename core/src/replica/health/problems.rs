@@ -146,7 +146,7 @@ impl<C> Diagnosis<'_, C> {
             (self.has(Problem::LogFull), Impairment::LogFull),
             (self.has(Problem::DiskHangs), Impairment::DiskHangs),
             (self.has(Problem::LogBehind), Impairment::LogBehind),
-            (self.log_unreadable_since().is_some(), Impairment::LogUnreadable),
+            (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.is_saving(), Impairment::Saving),
             (self.has(Problem::MachineStuck), Impairment::MachineStuck),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
@@ -199,8 +199,7 @@ impl<C> Diagnosis<'_, C> {
         match problem {
             Problem::SecondGroup => self.health.rivals.warning(self.cx.now()).is_some(),
             Problem::LogUnreadable => {
-                roster.consensus.read_failures().oldest().is_some()
-                    || self.read_hangs_since().is_some()
+                roster.consensus.read_failures().oldest().is_some() || self.is_log_unreadable()
             }
             // Entries also wait when the disk is full, which needs a different remedy.
             Problem::LogFull => is_full(),
@@ -273,10 +272,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
             Problem::LogUnreadable => match roster.consensus.read_failures().oldest() {
                 Some((error, _)) => Some(error.clone()),
-                None => {
-                    let seconds = self.seconds_since(self.read_hangs_since()?);
-                    said(Code::Timeout, &format!("a read of the log has hung for {seconds:.1} s"))
-                }
+                None => said(Code::Timeout, "a read of the log hangs"),
             },
             Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.cause(),
             Problem::DiskHangs => {

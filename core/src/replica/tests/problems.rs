@@ -289,21 +289,12 @@ fn a_leader_that_cannot_read_its_log_says_so_and_lets_a_member_lead_that_can() {
 
 #[test]
 fn a_leader_whose_read_hangs_says_so_and_lets_another_member_lead() {
-    let mut world = World::default();
-    for node_id in 1..=3 {
-        world.add(options_with(node_id, &[1, 2, 3], |group| group.entry_cache_bytes = 1)).unwrap();
-    }
-    live(&mut world, 5, &[], &[]);
-    world.crash(3);
-    world.propose(1, "missed");
-    live(&mut world, 5, &[], &[]);
-    world.node_mut(1).do_reads_hang = true;
-    world.restart(3).unwrap();
-    live(&mut world, 70, &[], &[]);
-    assert_says(&world, 1, "a read of the log has hung");
-    assert_eq!(world.applied(3), ["missed"]);
-    world.node_mut(1).do_reads_hang = false;
-    live(&mut world, 5, &[], &[]);
+    let mut world = World::formed(3);
+    world.step(1, Event::ReadHangs { does_hang: true });
+    live(&mut world, 30, &[], &[]);
+    assert_says(&world, 1, "a read of the log hangs");
+    assert_eq!(world.status(1).role, Role::Follower);
+    world.step(1, Event::ReadHangs { does_hang: false });
     assert_eq!(problems(&world, 1), "");
 }
 

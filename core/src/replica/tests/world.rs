@@ -145,7 +145,6 @@ pub struct Node {
     pub unsynced: VecDeque<(u64, Vec<Record>)>,
     pub work: VecDeque<MachineWork>,
     pub reads: Vec<(Index, Index, u64)>,
-    pub do_reads_hang: bool,
     pub sends: Vec<SendSnapshot>,
     pub machine: Machine,
     /// The state of an on-disk state machine that survives a crash.
@@ -296,7 +295,6 @@ impl World {
             unsynced: VecDeque::new(),
             work: VecDeque::new(),
             reads: Vec::new(),
-            do_reads_hang: false,
             sends: Vec::new(),
             machine: Machine::default(),
             machine_durable: Machine::default(),
@@ -431,9 +429,6 @@ impl World {
 
     /// Answers all requests to read from the disk. Returns whether there were any.
     pub fn read(&mut self, node_id: NodeId) -> bool {
-        if self.node(node_id).do_reads_hang {
-            return false;
-        }
         let reads = std::mem::take(&mut self.node_mut(node_id).reads);
         let any = !reads.is_empty();
         for (low, high, max_bytes) in reads {

@@ -268,7 +268,9 @@ impl EventLoop {
             replica_options(&self.node, hosted, self.next_sequence, self.random.next());
         let snapshot_log_bytes = &mut options.group.snapshot_log_bytes;
         *snapshot_log_bytes = (*snapshot_log_bytes).min(self.log.compact_after_bytes());
-        let reader = match &self.node.checkpoint_store {
+        let first = recovered.as_ref().map(|held| held.compacted_index + 1);
+        let needs_store = first.is_some_and(|first| self.log.is_checkpointed(log_id, first));
+        let reader = match self.node.checkpoint_store.as_ref().filter(|_| needs_store) {
             Some(store) => store.interruptible(log_id, self.log.reader(log_id)),
             None => self.log.reader(log_id),
         };
@@ -283,7 +285,7 @@ impl EventLoop {
                 self.dirty.push(key);
                 // Send the current admission state; later changes reach every running replica.
                 self.step(key, self.space_event());
-                self.step(key, self.shortage_event());
+                self.tell_of_shortages(key);
                 self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
                 self.resume_waiting(key);
                 if awaits_backup {

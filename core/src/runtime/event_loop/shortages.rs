@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::super::calls::completions::Call;
 use super::super::calls::GroupKey;
+use super::super::watched_store::CALL_MAX;
 use super::groups::Stage;
 use super::EventLoop;
 use crate::replica::Event;
@@ -23,6 +23,8 @@ pub(super) struct Shortages {
     log_retry_at: Option<Instant>,
     /// Whether the node lacks a resource, as the replicas were last told.
     is_short: bool,
+    /// Whether a read of the log hangs, as they were last told.
+    does_read_hang: bool,
 }
 
 struct DelayedStart {
@@ -65,23 +67,29 @@ impl EventLoop {
         if !errors.iter().any(lacks_resource) && self.failure.is_none() {
             errors.extend(self.disk.shortage());
         }
-        self.tell_replicas_of_shortage(errors.iter().any(lacks_resource));
+        self.tell_replicas(errors.iter().any(lacks_resource));
         let starts = self.shortages.starts.values().map(|start| start.problem.clone());
         self.report_shortages(
             errors.into_iter().map(|error| error.message).chain(starts).collect(),
         );
     }
 
-    fn tell_replicas_of_shortage(&mut self, is_short: bool) {
-        if std::mem::replace(&mut self.shortages.is_short, is_short) != is_short {
+    fn tell_replicas(&mut self, is_short: bool) {
+        // A read that is slow, or waits for other reads, makes progress, and does not count.
+        let does_read_hang = self.node.background.log_reads.running_for() >= CALL_MAX
+            || self.node.checkpoint_store.as_ref().is_some_and(|it| it.check_reads().is_err());
+        let told = &mut self.shortages;
+        if (told.is_short, told.does_read_hang) != (is_short, does_read_hang) {
+            (told.is_short, told.does_read_hang) = (is_short, does_read_hang);
             for key in self.keys_of_running_groups() {
-                self.step(key, self.shortage_event());
+                self.tell_of_shortages(key);
             }
         }
     }
 
-    pub(super) fn shortage_event(&self) -> Event<Call> {
-        Event::Shortage { is_short: self.shortages.is_short }
+    pub(super) fn tell_of_shortages(&mut self, key: GroupKey) {
+        self.step(key, Event::Shortage { is_short: self.shortages.is_short });
+        self.step(key, Event::ReadHangs { does_hang: self.shortages.does_read_hang });
     }
 
     fn retry_log(&mut self, now: Instant) {
