@@ -36,7 +36,9 @@ impl SnapshotBuilder {
     ) -> Result<SnapshotBuilder> {
         point.check()?;
         store.check_open()?;
-        store.catalog().begin(point.group_id, point.snapshot)?;
+        let begin = || store.catalog().begin(point.group_id, point.snapshot);
+        // An earlier attempt with this id may have left a manifest that could not be deleted then.
+        begin().or_else(|_| store.collect().and_then(|()| begin()))?;
         let failed_syncs = store.catalog().blocks.failed_syncs();
         let (blocks, stream_bytes, is_finished) = (Vec::new(), 0, false);
         let builder = SnapshotBuilder {
