@@ -14,7 +14,6 @@ use super::checkpoint::{
 use super::generation::{self, CheckpointFolder};
 use super::segment::CheckpointMark;
 use super::value_files::{Reference, ValueFiles};
-use super::Lsn;
 use crate::disk::Disk;
 use crate::os::lock::{Mutex, RwLock};
 use crate::types::error::{Code, Error, Result};
@@ -52,28 +51,57 @@ struct Space {
     tree_bytes: u64,
     /// A failed renewal may have left a complete generation, which recovery would prefer.
     has_leftover: bool,
-    /// The position that the tree held at its last sync.
-    synced_lsn: Lsn,
+    digests: Digests,
+}
+
+/// Sums of the checksums of all rows, by which a reopened tree is recognised as intact.
+#[derive(Default)]
+struct Digests {
+    /// At the last sync, and after each batch since.
+    since_sync: Vec<u64>,
+    /// The last batch has failed, so it is not known whether the tree has it.
+    is_uncertain: bool,
+}
+
+impl Digests {
+    fn of(digest: u64) -> Digests {
+        Digests { since_sync: vec![digest], is_uncertain: false }
+    }
+
+    fn last(&self) -> Option<u64> {
+        self.since_sync.last().copied().filter(|_| !self.is_uncertain)
+    }
+}
+
+fn row_digest(key: &[u8], row: &[u8]) -> u64 {
+    crc32c::crc32c_append(crc32c::crc32c(key), row).into()
+}
+
+fn digest_of(tree: &dyn KeyValueStore) -> Result<u64> {
+    let mut digest = 0u64;
+    tree.scan(&[], HIGHEST_KEY, &mut |key, row| {
+        digest = digest.wrapping_add(row_digest(key, row));
+        Ok(true)
+    })?;
+    Ok(digest)
 }
 
 impl Space {
     fn recount(&mut self, tree: &dyn KeyValueStore) -> Result<()> {
-        let (mut tree_bytes, mut live_bytes) = (0, BTreeMap::new());
+        let (mut tree_bytes, mut digest, mut live_bytes) = (0, 0u64, BTreeMap::new());
         tree.scan(&[], HIGHEST_KEY, &mut |key, row| {
             tree_bytes += (key.len() + row.len()) as u64;
+            digest = digest.wrapping_add(row_digest(key, row));
             if let Some(reference) = reference_in(key, row) {
                 *live_bytes.entry(reference.file).or_default() += u64::from(reference.length);
             }
             Ok(true)
         })?;
+        self.digests = Digests::of(digest);
         self.tree_bytes = tree_bytes;
         self.values.recount(&live_bytes);
         Ok(())
     }
-}
-
-fn position_of(tree: &dyn KeyValueStore) -> Result<Lsn> {
-    Ok(CheckpointState::read(tree)?.map_or(0, |state| state.checkpointed_lsn))
 }
 
 fn reference_in(key: &[u8], row: &[u8]) -> Option<Reference> {
@@ -95,12 +123,8 @@ impl BuiltinStore {
     ) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)> {
         let (number, tree, state) = generation::open(&*folder, mark)?;
         let values = ValueFiles::open(Arc::clone(&disk), segment_bytes)?;
-        let mut space = Space {
-            values,
-            tree_bytes: 0,
-            has_leftover: false,
-            synced_lsn: state.checkpointed_lsn,
-        };
+        let mut space =
+            Space { values, tree_bytes: 0, has_leftover: false, digests: Digests::default() };
         space.recount(&*tree)?;
         let current = RwLock::new(Generation { number, tree, renewed_bytes: 0 });
         Ok((Arc::new(BuiltinStore { folder, disk, current, space: Mutex::new(space) }), state))
@@ -118,17 +142,12 @@ impl BuiltinStore {
     }
 
     /// Opens the current generation again, as after a crash: the journal still has whatever was not
-    /// synced. sled takes a failed read for the end of its data, so a tree that lacks anything else
-    /// is closed unconfirmed, and the error is temporary.
+    /// synced. sled silently drops what it fails to read, so a tree that is in none of the states
+    /// since the last sync is closed unconfirmed, and the error is temporary.
     fn reopen(&self, space: &mut Space) -> Result<()> {
         self.tree().close()?;
         let tree = self.folder.reopen(self.generation())?;
-        let mut is_complete = position_of(&*tree)? >= space.synced_lsn;
-        tree.scan(&[], HIGHEST_KEY, &mut |key, row| {
-            is_complete &= reference_in(key, row).is_none_or(|at| space.values.has(at.file));
-            Ok(is_complete)
-        })?;
-        if !is_complete {
+        if !space.digests.since_sync.contains(&digest_of(&*tree)?) {
             let message = format!("{} could not be read completely", tree.display());
             return tree.close().and(Err(Error::rejected(Code::Io, message)));
         }
@@ -183,7 +202,8 @@ impl KeyValueStore for BuiltinStore {
         let ranges = changes.deleted_ranges.iter().map(|(low, high)| (low, high));
         for (low, high) in ranges.chain(changes.values.keys().map(|key| (key, key))) {
             tree.scan(low, high, &mut |key, row| {
-                replaced.insert(key.to_vec(), (row.len(), reference_in(key, row)));
+                let old = (row.len(), row_digest(key, row), reference_in(key, row));
+                replaced.insert(key.to_vec(), old);
                 Ok(true)
             })?;
         }
@@ -196,9 +216,14 @@ impl KeyValueStore for BuiltinStore {
         for (key, row) in &changes.values {
             space.tree_bytes += row.as_ref().map_or(0, |row| (key.len() + row.len()) as u64);
         }
+        let puts =
+            changes.values.iter().filter_map(|(key, row)| Some(row_digest(key, row.as_ref()?)));
+        let next = space.digests.last().map(|last| puts.fold(last, u64::wrapping_add));
+        let next = next.map(|sum| replaced.values().map(|old| old.1).fold(sum, u64::wrapping_sub));
+        space.digests.since_sync.extend(next);
         // If this fails, both the old and the new values stay referenced until the next renewal.
-        tree.apply(changes)?;
-        for (key, (row_bytes, reference)) in replaced {
+        tree.apply(changes).inspect_err(|_| space.digests.is_uncertain = true)?;
+        for (key, (row_bytes, _, reference)) in replaced {
             space.tree_bytes = space.tree_bytes.saturating_sub((key.len() + row_bytes) as u64);
             if let Some(reference) = reference {
                 space.values.release(reference);
@@ -234,11 +259,13 @@ impl KeyValueStore for BuiltinStore {
     }
 
     fn sync(&self) -> Result<()> {
-        let lsn = position_of(&*self.tree())?;
         self.tree().sync()?;
         let mut space = self.space.lock();
-        space.synced_lsn = lsn;
         space.values.delete_unreferenced();
+        let last = space.digests.last();
+        // The earlier states no longer count, even if this one cannot be read.
+        space.digests = Digests { since_sync: Vec::new(), is_uncertain: true };
+        space.digests = Digests::of(last.map_or_else(|| digest_of(&*self.tree()), Ok)?);
         Ok(())
     }
 
@@ -289,7 +316,11 @@ impl KeyValueStore for BuiltinStore {
         if space_for(space.tree_bytes, self.spare_bytes()) > available_bytes {
             return Ok(false);
         }
-        if self.tree().needs_reopening() {
+        if self.tree().needs_reopening() && digest_of(&*self.tree()).is_err() {
+            // Opening it needs room for a copy of its files.
+            if self.tree().disk_bytes().is_ok_and(|bytes| bytes > available_bytes) {
+                return Ok(false);
+            }
             self.reopen(&mut space)?;
         }
         let old = self.current.read().clone();

@@ -150,6 +150,10 @@ impl KeyValueStore for FileCheckpoint {
         Ok(values.iter().map(|(key, value)| (key.len() + value.len() + 8) as u64).sum())
     }
 
+    fn needs_reopening(&self) -> bool {
+        self.lock().is_none()
+    }
+
     fn close(&self) -> Result<()> {
         *self.lock() = None;
         Ok(())

@@ -42,8 +42,10 @@ pub(super) fn open(
             let state = CheckpointState::read(&*store)?;
             Ok((store, state))
         });
+        // An opening that was refused may have left an empty generation above the right one.
+        let lsn_min = mark.checkpointed_lsn.max(u64::from(generation != generations[0]));
         match opened {
-            Ok((store, Some(state))) if state.checkpointed_lsn >= mark.checkpointed_lsn => {
+            Ok((store, Some(state))) if state.checkpointed_lsn >= lsn_min => {
                 chosen = Some((generation, store, state));
                 break;
             }

@@ -108,7 +108,12 @@ impl SledCheckpoints {
                 if self.disk.exists(partial)? {
                     self.disk.delete_dir(partial)?;
                 }
-                return if is_required { Err(error) } else { Ok(false) };
+                if is_required {
+                    return Err(error);
+                }
+                // An unreadable block then fails this call, and sled's reads hit the page cache.
+                io::copy(&mut File::open(self.folder.join(&database))?, &mut io::sink())?;
+                return Ok(false);
             }
             result => result?,
         }
@@ -134,7 +139,7 @@ impl SledCheckpoints {
         Ok(())
     }
 
-    /// sled takes a failed read for the end of its log, and erases the rest. So if it recovers less
+    /// sled erases what it fails to read while it opens a database. So if it recovers less
     /// than was synced, it gets a second attempt, from the copy. That is kept until the result is
     /// confirmed.
     fn open_with_copy(&self, generation: u64, is_required: bool) -> Result<Arc<dyn KeyValueStore>> {
@@ -143,6 +148,11 @@ impl SledCheckpoints {
         let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
         let mut is_kept = self.keep(&name, is_required).map_err(fail)?;
         let synced_lsn = self.synced_lsn(Path::new(&name)).map_err(fail)?;
+        if synced_lsn > 0 && !self.disk.exists(&Path::new(&name).join(DATABASE)).map_err(fail)? {
+            // sled would create one, and delete the snapshot file of the missing one.
+            let message = format!("{} is missing", database(&folder));
+            return Err(Error::rejected(Code::Corrupted, message));
+        }
         let mut opened = SledCheckpoint::open(&folder);
         if is_kept && !has_reached(&opened, synced_lsn)? {
             drop(opened);
@@ -171,7 +181,7 @@ impl SledCheckpoints {
     fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.disk.create_dir(to)?;
         for name in self.disk.list(from)? {
-            if name == DATABASE || name == SYNCED || is_snapshot(&name) {
+            if name == DATABASE || name == SYNCED || is_replaceable(&name) {
                 self.copy_file(&from.join(&name), &to.join(&name))?;
             }
         }

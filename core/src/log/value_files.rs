@@ -263,11 +263,6 @@ impl ValueFiles {
         Ok(())
     }
 
-    /// Whether a file exists.
-    pub fn has(&self, number: u64) -> bool {
-        self.files.contains_key(&number)
-    }
-
     /// Makes the next append create a file.
     pub fn seal(&mut self) {
         self.active = None;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::super::checkpoint::{group_key, Changes};
+use super::super::checkpoint::{group_key, Changes, CheckpointState, STATE_KEY};
 use super::super::index::Place;
 use super::super::reader::{Collected, Reader};
 use super::super::sled_checkpoint::SledCheckpoints;
@@ -157,6 +157,23 @@ fn an_opening_of_sled_that_was_interrupted_starts_again_from_the_previous_state(
     let (log, groups) = folder.open(small()).unwrap();
     assert!(log.read_all(&groups[0]).unwrap() == before);
     log.close().unwrap();
+}
+
+#[test]
+fn an_empty_generation_that_a_refused_opening_has_left_does_not_hide_the_right_one() {
+    let disk = MemoryDisk::new();
+    let (mut log, _) = open(&disk, 1).unwrap();
+    let log_id = log.create_group(1);
+    fill(&mut log, log_id, 1, 60);
+    let held = log.maintenance.state.checkpointed_lsn;
+    log.close().unwrap();
+    let folder = FileCheckpoints::new(Arc::new(disk.clone()));
+    let (empty, mut changes) = (folder.open(2).unwrap(), Changes::default());
+    changes.put(STATE_KEY.to_vec(), CheckpointState::default().encode());
+    empty.apply(changes).and_then(|()| empty.sync()).and_then(|()| empty.close()).unwrap();
+    // An idle log frees segments without a new header that would demand their records.
+    let (number, _, state) = generation::open(&folder, CheckpointMark::default()).unwrap();
+    assert_eq!((number, state.checkpointed_lsn), (1, held));
 }
 
 /// After a failed read, sled erases what it has not recovered.

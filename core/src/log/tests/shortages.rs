@@ -328,3 +328,55 @@ fn a_failed_write_of_sled_is_repaired_without_a_restart() {
     let (log, groups) = folder.open(small()).unwrap();
     assert!(groups.iter().all(|group| log.read_all(group).unwrap().len() == 12));
 }
+
+#[test]
+fn a_reopened_tree_that_lacks_a_row_is_not_accepted() {
+    use super::super::checkpoint::Changes;
+
+    /// Its first reopening silently loses a row, as sled's does after a failed read.
+    struct Lossy(FileCheckpoints, Mutex<bool>);
+
+    impl CheckpointFolder for Lossy {
+        fn generations(&self) -> Result<Vec<u64>> {
+            self.0.generations()
+        }
+        fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
+            self.0.open(generation)
+        }
+        fn reopen(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
+            let tree = self.0.open(generation)?;
+            if !std::mem::take(&mut *self.1.lock().unwrap()) {
+                return Ok(tree);
+            }
+            let lossy = FileCheckpoints::new(Arc::new(MemoryDisk::new())).open(1)?;
+            let mut changes = Changes::default();
+            tree.scan(&[], &[4], &mut |key, row| {
+                changes.put(key.to_vec(), row.to_vec());
+                Ok(true)
+            })?;
+            lossy.apply(changes).map(|()| lossy)
+        }
+        fn delete(&self, generation: u64) -> Result<()> {
+            self.0.delete(generation)
+        }
+        fn spare_bytes(&self) -> u64 {
+            0
+        }
+        fn display(&self) -> String {
+            self.0.display()
+        }
+    }
+
+    let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+    let folder = Arc::new(Lossy(FileCheckpoints::new(disk.clone()), Mutex::new(true)));
+    let (store, _) = BuiltinStore::open(folder, disk, 1 << 16, CheckpointMark::default()).unwrap();
+    for key in [5, 3] {
+        let mut changes = Changes::default();
+        changes.put(vec![key], vec![key]);
+        store.apply(changes).and_then(|()| store.sync()).unwrap();
+    }
+    store.close().unwrap();
+    assert!(store.renew(u64::MAX).unwrap_err().is_temporary());
+    assert!(store.renew(u64::MAX).unwrap());
+    assert_eq!(store.get(&[5]).unwrap(), Some(vec![5]));
+}
