@@ -349,7 +349,8 @@ Result<void> run_stopped(const Settings &settings) {
   const bool is_forced = settings.confirmation == "force";
   if (settings.confirmation != "yes" && !is_forced)
     throw std::invalid_argument(command + " can lose acknowledged writes, so nothing was changed: " +
-                                "read docs/operations.md, then repeat this with --confirm yes");
+                                "read docs/operations.md, then repeat this with --confirm yes, " +
+                                "or with --confirm force where that page says --force");
   const std::uint64_t group_id = settings.group.group_id;
   if (command == "recover") return libraft::stopped::recover(settings.node, group_id);
   if (command == "lift-mark") return libraft::stopped::lift_mark(settings.node);

@@ -34,6 +34,7 @@ class RocksCheckpoint : public libraft::CheckpointStore {
     // RocksDB would create the folder even without `create_if_missing`.
     if (access != Access::create && !std::filesystem::exists(path / "CURRENT"))
       throw std::runtime_error("there is no checkpoint store in " + path.string());
+    if (access == Access::create) std::filesystem::create_directory(path);
     rocksdb::Options options;
     options.create_if_missing = true;
     options.write_buffer_size = 16 << 20;

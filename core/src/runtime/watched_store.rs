@@ -40,6 +40,9 @@ pub(in crate::runtime) struct WatchedStore {
     read_at: Mutex<Instant>,
     /// The event loop has waited in vain since then. It waits for no other log meanwhile.
     is_silent: AtomicBool,
+    /// Since when `first` has only failed, and its last error.
+    failing: Mutex<Option<(Instant, Error)>>,
+    is_closing: AtomicBool,
     /// The reads for which the event loop has waited in vain. It does not wait for the same log
     /// again until such a read has succeeded in the background.
     failed_reads: Mutex<BTreeMap<LogId, FailedRead>>,
@@ -76,6 +79,8 @@ impl WatchedStore {
             calls,
             read_at,
             is_silent: AtomicBool::new(false),
+            failing: Mutex::default(),
+            is_closing: AtomicBool::new(false),
             failed_reads,
         }
     }
@@ -83,6 +88,7 @@ impl WatchedStore {
     /// Waits until no thread calls the store: neither its own nor those of `users`. If a call
     /// hangs, `on_hang` is told why, once, and the wait continues.
     pub(in crate::runtime) fn close(&self, users: [&Arc<Jobs>; 2], on_hang: impl FnOnce(String)) {
+        self.is_closing.store(true, Ordering::Relaxed);
         let all = [users[0], users[1], &self.background_reads, &self.blocking_reads];
         all.iter().for_each(|jobs| jobs.begin_stop());
         let mut on_hang = Some(on_hang);
@@ -108,6 +114,14 @@ impl WatchedStore {
         let age = Some(now.saturating_duration_since(*since)).filter(|age| *age >= CALL_MAX)?;
         let seconds = age.as_secs();
         Some(format!("the checkpoint store hangs: `{method}` has not returned for {seconds} s"))
+    }
+
+    /// The error of `first`, if it has only failed for a while. An idle node would not notice.
+    pub(in crate::runtime) fn lasting_failure(&self) -> Option<Error> {
+        let (since, error) = self.failing.lock().clone()?;
+        let message = format!("`first` of the checkpoint store keeps failing: {error}");
+        let lasts = self.system.now().saturating_duration_since(since) >= CALL_MAX;
+        lasts.then(|| Error::rejected(Code::Io, message))
     }
 
     /// Fails with a temporary error while a read hangs.
@@ -139,7 +153,15 @@ impl WatchedStore {
 
 impl CheckpointStore for WatchedStore {
     fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-        let found = self.watch("first", || self.store.first(keys))?;
+        if self.is_closing.load(Ordering::Relaxed) {
+            return Err(Error::rejected(Code::Closed, "the node is closing"));
+        }
+        let found = self.watch("first", || self.store.first(keys)).inspect_err(|error| {
+            let mut failing = self.failing.lock();
+            let since = failing.take().map_or_else(|| self.system.now(), |(since, _)| since);
+            *failing = Some((since, error.clone()));
+        })?;
+        *self.failing.lock() = None;
         *self.read_at.lock() = self.system.now();
         self.is_silent.store(false, Ordering::Relaxed);
         Ok(found)

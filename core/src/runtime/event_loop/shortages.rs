@@ -4,7 +4,7 @@
 //! Each part keeps the error of its last attempt, so a report never outlasts its cause.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::super::calls::GroupKey;
 use super::super::watched_store::CALL_MAX;
@@ -59,9 +59,9 @@ impl EventLoop {
         errors.extend(self.network.shortage().cloned());
         errors.extend(self.node.control.shortage());
         errors.extend(self.node.backups.delayed_fetches.lock().values().cloned());
-        // Long enough for the replicas to notice, and to transfer their leadership.
-        let election_ms = self.node.options.election_ticks * self.node.options.tick_ms;
-        errors.extend(self.node.transfers.shortage(Duration::from_millis(3 * election_ms)));
+        errors.extend(self.node.transfers.shortage());
+        let store = self.node.checkpoint_store.as_ref().filter(|_| self.failure.is_none());
+        errors.extend(store.and_then(|store| store.lasting_failure()));
         let lacks_resource = |error: &Error| error.code == Code::ResourceExhausted;
         // A node that is out of service no longer checks its files.
         if !errors.iter().any(lacks_resource) && self.failure.is_none() {

@@ -145,11 +145,11 @@ impl SnapshotTransfer {
     fn report(self, result: Result<()>) {
         let (to, peer, group) = (self.order.to, self.order.peer.node_id, self.group_id);
         let Moved { bytes, total_bytes } = self.progress.ended(result.as_ref().err());
-        self.transfers.note_sent(result.as_ref().err());
         match &result {
             Ok(()) => tracing::info!(group, peer, bytes, "a snapshot was sent"),
             Err(error) => {
                 tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent");
+                self.transfers.note_send_failure(error);
             }
         }
         let answer = MachineAnswer::SnapshotSent { to, succeeded: result.is_ok() };

@@ -1,7 +1,8 @@
 //! The state that snapshot transfers to and from peers share.
 
+use std::os::unix::net::UnixStream;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::super::calls::events::Events;
 use super::super::calls::inbox::Inbox;
@@ -29,25 +30,24 @@ pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) events: Arc<Events>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
-    /// The shortage that the last attempt to send a snapshot has met, and when.
-    pub(in crate::runtime) send_shortage: Mutex<Option<(Error, Instant)>>,
+    /// The shortage that an attempt to send a snapshot has met.
+    pub(in crate::runtime) send_shortage: Mutex<Option<Error>>,
 }
 
 impl Transfers {
-    /// An attempt to send a snapshot has ended.
-    pub(super) fn note_sent(&self, error: Option<&Error>) {
-        let shortage = error.filter(|error| error.code == Code::ResourceExhausted).map(|error| {
+    pub(super) fn note_send_failure(&self, error: &Error) {
+        if error.code == Code::ResourceExhausted {
             let message = format!("a snapshot could not be sent: {}", error.message);
-            (Error::rejected(error.code, message), self.system.now())
-        });
-        *self.send_shortage.lock() = shortage;
+            *self.send_shortage.lock() = Some(Error::rejected(error.code, message));
+        }
     }
 
-    /// A transfer needs several descriptors, so it may fail when no other work does. There may be
-    /// no further attempt, so the error expires after `age_max`.
-    pub(in crate::runtime) fn shortage(&self, age_max: Duration) -> Option<Error> {
-        let (error, at) = self.send_shortage.lock().clone()?;
-        (self.system.now().saturating_duration_since(at) < age_max).then_some(error)
+    /// A transfer needs three descriptors, so it may fail when no other work does. There may be no
+    /// further attempt, so the error is kept until three can be opened.
+    pub(in crate::runtime) fn shortage(&self) -> Option<Error> {
+        let mut shortage = self.send_shortage.lock();
+        shortage.take_if(|_| UnixStream::pair().and_then(|pair| pair.0.try_clone()).is_ok());
+        shortage.clone()
     }
 
     pub(in crate::runtime) fn progress(&self, peer: NodeId, direction: Direction) -> Arc<Progress> {
