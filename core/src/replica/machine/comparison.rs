@@ -28,8 +28,8 @@ pub struct Comparisons {
     not_before: u64,
     /// The index of the last comparison entry.
     last_index: Index,
-    /// Entries up to here were in the log at startup. They are replayed without being compared
-    /// again.
+    /// Entries up to here were committed at startup. They are replayed without being compared
+    /// again. Later ones may still be replaced.
     replayed: Index,
     /// The index at which the state machine is hashing its state, and the tick at which it began.
     hashing: Option<(Index, u64)>,
@@ -54,9 +54,9 @@ struct Verdict {
 }
 
 impl Comparisons {
-    /// The log ends at `last_index`.
-    pub fn start(&mut self, last_index: Index) {
-        self.replayed = last_index;
+    /// The log is committed up to `commit_index`.
+    pub fn start(&mut self, commit_index: Index) {
+        self.replayed = commit_index;
     }
 
     pub fn equal_index(&self) -> Index {

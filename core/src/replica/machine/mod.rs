@@ -96,7 +96,7 @@ impl Machine {
         let index_max = if cx.meta.expects_empty_machine { restored_to } else { last_index };
         self.status.enter(Status::Opening { index_max });
         self.queue = ApplyQueue::new(0, commit);
-        self.comparisons.start(last_index);
+        self.comparisons.start(commit);
         if let Some((snapshot, index)) = interrupted {
             self.restore.enter(Restore::Interrupted { snapshot, index });
         }
