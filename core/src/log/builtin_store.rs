@@ -54,7 +54,7 @@ struct Space {
     digests: Digests,
 }
 
-/// Sums of the checksums of all rows, by which a reopened tree is recognised as intact.
+/// Sums of the hashes of all rows, by which a reopened tree is recognised as intact.
 #[derive(Default)]
 struct Digests {
     /// At the last sync, and after each batch since.
@@ -68,13 +68,23 @@ impl Digests {
         Digests { since_sync: vec![digest], is_uncertain: false }
     }
 
-    fn last(&self) -> Option<u64> {
-        self.since_sync.last().copied().filter(|_| !self.is_uncertain)
+    /// The digest of the tree as it is now.
+    fn current(&mut self, tree: &dyn KeyValueStore) -> Result<u64> {
+        if let Some(last) = self.since_sync.last().filter(|_| !self.is_uncertain) {
+            return Ok(*last);
+        }
+        let digest = digest_of(tree)?;
+        self.since_sync.push(digest);
+        self.is_uncertain = false;
+        Ok(digest)
     }
 }
 
+/// Not a CRC: many rows end with their own, so that all versions of one would have the same.
 fn row_digest(key: &[u8], row: &[u8]) -> u64 {
-    crc32c::crc32c_append(crc32c::crc32c(key), row).into()
+    let mut hasher = blake3::Hasher::new();
+    let hash = hasher.update(&[key.len() as u8]).update(key).update(row).finalize();
+    hash.as_bytes().first_chunk().map_or(0, |first| u64::from_le_bytes(*first))
 }
 
 fn digest_of(tree: &dyn KeyValueStore) -> Result<u64> {
@@ -197,6 +207,7 @@ impl KeyValueStore for BuiltinStore {
             self.folder.delete(self.generation() + 1)?;
             space.has_leftover = false;
         }
+        let digest = space.digests.current(&*tree)?;
         // By key, because ranges may overlap, and a reference must be released only once.
         let mut replaced = BTreeMap::new();
         let ranges = changes.deleted_ranges.iter().map(|(low, high)| (low, high));
@@ -218,9 +229,9 @@ impl KeyValueStore for BuiltinStore {
         }
         let puts =
             changes.values.iter().filter_map(|(key, row)| Some(row_digest(key, row.as_ref()?)));
-        let next = space.digests.last().map(|last| puts.fold(last, u64::wrapping_add));
-        let next = next.map(|sum| replaced.values().map(|old| old.1).fold(sum, u64::wrapping_sub));
-        space.digests.since_sync.extend(next);
+        let next = puts.fold(digest, u64::wrapping_add);
+        let next = replaced.values().map(|old| old.1).fold(next, u64::wrapping_sub);
+        space.digests.since_sync.push(next);
         // If this fails, both the old and the new values stay referenced until the next renewal.
         tree.apply(changes).inspect_err(|_| space.digests.is_uncertain = true)?;
         for (key, (row_bytes, _, reference)) in replaced {
@@ -259,13 +270,11 @@ impl KeyValueStore for BuiltinStore {
     }
 
     fn sync(&self) -> Result<()> {
-        self.tree().sync()?;
-        let mut space = self.space.lock();
+        let (tree, mut space) = (self.tree(), self.space.lock());
+        let digest = space.digests.current(&*tree)?;
+        tree.sync()?;
+        space.digests = Digests::of(digest);
         space.values.delete_unreferenced();
-        let last = space.digests.last();
-        // The earlier states no longer count, even if this one cannot be read.
-        space.digests = Digests { since_sync: Vec::new(), is_uncertain: true };
-        space.digests = Digests::of(last.map_or_else(|| digest_of(&*self.tree()), Ok)?);
         Ok(())
     }
 

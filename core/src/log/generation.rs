@@ -36,7 +36,7 @@ pub(super) fn open(
     mark: CheckpointMark,
 ) -> Result<(u64, Arc<dyn KeyValueStore>, CheckpointState)> {
     let generations = folder.generations()?;
-    let (mut failure, mut chosen, mut found) = (None, None, None);
+    let (mut failure, mut chosen, mut found, mut empty) = (None, None, None, None);
     for &generation in generations.iter().rev() {
         let opened = folder.open(generation).and_then(|store| {
             let state = CheckpointState::read(&*store)?;
@@ -52,6 +52,7 @@ pub(super) fn open(
             // This generation was never completed, or it has lost data.
             Ok((store, state)) => {
                 let moved = state.map_or(0, |state| state.checkpointed_lsn);
+                empty = empty.or(state.filter(|_| moved == 0).map(|_| generation));
                 found = found.max(Some((moved, store.display())));
                 store.close()?;
             }
@@ -64,6 +65,12 @@ pub(super) fn open(
         // No checkpointed segment has been overwritten yet, so the journal still has everything.
         // Start with an empty generation.
         (None, _) if mark.checkpointed_lsn == 0 => {
+            if let Some(generation) = empty {
+                let store = folder.open(generation)?;
+                let missing = || damaged(&*store, "its progress row is missing");
+                let state = CheckpointState::read(&*store)?.ok_or_else(missing)?;
+                return Ok((generation, store, state));
+            }
             let generation = generations.last().map_or(1, |newest| newest + 1);
             let store = folder.open(generation)?;
             let state = CheckpointState::default();

@@ -330,10 +330,14 @@ fn a_failed_write_of_sled_is_repaired_without_a_restart() {
 }
 
 #[test]
-fn a_reopened_tree_that_lacks_a_row_is_not_accepted() {
-    use super::super::checkpoint::Changes;
+fn a_reopened_tree_with_an_earlier_row_is_not_accepted() {
+    use super::super::checkpoint::{Changes, CheckpointState, STATE_KEY};
 
-    /// Its first reopening silently loses a row, as sled's does after a failed read.
+    fn progress(checkpointed_lsn: Lsn) -> Vec<u8> {
+        CheckpointState { checkpointed_lsn, ..CheckpointState::default() }.encode()
+    }
+
+    /// Its first reopening silently loses a change, as sled's does after a failed read.
     struct Lossy(FileCheckpoints, Mutex<bool>);
 
     impl CheckpointFolder for Lossy {
@@ -344,16 +348,12 @@ fn a_reopened_tree_that_lacks_a_row_is_not_accepted() {
             self.0.open(generation)
         }
         fn reopen(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
-            let tree = self.0.open(generation)?;
             if !std::mem::take(&mut *self.1.lock().unwrap()) {
-                return Ok(tree);
+                return self.0.open(generation);
             }
             let lossy = FileCheckpoints::new(Arc::new(MemoryDisk::new())).open(1)?;
             let mut changes = Changes::default();
-            tree.scan(&[], &[4], &mut |key, row| {
-                changes.put(key.to_vec(), row.to_vec());
-                Ok(true)
-            })?;
+            changes.put(STATE_KEY.to_vec(), progress(3));
             lossy.apply(changes).map(|()| lossy)
         }
         fn delete(&self, generation: u64) -> Result<()> {
@@ -370,13 +370,13 @@ fn a_reopened_tree_that_lacks_a_row_is_not_accepted() {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let folder = Arc::new(Lossy(FileCheckpoints::new(disk.clone()), Mutex::new(true)));
     let (store, _) = BuiltinStore::open(folder, disk, 1 << 16, CheckpointMark::default()).unwrap();
-    for key in [5, 3] {
+    for lsn in [3, 5] {
         let mut changes = Changes::default();
-        changes.put(vec![key], vec![key]);
+        changes.put(STATE_KEY.to_vec(), progress(lsn));
         store.apply(changes).and_then(|()| store.sync()).unwrap();
     }
     store.close().unwrap();
     assert!(store.renew(u64::MAX).unwrap_err().is_temporary());
     assert!(store.renew(u64::MAX).unwrap());
-    assert_eq!(store.get(&[5]).unwrap(), Some(vec![5]));
+    assert_eq!(store.get(STATE_KEY).unwrap(), Some(progress(5)));
 }
