@@ -42,6 +42,8 @@ pub(in crate::runtime) struct WatchedStore {
     is_silent: AtomicBool,
     /// Since when `first` has only failed, and its last error.
     failing: Mutex<Option<(Instant, Error)>>,
+    /// The last `first` that has returned counted as hanging.
+    has_read_hung: AtomicBool,
     is_closing: AtomicBool,
     /// The reads for which the event loop has waited in vain. It does not wait for the same log
     /// again until such a read has succeeded in the background.
@@ -80,6 +82,7 @@ impl WatchedStore {
             read_at,
             is_silent: AtomicBool::new(false),
             failing: Mutex::default(),
+            has_read_hung: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
             failed_reads,
         }
@@ -124,8 +127,15 @@ impl WatchedStore {
         lasts.then(|| Error::rejected(Code::Io, message))
     }
 
+    /// Whether reads keep failing, or one hangs, or the last one did: the next may well hang too.
+    pub(in crate::runtime) fn is_unreadable(&self) -> bool {
+        self.has_read_hung.load(Ordering::Relaxed)
+            || self.check_reads().is_err()
+            || self.lasting_failure().is_some()
+    }
+
     /// Fails with a temporary error while a read hangs.
-    pub(in crate::runtime) fn check_reads(&self) -> Result<()> {
+    fn check_reads(&self) -> Result<()> {
         let hang = self.hang_of(|method| method == "first");
         hang.map_or(Ok(()), |hang| Err(Error::rejected(Code::Io, hang)))
     }
@@ -156,7 +166,10 @@ impl CheckpointStore for WatchedStore {
         if self.is_closing.load(Ordering::Relaxed) {
             return Err(Error::rejected(Code::Closed, "the node is closing"));
         }
-        let found = self.watch("first", || self.store.first(keys)).inspect_err(|error| {
+        let (begun, found) = (self.system.now(), self.watch("first", || self.store.first(keys)));
+        let has_hung = self.system.now().saturating_duration_since(begun) >= CALL_MAX;
+        self.has_read_hung.store(has_hung, Ordering::Relaxed);
+        let found = found.inspect_err(|error| {
             let mut failing = self.failing.lock();
             let since = failing.take().map_or_else(|| self.system.now(), |(since, _)| since);
             *failing = Some((since, error.clone()));
@@ -190,6 +203,7 @@ impl EntryReader for InterruptibleReader {
         if self.store.is_silent.load(Ordering::Relaxed) {
             return Err(silence());
         }
+        self.store.lasting_failure().map_or(Ok(()), Err)?;
         let range = (low, high, max_bytes);
         self.wait_for(range).inspect_err(|error| self.note(range, Some(error)))
     }

@@ -80,6 +80,14 @@ pub fn send_snapshot(
     sender.end()
 }
 
+/// Tells a failure of this node's storage from one of the connection or the peer.
+fn unreadable(error: Error) -> Error {
+    match error.code {
+        Code::Corrupted | Code::ResourceExhausted => error,
+        _ => Error::rejected(Code::SaveFailed, format!("the snapshot cannot be read: {error}")),
+    }
+}
+
 fn check_stored(begin: &Begin, reader: &BlockReader) -> Result<()> {
     let manifest = reader.manifest();
     if manifest.point != begin.point {
@@ -114,18 +122,18 @@ impl<P: FnMut(u64) + Send> Sender<P> {
             let mut hashes = Vec::new();
             for position in (0..offer.len()).filter(|position| want.is_changed(*position)) {
                 reader.seek(first as usize + position);
-                let content = reader.next_block()?.unwrap_or_default();
+                let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
                 hashes.extend(chunks::hashes(content, self.chunk_bytes));
             }
             let mut wanted = self.ask_for_chunks(hashes)?;
             reader.seek(first as usize);
             for (position, block) in offer.iter().enumerate() {
                 if want.is_changed(position) {
-                    let content = reader.next_block()?.unwrap_or_default();
+                    let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
                     let changed = wanted.select(content, self.chunk_bytes);
                     self.data(first + position as u64, &changed)?;
                 } else if want.includes(position) {
-                    let content = reader.next_block()?.unwrap_or_default();
+                    let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
                     self.data(first + position as u64, content)?;
                 } else {
                     reader.skip_block();

@@ -250,7 +250,7 @@ impl Error {
     pub(crate) fn file_replaced(path: impl fmt::Display) -> Error {
         Error::damaged(format!(
             "{path} was deleted, moved, replaced or truncated while the node was running, so what \
-             it writes may be lost. If it was moved, stop the program and move it back"
+             it writes may be lost. If it was moved and the node no longer starts, move it back"
         ))
     }
 

@@ -476,6 +476,8 @@ fn a_leader_whose_store_hangs_lets_another_member_lead() {
     let hanging = leader(&members);
     stores[hanging].set_fault(Some(("first", Fault::Hangs)));
     eventually("another leader", || (leader(&members) != hanging).then_some(()));
+    stores[hanging].set_fault(None);
+    wait_until_healthy(&members[hanging].node);
     stores[hanging].set_fault(Some(("first", Fault::Fails(Code::Io))));
     wait_for_problem(&members[hanging].node, "`first` of the checkpoint store keeps failing");
     stores[hanging].set_fault(None);

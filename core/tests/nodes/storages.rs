@@ -9,8 +9,8 @@ use libraft::snapshot::DirectoryStorage;
 use libraft::{Code, Error, GroupOptions, InitialMember, Node, NodeOptions, Result, Storage};
 
 use crate::support::{
-    eventually, group_options, keeping_nothing, members_of, node_options, propose, propose_many,
-    recorder, same_texts, status, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
+    eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
+    propose_many, recorder, same_texts, status, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
 };
 
 /// A storage that responds only while the test allows it.
@@ -202,6 +202,27 @@ fn a_restore_during_which_the_storage_fails_is_repeated_until_it_succeeds() {
     again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.texts(), ["kept"]);
     assert!(status(&again.group).warning.is_none());
+}
+
+#[test]
+fn a_leader_that_cannot_read_its_snapshot_lets_another_member_send_one() {
+    let folder = Folder::new();
+    let storages = [Gate::new(&folder), Gate::new(&folder), Gate::new(&folder)];
+    let nodes = Vec::from_iter(storages.iter().zip(1..).map(|(it, id)| open(&folder, id, it)));
+    let initial = members_of(&nodes);
+    let run = |node| start(node, &initial, MachineKind::InMemory);
+    let mut members = Vec::from_iter(nodes.into_iter().map(run));
+    members.iter().for_each(|member| member.group.wait_ready(TIMEOUT).wait().unwrap());
+    members.remove(2).node.close().wait().unwrap();
+    for member in &members {
+        propose(&member.group, "missed").unwrap();
+    }
+    for member in &members {
+        take_snapshot(&member.group).unwrap();
+    }
+    storages[leader(&members)].is_out_of_order.store(true, Ordering::Relaxed);
+    let returned = start(open(&folder, 3, &storages[2]), &[], MachineKind::InMemory);
+    same_texts(&returned.probe, &members[0].probe);
 }
 
 #[test]

@@ -191,7 +191,7 @@ pub enum Event<C> {
     Shortage {
         is_short: bool,
     },
-    /// A read of the node's log has begun or ceased to hang. All groups wait behind it.
+    /// Whether the node's reads of its log hang, or have only failed for as long.
     ReadHangs {
         does_hang: bool,
     },

@@ -272,7 +272,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
             Problem::LogUnreadable => match roster.consensus.read_failures().oldest() {
                 Some((error, _)) => Some(error.clone()),
-                None => said(Code::Timeout, "a read of the log hangs"),
+                None => said(Code::Timeout, "no read of the log has succeeded for 5 s"),
             },
             Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.cause(),
             Problem::DiskHangs => {

@@ -9,7 +9,7 @@ use crate::replica::data::membership::Membership;
 use crate::types::error::{Code, Error};
 use crate::types::ids::RaftId;
 
-/// An on-disk state machine counts as unable to send its state after this many failures in a row.
+/// A replica counts as unable to send its state after this many failures in a row.
 const STREAM_FAILURES_MIN: u32 = 3;
 
 #[derive(Default)]
@@ -29,7 +29,7 @@ struct Pause {
     is_referred: bool,
 }
 
-/// The saves of an on-disk state machine that have failed since it last sent its state.
+/// The transfers that have failed on this node's side since it last sent its state.
 struct StreamFailures {
     count: u32,
     last_at: Tick,
@@ -95,16 +95,14 @@ impl Transfers {
 
     pub fn on_stream_failed(&mut self, now: Tick, error: &Error) {
         let before = self.stream_failures.as_ref().map_or(0, |failures| failures.count);
-        let message = format!(
-            "the state machine cannot save its state for a member that needs it: {}",
-            error.message
-        );
+        let message =
+            format!("this node cannot send its state to a member that needs it: {}", error.message);
         let (count, warning) =
             (before.saturating_add(1), Error::rejected(Code::SaveFailed, message));
         self.stream_failures = Some(StreamFailures { count, last_at: now, warning });
     }
 
-    /// An on-disk state machine saves only for a member that needs it. Once none does, no success
+    /// The state is sent only to a member that needs it. Once none does, no success
     /// could end the warning.
     pub fn expire_stream_failures(&mut self, clock: &Clock) {
         let is_old = |at| clock.since(at) > clock.elections(2 * RETRY_ELECTIONS);

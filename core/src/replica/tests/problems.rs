@@ -292,7 +292,7 @@ fn a_leader_whose_read_hangs_says_so_and_lets_another_member_lead() {
     let mut world = World::formed(3);
     world.step(1, Event::ReadHangs { does_hang: true });
     live(&mut world, 30, &[], &[]);
-    assert_says(&world, 1, "a read of the log hangs");
+    assert_says(&world, 1, "no read of the log has succeeded");
     assert_eq!(world.status(1).role, Role::Follower);
     world.step(1, Event::ReadHangs { does_hang: false });
     assert_eq!(problems(&world, 1), "");
@@ -372,7 +372,7 @@ fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
         world.step(1, Event::StreamFailed { error: error.clone() });
     }
     live(&mut world, 60, &[], &[]);
-    assert_says(&world, 1, "cannot save its state for a member that needs it: no memory");
+    assert_says(&world, 1, "cannot send its state to a member that needs it: no memory");
     live(&mut world, 60, &[], &[]);
     assert_eq!(problems(&world, 1), "");
 }

@@ -77,7 +77,7 @@ impl EventLoop {
     fn tell_replicas(&mut self, is_short: bool) {
         // A read that is slow, or waits for other reads, makes progress, and does not count.
         let does_read_hang = self.node.background.log_reads.running_for() >= CALL_MAX
-            || self.node.checkpoint_store.as_ref().is_some_and(|it| it.check_reads().is_err());
+            || self.node.checkpoint_store.as_ref().is_some_and(|it| it.is_unreadable());
         let told = &mut self.shortages;
         if (told.is_short, told.does_read_hang) != (is_short, does_read_hang) {
             (told.is_short, told.does_read_hang) = (is_short, does_read_hang);

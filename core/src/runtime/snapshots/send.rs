@@ -84,15 +84,6 @@ impl SnapshotTransfer {
     fn send_live(self, point: SnapshotPoint, source: Result<Source>) {
         let begin = self.begin(point, 0);
         let result = source.and_then(|source| self.send(&begin, source));
-        // A write that fails because of the connection or the receiver is not blamed on the state
-        // machine.
-        let is_of_machine =
-            |error: &&Error| matches!(error.code, Code::SaveFailed | Code::Panicked);
-        if let Some(error) = result.as_ref().err().filter(is_of_machine) {
-            let answer = MachineAnswer::StreamFailed(error.clone());
-            // This fails only after close, when the result is no longer needed.
-            let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
-        }
         self.report(result);
     }
 
@@ -150,6 +141,13 @@ impl SnapshotTransfer {
             Err(error) => {
                 tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent");
                 self.transfers.note_send_failure(error);
+                // A failure of the connection or the receiver is not blamed on this replica.
+                if matches!(error.code, Code::SaveFailed | Code::Panicked | Code::ResourceExhausted)
+                {
+                    let answer = MachineAnswer::StreamFailed(error.clone());
+                    let _ =
+                        self.transfers.inbox.command(Command::Machine { key: self.key, answer });
+                }
             }
         }
         let answer = MachineAnswer::SnapshotSent { to, succeeded: result.is_ok() };
