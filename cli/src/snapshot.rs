@@ -45,10 +45,16 @@ pub fn back_up(group: &GroupTarget, archive: &Path) -> Outcome<()> {
 
 pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64) -> Outcome<()> {
     let archive = &open(archive)?;
-    // A damaged manifest does not say which backup it is.
-    let may_be_meant = |found: Result<ArchivedBackup, _>| {
-        let ids = found.map(|it| (it.backup.group_id, Some(it.formation), it.backup.index));
-        ids.ok().is_none_or(|ids| ids == (group_id, formation, index))
+    let may_be_meant = |found: Result<ArchivedBackup, libraft::Error>| match (found, formation) {
+        (Ok(it), _) => {
+            (it.backup.group_id, Some(it.formation), it.backup.index)
+                == (group_id, formation, index)
+        }
+        // The error names the damaged manifest, and that name has the index and the formation.
+        (Err(error), formation) => formation.is_some_and(|formation| {
+            let parts = [format!("-{index}-"), formation.to_string().replace('-', "")];
+            parts.iter().all(|part| error.message.contains(part))
+        }),
     };
     if formation.is_some() && !backup::list(archive)?.into_iter().any(may_be_meant) {
         return Err("there is no such backup of that formation: see `raftctl snapshot list`".into());

@@ -148,7 +148,7 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     if target.json {
         println!("{}", json!({ "can_stop": can_stop, "reasons": reasons }));
     } else if can_stop {
-        println!("all groups stay available without this node");
+        println!("no group needs this node");
     } else {
         reasons.iter().for_each(|reason| println!("{reason}"));
     }

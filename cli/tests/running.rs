@@ -231,8 +231,7 @@ fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
     let leader = cluster.leader();
     let (follower, dead) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     for node_id in 1..=3 {
-        let output =
-            cluster.until(node_id, &["health", "--can-stop"], "stay available without this node");
+        let output = cluster.until(node_id, &["health", "--can-stop"], "no group needs this node");
         assert!(output.status.success());
     }
     assert!(cluster.raftctl(follower, &["status"]).contains("3         1\n"));

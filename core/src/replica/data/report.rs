@@ -88,7 +88,7 @@ impl Impairment {
             Impairment::MachineStuck => "has a state machine that applies nothing",
             Impairment::StateDiffers => "has a different state from the other members",
             Impairment::Lags => "is behind",
-            Impairment::SnapshotsFail => "cannot save snapshots",
+            Impairment::SnapshotsFail => "cannot save or send snapshots",
             Impairment::RestoreDelayed => "cannot read the snapshot that it is to restore",
             Impairment::Saving => "is saving a snapshot",
             Impairment::LogUnreadable => "cannot read its log",

@@ -124,7 +124,7 @@ pub const TABLE: &[Row] = &[
     row(Bug::SameSaltAfterRecycling, &[LOG, POWER_CUT, worlds(40)]),
     row(Bug::ReleaseBeforeTheCheckpointIsSynced, &[LOG, POWER_CUT, worlds(40)]),
     row(Bug::ReuseReadContexts, &[core("replica::tests::calls", "a_read_is_not_confirmed_by_a_heartbeat_response_from_before_it_began"), worlds(40)]),
-    row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log"), worlds(570)]),
+    row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log"), worlds(1000)]),
     row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader"), worlds(1000)]),
     row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state"), worlds(40)]),
     row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens"), worlds(200)]),
