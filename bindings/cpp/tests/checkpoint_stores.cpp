@@ -1,5 +1,6 @@
 // Nodes with a checkpoint store of the program's, and the calls for a stopped node.
 #include <atomic>
+#include <thread>
 
 #include "harness.hpp"
 
@@ -109,9 +110,15 @@ TEST_CASE("a log is kept in a store whose reads fail for a while, and leaves it 
     store->reads_fail = true;
     auto proposals = running.fill();
     REQUIRE(store->failed_reads.wait(2));
-    const libraft::Health health = ok(running.node.health());
-    REQUIRE(!health.problems.empty());
-    CHECK(mentions(health.problems[0], "out of order"));
+    const auto is_reported = [&] {
+      const std::vector<std::string> problems = ok(running.node.health()).problems;
+      return !problems.empty() && mentions(problems[0], "out of order");
+    };
+    const auto deadline = std::chrono::steady_clock::now() + timeout;
+    while (!is_reported()) {
+      REQUIRE(std::chrono::steady_clock::now() < deadline);
+      std::this_thread::sleep_for(10ms);
+    }
     store->reads_fail = false;
     for (auto &proposal : proposals) {
       ok(get(std::move(proposal)));
