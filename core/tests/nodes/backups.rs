@@ -252,32 +252,36 @@ fn a_group_that_cannot_get_its_backup_says_what_is_wrong() {
     assert!(error.message.contains("the archive has no backup of group 1"), "{error}");
 }
 
-/// An archive that cannot be listed for lack of descriptors, as long as its flag is set.
-struct Short(Arc<dyn Storage>, Mutex<bool>);
+/// An archive that calls a hook before each method, with the names of the method and the object.
+/// If the hook fails, so does the method.
+struct Hooked<F>(Arc<dyn Storage>, F);
 
-impl Storage for Short {
+fn hooked(
+    archive: &Arc<dyn Storage>,
+    hook: impl Fn(&str, &str) -> Result<(), Error> + Send + Sync + 'static,
+) -> Arc<dyn Storage> {
+    Arc::new(Hooked(archive.clone(), hook))
+}
+
+impl<F: Fn(&str, &str) -> Result<(), Error> + Send + Sync + 'static> Storage for Hooked<F> {
     fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
-        self.0.put(name, content)
+        self.1("put", name).and_then(|()| self.0.put(name, content))
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool, Error> {
-        self.0.get(name, content)
+        self.1("get", name).and_then(|()| self.0.get(name, content))
     }
 
     fn remove(&self, name: &str) -> Result<(), Error> {
-        self.0.remove(name)
+        self.1("remove", name).and_then(|()| self.0.remove(name))
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>, Error> {
-        if *self.1.lock().unwrap() {
-            let error = std::io::Error::from_raw_os_error(libc::EMFILE);
-            return Err(Error::from_io("list", prefix, &error));
-        }
-        self.0.list(prefix)
+        self.1("list", prefix).and_then(|()| self.0.list(prefix))
     }
 
     fn sync(&self) -> Result<(), Error> {
-        self.0.sync()
+        self.1("sync", "").and_then(|()| self.0.sync())
     }
 }
 
@@ -288,52 +292,21 @@ fn a_group_gets_its_backup_once_a_shortage_has_ended() {
     propose(&old.group, "kept").unwrap();
     let archive = open_archive(&folder.node(9));
     let backup = back_up(&old.group, &archive).unwrap();
-    let short = Arc::new(Short(archive, Mutex::new(true)));
+    let (running_short, shortage) = (Arc::new(()), std::io::Error::from_raw_os_error(libc::EMFILE));
+    let lasts = Arc::downgrade(&running_short);
+    let short = hooked(&archive, move |method, prefix| match method {
+        "list" if lasts.strong_count() > 0 => Err(Error::from_io("list", prefix, &shortage)),
+        _ => Ok(()),
+    });
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let options = group_options(&members_of(std::slice::from_ref(&node)));
-    let options = restoring(&(short.clone() as Arc<dyn Storage>), options);
+    let options = restoring(&short, options);
     let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
     let names_cause = || node.health().unwrap().problems.concat().contains("file descriptor");
     eventually("health names the cause", || names_cause().then_some(()));
-    *short.1.lock().unwrap() = false;
+    drop(running_short);
     group.wait_ready(TIMEOUT).wait().unwrap();
     assert!(status(&group).applied_index >= backup.index);
-}
-
-/// An archive that blocks until the other end of the channel is dropped, and then fails.
-struct Silent {
-    asked: mpsc::Sender<()>,
-    end: Mutex<mpsc::Receiver<()>>,
-}
-
-impl Silent {
-    fn fail<T>(&self) -> Result<T, Error> {
-        self.asked.send(()).unwrap();
-        let _ = self.end.lock().unwrap().recv();
-        Err(Error::rejected(Code::Io, "the archive has ended"))
-    }
-}
-
-impl Storage for Silent {
-    fn put(&self, _: &str, _: &[u8]) -> Result<(), Error> {
-        self.fail()
-    }
-
-    fn get(&self, _: &str, _: &mut Vec<u8>) -> Result<bool, Error> {
-        self.fail()
-    }
-
-    fn remove(&self, _: &str) -> Result<(), Error> {
-        self.fail()
-    }
-
-    fn list(&self, _: &str) -> Result<Vec<String>, Error> {
-        self.fail()
-    }
-
-    fn sync(&self) -> Result<(), Error> {
-        self.fail()
-    }
 }
 
 /// Applications often stop the group and shut down its archive at the same time.
@@ -357,7 +330,13 @@ fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {
         holds_up.wait_ready(TIMEOUT).wait().unwrap();
 
         let ((asked, is_asked), (end, ended)) = (mpsc::channel(), mpsc::channel());
-        let archive: Arc<dyn Storage> = Arc::new(Silent { asked, end: Mutex::new(ended) });
+        // It blocks until the other end of the channel is dropped, and then fails.
+        let ended = Mutex::new(ended);
+        let archive = hooked(&open_archive(&folder.node(9)), move |_, _| {
+            asked.send(()).unwrap();
+            let _: Result<(), _> = ended.lock().unwrap().recv();
+            Err(Error::rejected(Code::Io, "the archive has ended"))
+        });
         let options = restoring(&archive, group_options(&own()));
         let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
         let (sender, ready) = mpsc::channel();
@@ -381,45 +360,25 @@ fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {
     }
 }
 
-/// An archive that calls a hook before it stores a block, or before it lists objects.
-struct Interrupted {
-    archive: Arc<dyn Storage>,
-    before: Step,
-    hook: Box<dyn Fn() + Send + Sync>,
-}
-
-#[derive(PartialEq)]
 enum Step {
     Block,
     List,
 }
 
-impl Storage for Interrupted {
-    fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
-        if self.before == Step::Block && name.starts_with("backup-blocks/") {
-            (self.hook)();
-        }
-        self.archive.put(name, content)
-    }
-
-    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool, Error> {
-        self.archive.get(name, content)
-    }
-
-    fn remove(&self, name: &str) -> Result<(), Error> {
-        self.archive.remove(name)
-    }
-
-    fn list(&self, prefix: &str) -> Result<Vec<String>, Error> {
-        if self.before == Step::List {
-            (self.hook)();
-        }
-        self.archive.list(prefix)
-    }
-
-    fn sync(&self) -> Result<(), Error> {
-        self.archive.sync()
-    }
+/// An archive that calls a hook before it stores a block, or before it lists objects.
+fn interrupted(
+    archive: &Arc<dyn Storage>,
+    before: Step,
+    hook: Box<dyn Fn() + Send + Sync>,
+) -> Arc<dyn Storage> {
+    hooked(archive, move |method, name| {
+        let is_due = match before {
+            Step::Block => method == "put" && name.starts_with("backup-blocks/"),
+            Step::List => method == "list",
+        };
+        is_due.then(&hook);
+        Ok(())
+    })
 }
 
 #[test]
@@ -438,8 +397,7 @@ fn a_prune_frees_what_no_backup_needs_but_never_beside_a_backup() {
     let (sender, beside) = mpsc::channel();
     let prune = pruned.clone();
     let hook = Box::new(move || sender.send(prune()).unwrap());
-    let interrupted: Arc<dyn Storage> =
-        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
+    let interrupted = interrupted(&archive, Step::Block, hook);
     let first = back_up(group, &interrupted).unwrap();
     assert_eq!(beside.recv().unwrap().unwrap_err().code, Code::Busy);
     assert_eq!(pruned().unwrap(), 0, "the backup needs all of them");
@@ -473,8 +431,7 @@ fn two_backups_at_once_both_last() {
         move || drop(sender.send(back_up(&group, &archive)))
     };
     let hook = Box::new(begin_another);
-    let interrupted: Arc<dyn Storage> =
-        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
+    let interrupted = interrupted(&archive, Step::Block, hook);
     let first = back_up(&group, &interrupted).unwrap();
     assert_eq!(second.recv().unwrap().unwrap().index, first.index);
     let found = backup::find(&*archive, 1, 0, true).unwrap().expect("both were reported as made");
@@ -675,8 +632,7 @@ fn a_formation_that_loses_its_leader_while_the_archive_is_listed_displaces_no_ot
         closed.recv_timeout(TIMEOUT).unwrap().unwrap();
         eventually("no leader", || status(&group).leader.is_none().then_some(()));
     });
-    let slow: Arc<dyn Storage> =
-        Arc::new(Interrupted { archive: archive.clone(), before: Step::List, hook });
+    let slow = interrupted(&archive, Step::List, hook);
     assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);
     assert_eq!(newest_texts(&archive), ["acknowledged and backed up"]);
 }
@@ -691,8 +647,7 @@ fn a_backup_that_another_formation_overtakes_is_refused() {
     propose_many(&members[0].group, "old", 20);
     let (group, shared) = (successor[0].group.clone(), archive.clone());
     let hook = Box::new(move || _ = back_up(&group, &shared).unwrap());
-    let slow: Arc<dyn Storage> =
-        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
+    let slow = interrupted(&archive, Step::Block, hook);
     assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);
     assert_eq!(newest_texts(&archive), ["acknowledged and backed up"]);
 }
@@ -730,31 +685,6 @@ fn a_backup_waits_until_the_group_has_formed() {
     assert!(newest_texts(&archive).is_empty());
 }
 
-/// An archive whose listing fails once, after a manifest was stored.
-struct ListFailsOnce(Interrupted, Mutex<bool>);
-
-impl Storage for ListFailsOnce {
-    fn put(&self, name: &str, content: &[u8]) -> Result<(), Error> {
-        *self.1.lock().unwrap() |= name.starts_with("backups/");
-        self.0.put(name, content)
-    }
-    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool, Error> {
-        self.0.get(name, content)
-    }
-    fn remove(&self, name: &str) -> Result<(), Error> {
-        self.0.remove(name)
-    }
-    fn list(&self, prefix: &str) -> Result<Vec<String>, Error> {
-        match std::mem::take(&mut *self.1.lock().unwrap()) {
-            true => Err(Error::rejected(Code::Io, "503 Slow Down")),
-            false => self.0.list(prefix),
-        }
-    }
-    fn sync(&self) -> Result<(), Error> {
-        self.0.sync()
-    }
-}
-
 #[test]
 fn a_backup_that_fails_at_its_end_leaves_the_overlapping_one() {
     let folder = Folder::new();
@@ -765,8 +695,16 @@ fn a_backup_that_fails_at_its_end_leaves_the_overlapping_one() {
     let (sender, second) = mpsc::channel();
     let (beside, shared) = (group.clone(), archive.clone());
     let hook = Box::new(move || drop(sender.send(back_up(&beside, &shared))));
-    let slow = Interrupted { archive: archive.clone(), before: Step::Block, hook };
-    let flaky: Arc<dyn Storage> = Arc::new(ListFailsOnce(slow, Mutex::new(false)));
+    // A listing fails once, after a manifest was stored.
+    let is_due = Mutex::new(false);
+    let flaky = hooked(&interrupted(&archive, Step::Block, hook), move |method, name| {
+        let mut is_due = is_due.lock().unwrap();
+        *is_due |= method == "put" && name.starts_with("backups/");
+        match method == "list" && std::mem::take(&mut *is_due) {
+            true => Err(Error::rejected(Code::Io, "503 Slow Down")),
+            false => Ok(()),
+        }
+    });
     let first = back_up(&group, &flaky);
     let second = second.recv().unwrap().expect("the second backup succeeds");
     let found = backup::find(&*archive, 1, 0, true).unwrap();
@@ -789,8 +727,7 @@ fn a_backup_that_succeeds_is_the_newest_though_another_formation_overtook_it_twi
         back_up(&group, &shared).unwrap();
         backup::remove(&*shared, 1, first.index).unwrap();
     });
-    let slow: Arc<dyn Storage> =
-        Arc::new(Interrupted { archive: archive.clone(), before: Step::Block, hook });
+    let slow = interrupted(&archive, Step::Block, hook);
     if back_up(&members[0].group, &slow).is_ok() {
         assert_eq!(newest_texts(&archive), ["kept"]);
     }
