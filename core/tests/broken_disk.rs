@@ -82,5 +82,5 @@ fn groups_that_open_and_groups_that_are_started_later_are_notified_that_the_disk
     let lines = support::log::lines();
     let has = |words: &str| lines.iter().filter(|line| line.contains(words)).count();
     assert_eq!(has("ERROR the node is out of service"), 1, "{lines:#?}");
-    assert_eq!(has("the disk is full"), 0, "{lines:#?}");
+    assert_eq!(has("no space left"), 0, "{lines:#?}");
 }

@@ -203,6 +203,12 @@ fn mismatch(disk: &dyn Disk, relation: &str, details: &str) -> Error {
 }
 
 fn foreign(disk: &dyn Disk, found: &StoreOwner, owner: &StoreOwner) -> Error {
+    if (&found.cluster, found.node_id) == (&owner.cluster, owner.node_id) {
+        let (old, new) = (found.incarnation, owner.incarnation);
+        let details =
+            format!(" ({old} and {new}: the data directory was missing or empty at some start)");
+        return mismatch(disk, "belongs to another incarnation of this node than", &details);
+    }
     let describe = |StoreOwner { cluster, node_id, incarnation }: &StoreOwner| {
         format!("node {node_id} of cluster '{cluster}' (incarnation {incarnation})")
     };

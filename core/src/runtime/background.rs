@@ -20,6 +20,8 @@ const WAITING_MAX: usize = 16;
 pub(in crate::runtime) struct Background {
     /// Reads the log for lagging followers and state machines.
     pub(in crate::runtime) log_reads: Arc<Jobs>,
+    /// Opens replicas, which read their entries from the checkpoint store for that.
+    pub(in crate::runtime) replica_openings: Arc<Jobs>,
     /// Prepares and recycles journal segments, and moves entries into sled.
     pub(in crate::runtime) log_maintenance: Arc<Jobs>,
     /// Saves snapshots, and deletes old ones. This must not wait for a peer, or the log could not
@@ -45,6 +47,7 @@ impl Background {
     pub(in crate::runtime) fn new(system: &Arc<dyn System>) -> Background {
         Background {
             log_reads: Jobs::new(system, "libraft-reader", 1),
+            replica_openings: Jobs::new(system, "libraft-opener", 2),
             log_maintenance: Jobs::new(system, "libraft-journal", 1),
             snapshots_saved: Jobs::new(system, "libraft-save", 4),
             snapshots_out: Jobs::new(system, "libraft-snap-tx", 4),
@@ -56,9 +59,10 @@ impl Background {
         }
     }
 
-    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 9] {
+    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 10] {
         [
             &self.log_reads,
+            &self.replica_openings,
             &self.log_maintenance,
             &self.snapshots_saved,
             &self.snapshots_out,

@@ -32,6 +32,8 @@ struct State {
     synced: Rows,
     /// The method that is faulty.
     fault: Option<(&'static str, Fault)>,
+    /// `first` has no fault for the rows that the node checks every second, as if they were cached.
+    has_cache: bool,
     /// How many calls have met the fault.
     faulty_calls: usize,
     /// Every `write` and `sync` fails once this many have succeeded.
@@ -106,7 +108,8 @@ impl Store {
 
 impl CheckpointStore for Store {
     fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-        let state = self.enter("first")?;
+        let is_cached = self.state().has_cache && keys.start[0] == 0;
+        let state = if is_cached { self.state() } else { self.enter("first")? };
         assert!(keys.start < keys.end && !keys.start.is_empty() && keys.end.len() <= 32);
         let found = state.rows.range(keys.start.to_vec()..keys.end.to_vec()).next();
         Ok(found.map(|(key, value)| (key.clone(), value.clone())))
@@ -268,7 +271,10 @@ fn an_empty_foreign_or_older_store_is_refused_and_the_right_one_still_works() {
     // The same cluster and node id, but another incarnation.
     let (other_folder, other_store) = (Folder::new(), Store::new());
     close(alone(&other_folder, &other_store));
-    assert_store_refused(&folder, other_store.rows(), "belongs to node 1 of cluster 'tests'");
+    assert_store_refused(&folder, other_store.rows(), "another incarnation of this node");
+    let other_node = Store::new();
+    Node::open(options(&other_folder, 2, &other_node)).unwrap().close().wait().unwrap();
+    assert_store_refused(&folder, other_node.rows(), "belongs to node 2 of cluster 'tests'");
     let member = restart(&folder, 1, &store);
     read(&member.group).unwrap();
     assert!(member.probe.texts() == texts);
@@ -436,10 +442,15 @@ fn a_group_that_cannot_read_its_entries_does_not_stop_the_other_groups() {
         let initial = group_options(&members_of(std::slice::from_ref(&node)));
         let other = run(node.clone(), GroupOptions { group_id: 2, ..initial });
         other.group.wait_ready(TIMEOUT).wait().unwrap();
+        store.state().has_cache = true;
         store.set_fault(Some(("first", fault)));
-        let member = run(node, group_options(&[]));
-        wait_for_problem(&member.node, "group 1 has not started yet");
+        let abandoned = run(node.clone(), group_options(&[]));
+        eventually("a read", || (store.state().faulty_calls > 0).then_some(()));
         propose(&other.group, "meanwhile").unwrap();
+        abandoned.group.stop().wait().unwrap();
+        let member = run(node, group_options(&[]));
+        wait_for_problem(&member.node, "the group is still starting");
+        wait_for_problem(&member.node, "`first`");
         store.set_fault(None);
         member.group.wait_ready(TIMEOUT).wait().unwrap();
         read(&member.group).unwrap();
@@ -447,10 +458,9 @@ fn a_group_that_cannot_read_its_entries_does_not_stop_the_other_groups() {
     }
 }
 
-#[test]
-fn a_leader_whose_store_cannot_be_read_serves_and_later_supplies_a_lagging_member() {
-    let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
-    let mut members = cluster(&folder, &stores);
+/// Nodes 1 and 2. Node 1 leads, and only its store has the entries that node 3 lacks.
+fn without_node_3(folder: &Folder, stores: &[Arc<Store>; 3]) -> Vec<Member> {
+    let mut members = cluster(folder, stores);
     if leader(&members) != 0 {
         transfer(&members[leader(&members)].group, 1).unwrap();
     }
@@ -458,15 +468,36 @@ fn a_leader_whose_store_cannot_be_read_serves_and_later_supplies_a_lagging_membe
     // The leader starts again, so that the entries are not in its cache.
     spill(&members[0], &stores[0]);
     close(members.remove(0));
-    members.insert(0, restart(&folder, 1, &stores[0]));
+    members.insert(0, restart(folder, 1, &stores[0]));
     same_texts(&members[0].probe, &members[1].probe);
     eventually("the transfer", || transfer(&members[leader(&members)].group, 1).ok());
+    members
+}
+
+#[test]
+fn a_leader_whose_store_cannot_be_read_serves_and_later_supplies_a_lagging_member() {
+    let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
+    let members = without_node_3(&folder, &stores);
     stores[0].set_fault(Some(("first", Fault::Fails(Code::Timeout))));
     let lagging = restart(&folder, 3, &stores[2]);
     wait_for_problem(&members[0].node, "`first` of the checkpoint store failed");
     propose(&members[0].group, "meanwhile").unwrap();
     stores[0].set_fault(None);
     same_texts(&lagging.probe, &members[0].probe);
+}
+
+#[test]
+fn a_store_that_fails_only_for_entries_is_reported_until_it_can_read_them() {
+    let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
+    let members = without_node_3(&folder, &stores);
+    stores[0].state().has_cache = true;
+    stores[0].set_fault(Some(("first", Fault::Fails(Code::Timeout))));
+    let lagging = restart(&folder, 3, &stores[2]);
+    same_texts(&lagging.probe, &members[1].probe);
+    // Node 1 no longer leads, and nothing needs the entries.
+    wait_for_problem(&members[0].node, "`first` of the checkpoint store keeps failing");
+    stores[0].set_fault(None);
+    wait_until_healthy(&members[0].node);
 }
 
 #[test]

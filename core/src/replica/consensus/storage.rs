@@ -3,7 +3,7 @@
 //! raft-rs can read entries as soon as they are appended, long before they are durable. The terms
 //! of all entries are in memory, so the disk is read only for the entries themselves. Entries for a
 //! lagging follower are read asynchronously: raft-rs gets an error that makes it ask again later.
-//! The entries for which raft-rs cannot wait stay in the cache. Reads at startup block.
+//! The entries for which raft-rs cannot wait stay in the cache. Only an opening blocks.
 
 use std::cell::RefCell;
 use std::sync::Arc;

@@ -14,7 +14,9 @@ use super::saving_state::SavingState;
 use super::{closed, Done, GroupKey};
 use crate::machine::{MachineKind, MachineResult, Opened, RequestHandler};
 use crate::os::lock::Mutex;
-use crate::replica::{Event, InitialState, Payload, SnapshotTaken, StateHash, BLOCK_BYTES};
+use crate::replica::{
+    Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
+};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RaftId, Uuid};
@@ -24,6 +26,11 @@ pub(crate) enum Command {
     StartGroup {
         group: Arc<GroupHandle>,
         machine: NewMachine,
+    },
+    /// A background job has opened the replica of a group that is starting, or failed to.
+    ReplicaOpened {
+        key: GroupKey,
+        replica: Result<Box<Replica<Call>>>,
     },
     StopGroup {
         key: GroupKey,
@@ -136,7 +143,7 @@ pub(crate) enum MachineAnswer {
     SnapshotDamaged {
         snapshot: Uuid,
     },
-    /// An on-disk state machine could not save its state for a peer.
+    /// The state could not be sent to a peer, for a cause on this node.
     StreamFailed(Error),
     SnapshotSent {
         to: RaftId,

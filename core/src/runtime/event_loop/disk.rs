@@ -249,7 +249,7 @@ impl EventLoop {
             _ if self.log.temporary_failure().is_some_and(|it| it.code == Code::NoSpace) => {}
             (true, false) => tracing::info!("the log accepts proposals again"),
             (false, true) => {
-                tracing::error!("the disk is full: proposals are refused until there is space")
+                tracing::error!("the log has no space left: proposals are refused until it has")
             }
             _ => {}
         }
@@ -363,7 +363,7 @@ impl EventLoop {
         let keys: Vec<GroupKey> = self.groups.keys().copied().collect();
         for key in keys {
             match self.groups.get(&key).map(|hosted| &hosted.stage) {
-                Some(Stage::WaitingForDisk) => self.fail_group(key, error.clone()),
+                Some(Stage::WaitingForDisk | Stage::Opening) => self.fail_group(key, error.clone()),
                 Some(Stage::Running(_)) => {
                     self.step(key, Event::StorageFailed { error: error.clone() })
                 }

@@ -41,7 +41,7 @@ impl EventLoop {
                     self.dirty.push(key);
                 }
             }
-            Stage::WaitingForDisk => self.keep_waiting(key, event),
+            Stage::WaitingForDisk | Stage::Opening => self.keep_waiting(key, event),
             Stage::Failed => {
                 let error = not_running(Some(hosted));
                 self.refuse(key, event, error);

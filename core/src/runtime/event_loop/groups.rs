@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::super::background::catch_panic;
 use super::super::calls::completions::{Call, Delivered};
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{stopped, Command, MachineAnswer, NewMachine};
@@ -64,6 +65,8 @@ pub(super) enum Stage {
     /// The group was stopped a moment ago and its last records are not durable yet, or its log
     /// cannot be read at present. Calls wait.
     WaitingForDisk,
+    /// A background job opens the replica. Calls wait.
+    Opening,
     Running(Box<Replica<Call>>),
     /// The group could not start, or is stopping. Every call fails with the reason.
     Failed,
@@ -73,6 +76,7 @@ impl EventLoop {
     pub(super) fn command(&mut self, command: Command) {
         match command {
             Command::StartGroup { group, machine } => self.start_group(group, machine),
+            Command::ReplicaOpened { key, replica } => self.replica_opened(key, replica),
             Command::StopGroup { key } => self.leave_group(key),
             Command::ForgetGroup { group_id, done } => self.forget_group(group_id, done),
             Command::ChangeMembership { key, changes, timeout_ticks, call } => {
@@ -253,54 +257,81 @@ impl EventLoop {
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let group_id = hosted.queue.group_id;
-        if let Some(stopped) = self.stopped_groups.get(&group_id) {
-            if stopped.must_be_durable > self.log.status().durable_lsn {
-                self.disk.await_start(stopped.must_be_durable, key);
-                return;
-            }
+        let stopped = self.stopped_groups.get(&group_id);
+        let position = stopped.map_or(0, |stopped| stopped.must_be_durable);
+        if position > self.log.status().durable_lsn {
+            return self.disk.await_start(position, key);
         }
-        let recovered = self.stopped_groups.remove(&group_id).map(|stopped| stopped.held);
-        let log_id = match &recovered {
-            Some(recovered) => recovered.log_id,
-            None => self.log.create_group(group_id),
-        };
         let mut options =
             replica_options(&self.node, hosted, self.next_sequence, self.random.next());
         let snapshot_log_bytes = &mut options.group.snapshot_log_bytes;
         *snapshot_log_bytes = (*snapshot_log_bytes).min(self.log.compact_after_bytes());
-        let first = recovered.as_ref().map(|held| held.compacted_index + 1);
-        let needs_store = first.is_some_and(|first| self.log.is_checkpointed(log_id, first));
-        let reader = match self.node.checkpoint_store.as_ref().filter(|_| needs_store) {
-            Some(store) => store.interruptible(log_id, self.log.reader(log_id)),
-            None => self.log.reader(log_id),
+        let Some(StoppedGroup { held, .. }) = stopped else {
+            let log_id = self.log.create_group(group_id);
+            return match Replica::open(options, None, self.log.reader(log_id)) {
+                Ok(replica) => {
+                    self.run_replica(key, replica.into(), RecoveredGroup::new(log_id, group_id))
+                }
+                Err(error) => self.fail_group(key, error),
+            };
         };
-        match Replica::open(options, recovered.as_ref(), reader) {
+        hosted.stage = Stage::Opening;
+        let reader = self.log.reader(held.log_id);
+        if !self.log.is_checkpointed(held.log_id, held.compacted_index + 1) {
+            let replica = Replica::open(options, Some(held), reader).map(Box::new);
+            return self.replica_opened(key, replica);
+        }
+        // The store may be slow or hang, and its part of the log has no bound.
+        let (held, inbox) = (held.clone(), self.node.inbox.clone());
+        self.node.background.replica_openings.run(move || {
+            let open = || Replica::open(options, Some(&held), reader).map(Box::new);
+            let replica = catch_panic("opening a replica", open);
+            // This fails only after close, when the result is no longer needed.
+            let _ = inbox.command(Command::ReplicaOpened { key, replica });
+        });
+    }
+
+    /// A group stays in `stopped_groups` until its replica runs. An opening has no effect before
+    /// then, so its result can be discarded.
+    fn replica_opened(&mut self, key: GroupKey, replica: Result<Box<Replica<Call>>>) {
+        let is_opening = |hosted: &&mut HostedGroup| matches!(hosted.stage, Stage::Opening);
+        let Some(hosted) = self.groups.get_mut(&key).filter(is_opening) else {
+            // Its options may own the program's objects.
+            return self.deliveries.push(Delivered::Run(Box::new(move || drop(replica))));
+        };
+        let group_id = hosted.queue.group_id;
+        match replica {
             Ok(replica) => {
-                let fresh = || RecoveredGroup::new(log_id, group_id);
-                hosted.held = Some(recovered.unwrap_or_else(fresh));
-                let awaits_backup = replica.awaits_backup();
-                hosted.stage = Stage::Running(Box::new(replica));
-                hosted.queue.push(Work::Open);
-                hosted.dirty = true;
-                self.dirty.push(key);
-                // Send the current admission state; later changes reach every running replica.
-                self.step(key, self.space_event());
-                self.tell_of_shortages(key);
-                self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
-                self.resume_waiting(key);
-                if awaits_backup {
-                    self.fetch_initial_state(key);
-                }
+                let stopped = self.stopped_groups.remove(&group_id);
+                self.run_replica(
+                    key,
+                    replica,
+                    stopped.expect("a hosted group is not forgotten").held,
+                );
             }
-            Err(error) => {
-                if let Some(held) = recovered {
-                    self.stopped_groups.insert(group_id, StoppedGroup { held, must_be_durable: 0 });
-                }
-                match error.is_temporary() {
-                    true => self.delay_start(key, group_id, error),
-                    false => self.fail_group(key, error),
-                }
+            Err(error) if error.is_temporary() => {
+                hosted.stage = Stage::WaitingForDisk;
+                self.delay_start(key, group_id, error);
             }
+            Err(error) => self.fail_group(key, error),
+        }
+    }
+
+    /// Puts a replica that has just opened into service.
+    fn run_replica(&mut self, key: GroupKey, replica: Box<Replica<Call>>, held: RecoveredGroup) {
+        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let awaits_backup = replica.awaits_backup();
+        (hosted.held, hosted.stage) = (Some(held), Stage::Running(replica));
+        hosted.queue.push(Work::Open);
+        hosted.dirty = true;
+        self.dirty.push(key);
+        // Send the current admission state; later changes reach every running replica.
+        self.step(key, self.space_event());
+        self.tell_of_shortages(key);
+        self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
+        self.resume_waiting(key);
+        if awaits_backup {
+            self.fetch_initial_state(key);
         }
     }
 

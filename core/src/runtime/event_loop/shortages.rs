@@ -60,8 +60,11 @@ impl EventLoop {
         errors.extend(self.node.control.shortage());
         errors.extend(self.node.backups.delayed_fetches.lock().values().cloned());
         errors.extend(self.node.transfers.shortage());
-        let store = self.node.checkpoint_store.as_ref().filter(|_| self.failure.is_none());
-        errors.extend(store.and_then(|store| store.lasting_failure()));
+        if let Some(store) = self.node.checkpoint_store.as_ref().filter(|_| self.failure.is_none())
+        {
+            store.probe();
+            errors.extend(store.lasting_failure());
+        }
         let lacks_resource = |error: &Error| error.code == Code::ResourceExhausted;
         // A node that is out of service no longer checks its files.
         if !errors.iter().any(lacks_resource) && self.failure.is_none() {
@@ -101,18 +104,17 @@ impl EventLoop {
     }
 
     fn retry_starts(&mut self, now: Instant) {
-        let waits = |this: &EventLoop, key| {
-            this.groups.get(&key).is_some_and(|it| matches!(it.stage, Stage::WaitingForDisk))
-        };
         let starts = self.shortages.starts.iter();
         for (key, retry_at) in Vec::from_iter(starts.map(|(key, start)| (*key, start.retry_at))) {
-            if retry_at <= now && waits(self, key) {
+            let stage = self.groups.get(&key).map(|hosted| &hosted.stage);
+            if retry_at <= now && matches!(stage, Some(Stage::WaitingForDisk)) {
                 self.open_replica(key);
             }
-            if !waits(self, key) {
-                self.shortages.starts.remove(&key);
-            }
         }
+        self.shortages.starts.retain(|key, _| {
+            let stage = self.groups.get(key).map(|hosted| &hosted.stage);
+            matches!(stage, Some(Stage::WaitingForDisk | Stage::Opening))
+        });
     }
 
     /// Publishes the problems, and logs when they begin and end.
@@ -120,8 +122,10 @@ impl EventLoop {
         let first = problems.first().cloned();
         let before = std::mem::replace(&mut *self.node.shortages.lock(), problems);
         match (before.is_empty(), first) {
+            // Nothing is retried any more, and the failure has been logged.
+            _ if self.failure.is_some() => {}
             (true, Some(problem)) => tracing::warn!("{problem}; this is retried until it succeeds"),
-            (false, None) => tracing::info!("the work that had failed temporarily has resumed"),
+            (false, None) => tracing::info!("no failed work is left to retry"),
             _ => {}
         }
     }

@@ -99,8 +99,8 @@ impl EventLoop {
     /// an error, and this thread keeps the directory locked until the call returns.
     fn close_checkpoint_store(&self) {
         let Some(store) = &self.node.checkpoint_store else { return };
-        let background = &self.node.background;
-        store.close([&background.log_maintenance, &background.log_reads], |hang| {
+        let jobs = &self.node.background;
+        store.close(&[&jobs.log_maintenance, &jobs.log_reads, &jobs.replica_openings], |hang| {
             let message = format!(
                 "{hang}: the node is closed, but its directory and its store stay in use until the \
                  call returns or this process ends"

@@ -68,7 +68,7 @@ impl EventLoop {
         };
         let replica = match &mut hosted.stage {
             Stage::Running(replica) => replica,
-            Stage::WaitingForDisk => return call.finish(no_state()),
+            Stage::WaitingForDisk | Stage::Opening => return call.finish(no_state()),
             Stage::Failed => return,
         };
         if let Err(error) =
