@@ -1734,7 +1734,7 @@ typedef struct {
    */
   uint64_t feature_level;
   /**
-   * The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+   * The member's problem, as a human-readable phrase that follows its name: "is behind".
    * Empty if there is none. Only the leader knows it; on other members it is empty. Ends with a
    * NUL.
    */

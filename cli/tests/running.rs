@@ -223,6 +223,9 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
         "{closed}"
     );
     assert!(!cluster.directory(2).join("control").exists(), "a closed node has no socket");
+    std::fs::remove_file(cluster.directory(1).join("control")).expect("it has a socket");
+    let deleted = cluster.refused(1, &["status"]);
+    assert!(deleted.contains("but the socket `control` is missing"), "{deleted}");
 }
 
 #[test]

@@ -68,7 +68,7 @@ pub struct libraft_member {
     /// The highest feature level that the member's libraft supports, as the member last reported.
     /// Only the leader knows it; on other members it is 0.
     pub feature_level: u64,
-    /// The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+    /// The member's problem, as a human-readable phrase that follows its name: "is behind".
     /// Empty if there is none. Only the leader knows it; on other members it is empty. Ends with a
     /// NUL.
     pub problem: *const c_char,

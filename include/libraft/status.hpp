@@ -190,7 +190,7 @@ struct Member {
   /// The highest feature level that the member's libraft supports, as the member last reported.
   /// Only the leader knows it; on other members it is 0.
   std::uint64_t feature_level = 0;
-  /// The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+  /// The member's problem, as a human-readable phrase that follows its name: "is behind".
   /// Empty if there is none. Only the leader knows it; on other members it is empty.
   std::string problem;
 };

@@ -99,14 +99,28 @@ fn flock(file: &fs::File, operation: libc::c_int) -> io::Result<()> {
     }
 }
 
-fn in_use(folder: &Path, file: &mut fs::File) -> Error {
+/// The process that the lock file of `folder` names, if it exists. The lock is not tried, since that
+/// could fail a node that is starting.
+pub(crate) fn named_holder(folder: &Path) -> Option<u32> {
+    let mut file = open_regular(OpenOptions::new().read(true), &folder.join(FILE)).ok()?;
+    let process_id = read_process_id(&mut file)?;
+    Path::new("/proc").join(process_id.to_string()).exists().then_some(process_id)
+}
+
+fn read_process_id(file: &mut fs::File) -> Option<u32> {
     let mut text = String::new();
     // A process id is short. Bound the read in case the file holds something else.
     let _ = file.take(32).read_to_string(&mut text);
-    let holder = match text.trim().parse::<u32>() {
-        Ok(process_id) if process_id == std::process::id() => "another node of this process".into(),
-        Ok(process_id) => format!("process {process_id}"),
-        Err(_) => "another process".to_string(),
+    text.trim().parse().ok()
+}
+
+fn in_use(folder: &Path, file: &mut fs::File) -> Error {
+    let holder = match read_process_id(file) {
+        Some(process_id) if process_id == std::process::id() => {
+            "another node of this process".into()
+        }
+        Some(process_id) => format!("process {process_id}"),
+        None => "another process".to_string(),
     };
     let message = format!(
         "the directory {} is in use by {holder}: close that node first, or give this one a \

@@ -27,7 +27,7 @@ use crate::types::ids::{NodeId, Uuid};
 pub(crate) mod control_socket;
 mod identity;
 mod layout;
-mod lock;
+pub(crate) mod lock;
 mod mark;
 mod presence;
 mod receipt;

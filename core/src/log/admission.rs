@@ -27,8 +27,7 @@ impl Admission {
             )),
             Admission::Full => Some(Error::rejected(
                 Code::NoSpace,
-                "the log has no space left: proposals are accepted again when space is freed, and \
-                 the node's health says where",
+                "the log has no space left: proposals are accepted again when space is freed",
             )),
         }
     }

@@ -620,7 +620,7 @@ impl Log {
     fn fail(&mut self, code: Code, cause: String) {
         if self.failed.is_none() {
             let message = format!(
-                "the log is out of service: {cause}; close the node, check the disk, reopen it"
+                "the log is out of service: {cause}; remove that cause, and restart the node"
             );
             self.failed = Some(Error::rejected(code, message));
         }
@@ -675,7 +675,7 @@ impl Log {
                 );
                 return Err(Error::rejected(error.code, message));
             }
-            let message = "the disk is full, so the last records of the log were not written. None of them had been acknowledged: \
+            let message = "there is no space, so the last records of the log were not written. None of them had been acknowledged: \
                            free space, and open the node again";
             return Err(Error::rejected(Code::NoSpace, message));
         }

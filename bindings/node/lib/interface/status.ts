@@ -216,7 +216,7 @@ export interface Member {
    */
   featureLevel: number;
   /**
-   * The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+   * The member's problem, as a human-readable phrase that follows its name: "is behind".
    * Empty if there is none. Only the leader knows it; on other members it is empty.
    */
   problem: string;

@@ -252,7 +252,7 @@ class Member:
     Only the leader knows it; on other members it is 0.
     """
     problem: str
-    """The member's problem, as a human-readable phrase that follows its name: "has a full disk".
+    """The member's problem, as a human-readable phrase that follows its name: "is behind".
 
     Empty if there is none. Only the leader knows it; on other members it is empty.
     """

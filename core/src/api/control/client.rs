@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::encode;
-use crate::directory::control_socket;
+use crate::directory::{control_socket, lock};
 use crate::types::error::{Code, Error, Result};
 
 /// A node sends a line every second. After this much silence it is considered hung.
@@ -29,12 +29,17 @@ pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
 }
 
 fn unconnected(directory: &Path, error: &io::Error) -> Error {
-    let directory = directory.display();
-    let message = match error.kind() {
-        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
+    let (holder, directory) = (lock::named_holder(directory), directory.display());
+    let message = match (error.kind(), holder) {
+        (io::ErrorKind::NotFound, Some(process_id)) => format!(
+            "process {process_id} uses the data directory {directory}, but the socket `{}` is \
+             missing: a node creates it once it has opened",
+            control_socket::FILE
+        ),
+        (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, _) => {
             format!("no node is running with the data directory {directory}")
         }
-        io::ErrorKind::PermissionDenied => {
+        (io::ErrorKind::PermissionDenied, _) => {
             let message = format!(
                 "the node in {directory} answers only the user that runs it: use that user, or root"
             );

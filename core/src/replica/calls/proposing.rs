@@ -238,7 +238,9 @@ impl<C> CallHandler<'_, C> {
                 proposals.mark_dead(sequence);
             } else {
                 let message = match code {
-                    Code::NoSpace => "the leader refused the proposal, because its disk is full",
+                    Code::NoSpace => {
+                        "the leader refused the proposal, because its log has no space"
+                    }
                     Code::Busy => "the leader refused the proposal, because it is overloaded",
                     _ => "the leader refused the proposal; it was not made",
                 };

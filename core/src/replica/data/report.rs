@@ -71,7 +71,7 @@ impl Impairment {
     /// Whether the member could still serve as the leader if there is no better candidate.
     pub fn is_mild(self) -> bool {
         use Impairment::*;
-        matches!(self, StateDiffers | Lags | SnapshotsFail | Shortage)
+        matches!(self, LogUnreadable | StateDiffers | Lags | SnapshotsFail | Shortage)
     }
 
     /// A description that completes a sentence such as "node 3 ...".
@@ -82,7 +82,7 @@ impl Impairment {
             Impairment::Restoring => "restores its state from a snapshot",
             Impairment::Opening => "is still opening its state machine",
             Impairment::Stopping => "is stopping",
-            Impairment::LogFull => "has a full disk",
+            Impairment::LogFull => "has no space for its log",
             Impairment::DiskHangs => "has a disk that does not answer",
             Impairment::LogBehind => "accepts no entries until its log is checkpointed",
             Impairment::MachineStuck => "has a state machine that applies nothing",

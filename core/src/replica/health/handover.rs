@@ -258,7 +258,8 @@ impl<C> HealthHandler<'_, C> {
         } else {
             let is_outranked =
                 self.members.peers().any_reports(|report| report.priority > priority);
-            is_outranked.then_some(Reason::Outranked { priority })
+            // The preferred member may have handed over because it could not send this snapshot.
+            (is_outranked && !self.snapshots.is_sending()).then_some(Reason::Outranked { priority })
         }
     }
 

@@ -146,9 +146,10 @@ impl<C> Diagnosis<'_, C> {
             (self.has(Problem::LogFull), Impairment::LogFull),
             (self.has(Problem::DiskHangs), Impairment::DiskHangs),
             (self.has(Problem::LogBehind), Impairment::LogBehind),
-            (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.is_saving(), Impairment::Saving),
             (self.has(Problem::MachineStuck), Impairment::MachineStuck),
+            // The mild ones come last, so that they mask no other.
+            (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
             (self.roster().is_some_and(|roster| self.lags(&roster)), Impairment::Lags),
             (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
@@ -272,7 +273,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
             Problem::LogUnreadable => match roster.consensus.read_failures().oldest() {
                 Some((error, _)) => Some(error.clone()),
-                None => said(Code::Timeout, "no read of the log has succeeded for 5 s"),
+                None => said(Code::Timeout, "reads of the log hang or keep failing"),
             },
             Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.cause(),
             Problem::DiskHangs => {

@@ -75,7 +75,7 @@ impl Quorum<'_> {
     pub fn problem_of(&self, reports: &Reports<'_>, member: RaftId) -> Option<String> {
         let (node_id, peers) = (reports.membership().get(member)?.node_id, reports.peers());
         if !reports.answers(member) || peers.get(member).is_some_and(|peer| peer.is_disconnected) {
-            return Some(format!("does not answer{}", peers.describe_dial_failure(node_id)));
+            return Some(format!("does not answer{}", peers.describe_silence(member, node_id)));
         }
         let refuses = || reports.report_of(member).is_some_and(|report| report.refuses_entries);
         let description = match reports.impairment_of(member) {

@@ -144,6 +144,14 @@ impl Peers {
         self.dial_failure(node_id).map_or_else(String::new, |why| format!(" ({why})"))
     }
 
+    /// What is known about a member that does not answer, in parentheses; empty if nothing is.
+    pub fn describe_silence(&self, member: RaftId, node_id: NodeId) -> String {
+        match self.dial_failure(node_id) {
+            None if self.is_connected(member) => " (its connection is still open)".to_string(),
+            _ => self.describe_dial_failure(node_id),
+        }
+    }
+
     pub fn on_dial_failures(&mut self, failures: DialFailures) {
         self.dial_failures = failures;
     }

@@ -100,8 +100,9 @@ impl<'a> Roster<'a> {
             && self.is_up_to_date(voter)
     }
 
-    pub fn describe_silence(&self, Member { node_id, address, .. }: &Member) -> String {
-        let cause = self.peers().describe_dial_failure(*node_id);
+    pub fn describe_silence(&self, member: &Member) -> String {
+        let Member { node_id, address, .. } = member;
+        let cause = self.peers().describe_silence(member.raft_id(), *node_id);
         format!("node {node_id} at {address} does not answer{cause}")
     }
 

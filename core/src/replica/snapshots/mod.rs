@@ -208,6 +208,6 @@ impl<C> Snapshots<C> {
     }
 
     pub fn on_stream_failed(&mut self, cx: &Context<C>, error: &Error) {
-        self.transfers.on_stream_failed(cx.now(), error);
+        self.transfers.on_stream_failed(&cx.clock, error);
     }
 }

@@ -9,7 +9,8 @@ use crate::replica::data::membership::Membership;
 use crate::types::error::{Code, Error};
 use crate::types::ids::RaftId;
 
-/// A replica counts as unable to send its state after this many failures in a row.
+/// A replica counts as unable to send its state after this many failures in a row, if they span an
+/// election timeout. The first pauses are so short that a brief shortage would otherwise suffice.
 const STREAM_FAILURES_MIN: u32 = 3;
 
 #[derive(Default)]
@@ -32,8 +33,9 @@ struct Pause {
 /// The transfers that have failed on this node's side since it last sent its state.
 struct StreamFailures {
     count: u32,
+    first_at: Tick,
     last_at: Tick,
-    warning: Error,
+    warning: Option<Error>,
 }
 
 impl Transfers {
@@ -50,8 +52,7 @@ impl Transfers {
     }
 
     pub fn warning(&self) -> Option<&Error> {
-        let lasting = self.stream_failures.as_ref().filter(|f| f.count >= STREAM_FAILURES_MIN);
-        lasting.map(|failures| &failures.warning)
+        self.stream_failures.as_ref()?.warning.as_ref()
     }
 
     /// Whether the last transfer to a member has failed. True once for each failure.
@@ -93,13 +94,15 @@ impl Transfers {
         }
     }
 
-    pub fn on_stream_failed(&mut self, now: Tick, error: &Error) {
-        let before = self.stream_failures.as_ref().map_or(0, |failures| failures.count);
+    pub fn on_stream_failed(&mut self, clock: &Clock, error: &Error) {
+        let (before, now) = (self.stream_failures.as_ref(), clock.now());
+        let (count, first_at) =
+            before.map_or((1, now), |it| (it.count.saturating_add(1), it.first_at));
         let message =
             format!("this node cannot send its state to a member that needs it: {}", error.message);
-        let (count, warning) =
-            (before.saturating_add(1), Error::rejected(Code::SaveFailed, message));
-        self.stream_failures = Some(StreamFailures { count, last_at: now, warning });
+        let lasts = count >= STREAM_FAILURES_MIN && clock.has_lasted(first_at);
+        let warning = lasts.then(|| Error::rejected(Code::SaveFailed, message));
+        self.stream_failures = Some(StreamFailures { count, first_at, last_at: now, warning });
     }
 
     /// The state is sent only to a member that needs it. Once none does, no success

@@ -55,8 +55,8 @@ fn a_leader_that_commits_nothing_names_the_members_that_hold_it_up_and_its_follo
     live(&mut world, 15, &[4], &[]);
     assert_eq!(
         problems(&world, 1),
-        "this node leads the group, but commits nothing: node 3 has a full disk; node 4 has a disk that does not answer; \
-         node 5 does not answer"
+        "this node leads the group, but commits nothing: node 3 has no space for its log; node 4 has a disk that does not answer; \
+         node 5 does not answer (its connection is still open)"
     );
     assert_says(&world, 2, "node 1 leads the group, but commits no proposals");
     live(&mut world, 2, &[], &[]);
@@ -113,6 +113,7 @@ fn a_learner_notices_that_its_leader_is_gone() {
     live(&mut world, 10, &[], &[]);
     assert_eq!(problems(&world, 3), "");
     world.crash(1);
+    world.step(3, Event::ConnectionLost { node_id: 1 });
     live(&mut world, 12, &[], &[]);
     assert_eq!(problems(&world, 3), "the group has no leader: node 1 at host1:1 does not answer");
     // Without a leader it cannot tell whether a voter still counts on it, from before a demotion.
@@ -292,10 +293,23 @@ fn a_leader_whose_read_hangs_says_so_and_lets_another_member_lead() {
     let mut world = World::formed(3);
     world.step(1, Event::ReadHangs { does_hang: true });
     live(&mut world, 30, &[], &[]);
-    assert_says(&world, 1, "no read of the log has succeeded");
+    assert_says(&world, 1, "reads of the log hang");
     assert_eq!(world.status(1).role, Role::Follower);
     world.step(1, Event::ReadHangs { does_hang: false });
     assert_eq!(problems(&world, 1), "");
+}
+
+#[test]
+fn a_leader_that_stops_hands_over_although_no_member_can_read_its_log() {
+    let mut world = World::formed(3);
+    for node_id in [3, 2, 1] {
+        world.step(node_id, Event::ReadHangs { does_hang: true });
+        live(&mut world, 10, &[], &[]);
+    }
+    assert_eq!(world.status(1).role, Role::Leader);
+    world.step(1, Event::HandOver);
+    world.quiesce();
+    assert_eq!(world.status(1).role, Role::Follower);
 }
 
 #[test]
@@ -367,10 +381,10 @@ fn a_broken_link_counts_only_as_far_as_an_election_may_need_it() {
 fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
     let mut world = running(3);
     let error = Error::rejected(Code::SaveFailed, "no memory");
-    for _ in 0..3 {
-        assert_eq!(problems(&world, 1), "");
-        world.step(1, Event::StreamFailed { error: error.clone() });
-    }
+    (0..5).for_each(|_| world.step(1, Event::StreamFailed { error: error.clone() }));
+    live(&mut world, 12, &[], &[]);
+    assert_eq!(problems(&world, 1), "", "the failures took no time");
+    world.step(1, Event::StreamFailed { error });
     live(&mut world, 60, &[], &[]);
     assert_says(&world, 1, "cannot send its state to a member that needs it: no memory");
     live(&mut world, 60, &[], &[]);

@@ -555,6 +555,22 @@ fn a_state_is_not_streamed_again_before_the_member_has_heard_of_its_arrival() {
 }
 
 #[test]
+fn a_preferred_member_takes_the_lead_only_after_a_transfer() {
+    let mut world = sending();
+    world.node_mut(2).replica.as_mut().unwrap().context_mut().options.group.priority = 5;
+    for _ in 0..30 {
+        world.tick(1);
+        while let Some(packet) = world.network.pop_front() {
+            world.deliver(packet);
+        }
+        assert!(!world.node(1).replica.as_ref().unwrap().is_handing_over());
+        assert_eq!(world.status(1).leader.map(|leader| leader.node_id), Some(1));
+    }
+    (0..30).for_each(|_| world.settle());
+    assert_eq!(world.status(1).leader.map(|leader| leader.node_id), Some(2));
+}
+
+#[test]
 fn a_long_transfer_keeps_any_amount_of_log_until_space_is_scarce() {
     let mut world = sending();
     world.node_mut(1).sends.clear();

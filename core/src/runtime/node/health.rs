@@ -107,15 +107,15 @@ impl NodeFacts<'_> {
             self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
         problems.extend(doubt.map(|(by, _)| describe_rollback_claim(by)));
         problems.extend(self.shortages.iter().cloned());
-        // If a write has failed although the disk has space, the shortages name the cause.
-        if status.full
-            && (self.shortages.is_empty() || status.free_bytes < 2 * status.free_bytes_min)
-        {
+        if status.full && status.free_bytes < 2 * status.free_bytes_min {
             problems.push(format!(
                 "the disk is full: new entries are refused, since the log cannot grow and leave \
                  {} MiB free",
                 status.free_bytes_min.div_ceil(1 << 20)
             ));
+        } else if status.full && self.shortages.is_empty() {
+            // Usually the shortages name the write that has failed although the disk has space.
+            problems.push("the log has no space left: new entries are refused".to_string());
         }
         if status.disk_wait_ms >= 1000 {
             problems.push(format!("the disk has not answered for {} ms", status.disk_wait_ms));

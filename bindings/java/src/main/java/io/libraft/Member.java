@@ -30,8 +30,8 @@ import java.util.UUID;
  *     last reported: its {@code machineVersion}.
  * @param featureLevel The highest feature level that the member's libraft supports, as the member
  *     last reported. Only the leader knows it; on other members it is 0.
- * @param problem The member's problem, as a human-readable phrase that follows its name: "has a
- *     full disk". Empty if there is none. Only the leader knows it; on other members it is empty.
+ * @param problem The member's problem, as a human-readable phrase that follows its name: "is
+ *     behind". Empty if there is none. Only the leader knows it; on other members it is empty.
  */
 public record Member(
         long raftId,
