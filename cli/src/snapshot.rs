@@ -45,19 +45,19 @@ pub fn back_up(group: &GroupTarget, archive: &Path) -> Outcome<()> {
 
 pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64) -> Outcome<()> {
     let archive = &open(archive)?;
-    let may_be_meant = |found: Result<ArchivedBackup, libraft::Error>| match (found, formation) {
-        (Ok(it), _) => {
-            (it.backup.group_id, Some(it.formation), it.backup.index)
-                == (group_id, formation, index)
+    let may_be_meant = |found: Result<ArchivedBackup, libraft::Error>| match found {
+        Ok(it) => {
+            (it.backup.group_id, it.backup.index) == (group_id, index)
+                && formation.is_none_or(|formation| formation == it.formation)
         }
         // The error names the damaged manifest, and that name has the index and the formation.
-        (Err(error), formation) => formation.is_some_and(|formation| {
-            let parts = [format!("-{index}-"), formation.to_string().replace('-', "")];
-            parts.iter().all(|part| error.message.contains(part))
-        }),
+        Err(error) => {
+            let formation = formation.map_or(String::new(), |it| it.to_string().replace('-', ""));
+            error.message.contains(&format!("-{index}-")) && error.message.contains(&formation)
+        }
     };
-    if formation.is_some() && !backup::list(archive)?.into_iter().any(may_be_meant) {
-        return Err("there is no such backup of that formation: see `raftctl snapshot list`".into());
+    if !backup::list(archive)?.into_iter().any(may_be_meant) {
+        return Err("there is no such backup: see `raftctl snapshot list`".into());
     }
     Ok(match formation {
         Some(formation) => backup::remove_of_formation(archive, group_id, formation, index),

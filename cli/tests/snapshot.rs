@@ -107,6 +107,7 @@ fn an_operator_lists_verifies_removes_and_prunes_backups() {
 
     let index = first.index.to_string();
     assert!(raftctl(&["remove", directory, "7", &index]).1);
+    assert!(!raftctl(&["remove", directory, "7", &index]).1, "there is no such backup");
     let (json, _) = raftctl(&["prune", directory, "--json"]);
     assert_eq!(json, "{\"removed_blocks\":1}\n");
     assert!(raftctl(&["verify", directory]).1);
