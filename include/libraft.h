@@ -551,7 +551,7 @@
 #define LIBRAFT_EVENT_STATE_DIFFERS 12
 
 /**
- * The group is still forming, or this node waits to be added to it.
+ * The group is forming or starting, or this node waits to be added.
  */
 #define LIBRAFT_ROLE_FORMING 0
 
@@ -1196,7 +1196,7 @@ typedef struct {
   uint64_t snapshot_restore_timeout_ms;
   /**
    * The leader transfers leadership to the member with the highest priority, as soon as that
-   * member is healthy and has caught up. By default 0.
+   * member is healthy and has caught up, and no snapshot is being sent. By default 0.
    */
   int64_t priority;
   /**

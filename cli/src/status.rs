@@ -161,6 +161,7 @@ fn cannot_stop_reason(group: &Value) -> String {
     let mut member_problems = members::member_problems(group);
     member_problems.dedup();
     let why = match () {
+        () if voters == 0 => "it is still starting, so its members are not known".to_string(),
         () if status["leader"].is_null() => "it has no leader that this node knows".to_string(),
         () if !text(&status["pending_change"]).is_empty() => {
             format!("its members are changing: {}", text(&status["pending_change"]))

@@ -54,7 +54,7 @@ class RocksCheckpoint : public libraft::CheckpointStore {
   libraft::Result<std::optional<Found>> first(Range keys) override {
     if (is_replaced())
       return libraft::Error(libraft::Code::corrupted,
-                            lock_.parent_path().string() + " was deleted, moved or replaced");
+                            lock_.string() + " or its folder was deleted, moved or replaced");
     const rocksdb::Slice end = slice(keys.end);
     rocksdb::ReadOptions options;
     options.iterate_upper_bound = &end;

@@ -13,7 +13,7 @@ LIBRAFT_NAMESPACE_BEGIN
 
 /// The role of a replica in its group.
 enum class Role : std::int32_t {
-  /// The group is still forming, or this node waits to be added to it.
+  /// The group is forming or starting, or this node waits to be added.
   forming = LIBRAFT_ROLE_FORMING,
   /// Follows a leader.
   follower = LIBRAFT_ROLE_FOLLOWER,
@@ -190,8 +190,8 @@ struct Member {
   /// The highest feature level that the member's libraft supports, as the member last reported.
   /// Only the leader knows it; on other members it is 0.
   std::uint64_t feature_level = 0;
-  /// The member's problem, as a human-readable phrase that follows its name: "is behind".
-  /// Empty if there is none. Only the leader knows it; on other members it is empty.
+  /// The member's problem, as a human-readable phrase that follows its name: "is behind". Empty if
+  /// there is none. Only the leader knows it; on other members it is empty.
   std::string problem;
 };
 

@@ -7,7 +7,7 @@
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::disk::open_regular;
@@ -99,12 +99,16 @@ fn flock(file: &fs::File, operation: libc::c_int) -> io::Result<()> {
     }
 }
 
-/// The process that the lock file of `folder` names, if it exists. The lock is not tried, since that
-/// could fail a node that is starting.
-pub(crate) fn named_holder(folder: &Path) -> Option<u32> {
+/// The process that holds the lock of `folder`, if the kernel shows that. The lock is not tried,
+/// since that could fail a node that is starting.
+pub(crate) fn holder(folder: &Path) -> Option<u32> {
     let mut file = open_regular(OpenOptions::new().read(true), &folder.join(FILE)).ok()?;
     let process_id = read_process_id(&mut file)?;
-    Path::new("/proc").join(process_id.to_string()).exists().then_some(process_id)
+    // A copy of the file names the same process.
+    let (process, inode) =
+        (format!(" {process_id} "), format!(":{} ", file.metadata().ok()?.ino()));
+    let locks = fs::read_to_string("/proc/locks").ok()?;
+    locks.lines().any(|lock| lock.contains(&process) && lock.contains(&inode)).then_some(process_id)
 }
 
 fn read_process_id(file: &mut fs::File) -> Option<u32> {

@@ -619,9 +619,7 @@ impl Log {
     /// Takes the log out of service permanently.
     fn fail(&mut self, code: Code, cause: String) {
         if self.failed.is_none() {
-            let message = format!(
-                "the log is out of service: {cause}; remove that cause, and restart the node"
-            );
+            let message = format!("the log is out of service until the node is restarted: {cause}");
             self.failed = Some(Error::rejected(code, message));
         }
     }

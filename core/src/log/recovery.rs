@@ -221,8 +221,8 @@ impl Recovered {
         let missing = self.files.display_segment(later.header.previous);
         let (checkpoint, moved) = (self.store.display(), self.state.checkpointed_lsn);
         Error::damaged(format!(
-            "{missing} is missing; unless that was no longer needed, and {checkpoint} is damaged, \
-             which holds what was moved up to position {moved}"
+            "{missing} is missing. If nobody has removed it, then {checkpoint} is damaged: it holds \
+             only what was moved up to position {moved}"
         ))
     }
 

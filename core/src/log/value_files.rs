@@ -64,7 +64,7 @@ impl Reference {
         let count = count.map_err(|error| match error.kind() {
             // sled takes damage to its last changes for a torn write, and returns to older ones.
             io::ErrorKind::NotFound => Error::damaged(format!(
-                "{} is missing; unless that was no longer needed, and {} is damaged",
+                "{} is missing. If nobody has removed it, then {} is damaged",
                 disk.display(&path),
                 tree.display()
             )),

@@ -260,7 +260,7 @@ pub struct GroupOptions {
     /// limit.
     pub snapshot_restore_timeout_ms: u64,
     /// The leader transfers leadership to the member with the highest priority, as soon as that
-    /// member is healthy and has caught up.
+    /// member is healthy and has caught up, and no snapshot is being sent.
     pub priority: i64,
     /// A new group starts from a backup in this archive. Give all initial members the same backup:
     /// a member with a different backup, or none, is refused. Members that are added later receive

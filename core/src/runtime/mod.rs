@@ -10,7 +10,7 @@
 //! | `control.rs` | the socket through which `raftctl` reaches a running node |
 //! | `machine/` | the queue of each state machine, and the threads that empty the queues |
 //! | `connections.rs` | the blocking connections of background threads |
-//! | `watched_store.rs` | watches the program's checkpoint store for calls that hang or keep failing |
+//! | `watched_store.rs` | watches the program's checkpoint store for calls that hang or fail |
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `background.rs` | jobs that may take long, on threads of their own |
 //! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
@@ -34,6 +34,7 @@ mod storage;
 mod system;
 mod watched_store;
 
+pub(crate) use self::connections::ConnectionGuard;
 pub(crate) use calls::completions::{Batch, Call, Callback};
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
 pub(crate) use calls::inbox::Command;

@@ -127,9 +127,10 @@ impl WatchedStore {
         let now = self.system.now();
         let took = now.saturating_duration_since(begun);
         let symptom = match error {
-            // Damage is final, and the reader reports it.
-            Some(error) if error.code != Code::Corrupted => Some(format!("keeps failing: {error}")),
-            _ => (took >= CALL_MAX).then(|| format!("is slow: a call took {} s", took.as_secs())),
+            Some(error) => Some(format!("keeps failing: {error}")),
+            None => {
+                (took >= CALL_MAX).then(|| format!("is slow: a call took {} s", took.as_secs()))
+            }
         };
         let mut bad_read = self.bad_read.lock();
         if bad_read.as_ref().is_some_and(|it| (&it.keys.start[..]..&it.keys.end[..]) != keys) {

@@ -35,6 +35,9 @@ use crate::types::error::{Code, Error, Result};
 pub trait CheckpointStore: Send + Sync + 'static {
     /// Returns the smallest key in `keys` with its value, or `None` if there is none. It sees every
     /// batch whose `write` has returned, and a concurrent batch either completely or not at all.
+    ///
+    /// The node also calls it every second, to learn of lost files: return [`Code::Corrupted`]
+    /// then.
     fn first(&self, keys: Range<&[u8]>) -> Result<Option<(Vec<u8>, Vec<u8>)>>;
 
     /// Applies one batch: deletes all keys in the `deleted` ranges, and then stores `puts`. The

@@ -232,7 +232,7 @@ impl Error {
     /// Advice for a node that has lost acknowledged data. It must never lead an operator to delete
     /// the last copy.
     pub(crate) const REPLACE_NODE: &'static str =
-        "If its groups have a leader without this node, empty its directories and start it (with \
+        "If its groups have a leader without it, empty its directories and start it (with \
         protected connections it is taken back; with plain ones use `raftctl replace`); else delete nothing";
 
     /// Explains what happens to a node whose data directory was emptied or replaced.
@@ -276,7 +276,7 @@ impl Error {
         let what = format!("cannot {action} {place}");
         let (code, advice) = match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-                (Code::NoSpace, "; free space on that disk")
+                (Code::NoSpace, "; free space or inodes on that disk")
             }
             io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
                 (Code::PermissionDenied, "; this process needs to read and write there")

@@ -140,7 +140,7 @@ pub struct GroupStatus {
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Role {
-    /// The group is still forming, or this node waits to be added to it.
+    /// The group is forming or starting, or this node waits to be added.
     #[default]
     Forming = 0,
     /// Follows a leader.

@@ -458,6 +458,27 @@ fn a_group_that_cannot_read_its_entries_does_not_stop_the_other_groups() {
     }
 }
 
+#[test]
+fn starts_that_hang_and_are_given_up_occupy_one_thread_and_their_calls_time_out() {
+    let (folder, store) = (Folder::new(), Store::new());
+    let member = alone(&folder, &store);
+    spill(&member, &store);
+    close(member);
+    let node = Node::open(options(&folder, 1, &store)).unwrap();
+    store.state().has_cache = true;
+    store.set_fault(Some(("first", Fault::Hangs)));
+    for _ in 0..3 {
+        let impatient = GroupOptions { proposal_timeout_ms: 300, ..group_options(&[]) };
+        let member = run(node.clone(), impatient);
+        assert_eq!(take_snapshot(&member.group).unwrap_err().code, Code::Timeout);
+        eventually("a read", || (store.state().faulty_calls > 0).then_some(()));
+        member.group.stop().wait().unwrap();
+    }
+    assert_eq!(store.state().faulty_calls, 1);
+    store.set_fault(None);
+    read(&run(node, group_options(&[])).group).unwrap();
+}
+
 /// Nodes 1 and 2. Node 1 leads, and only its store has the entries that node 3 lacks.
 fn without_node_3(folder: &Folder, stores: &[Arc<Store>; 3]) -> Vec<Member> {
     let mut members = cluster(folder, stores);
@@ -488,16 +509,29 @@ fn a_leader_whose_store_cannot_be_read_serves_and_later_supplies_a_lagging_membe
 
 #[test]
 fn a_store_that_fails_only_for_entries_is_reported_until_it_can_read_them() {
-    let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
-    let members = without_node_3(&folder, &stores);
-    stores[0].state().has_cache = true;
-    stores[0].set_fault(Some(("first", Fault::Fails(Code::Timeout))));
-    let lagging = restart(&folder, 3, &stores[2]);
-    same_texts(&lagging.probe, &members[1].probe);
-    // Node 1 no longer leads, and nothing needs the entries.
-    wait_for_problem(&members[0].node, "`first` of the checkpoint store keeps failing");
-    stores[0].set_fault(None);
-    wait_until_healthy(&members[0].node);
+    for heals in [true, false] {
+        let (folder, stores) = (Folder::new(), [Store::new(), Store::new(), Store::new()]);
+        let members = without_node_3(&folder, &stores);
+        let (node, store) = (&members[0].node, &stores[0]);
+        store.state().has_cache = true;
+        store.set_fault(Some(("first", Fault::Fails(Code::Timeout))));
+        let lagging = restart(&folder, 3, &stores[2]);
+        same_texts(&lagging.probe, &members[1].probe);
+        // Node 1 no longer leads, and nothing needs the entries.
+        wait_for_problem(node, "`first` of the checkpoint store keeps failing");
+        let is_reported = || node.health().unwrap().problems.concat().contains("keeps failing");
+        let calls = store.state().faulty_calls;
+        store.set_fault((!heals).then_some(("first", Fault::Fails(Code::Corrupted))));
+        if heals {
+            eventually("the end of the report", || (!is_reported()).then_some(()));
+        } else {
+            // Maintenance may meet the damage first.
+            let has_failed = || node.status().unwrap().failure.is_some();
+            let is_probed = || store.state().faulty_calls > calls + 2;
+            eventually("more probes", || (is_probed() || has_failed()).then_some(()));
+            assert!(is_reported() || has_failed());
+        }
+    }
 }
 
 #[test]

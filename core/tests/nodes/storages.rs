@@ -18,8 +18,10 @@ struct Gate {
     storage: DirectoryStorage,
     is_shut: Mutex<bool>,
     opened: Condvar,
-    /// `get` fails for blocks.
+    /// `get` and `put` fail for blocks.
     is_out_of_order: AtomicBool,
+    /// `get` finds no block.
+    is_forgetful: AtomicBool,
     /// How often it has failed.
     failures: AtomicUsize,
 }
@@ -27,13 +29,21 @@ struct Gate {
 impl Gate {
     fn new(folder: &Folder) -> Arc<Gate> {
         let storage = DirectoryStorage::at(bucket(folder)).unwrap();
-        let (is_shut, opened, is_out_of_order, failures) = Default::default();
-        Arc::new(Gate { storage, is_shut, opened, is_out_of_order, failures })
+        let (is_shut, opened, is_out_of_order, is_forgetful, failures) = Default::default();
+        Arc::new(Gate { storage, is_shut, opened, is_out_of_order, is_forgetful, failures })
     }
 
     fn set_shut(&self, is_shut: bool) {
         *self.is_shut.lock().unwrap() = is_shut;
         self.opened.notify_all();
+    }
+
+    fn check(&self, name: &str) -> Result<()> {
+        if name.contains("/blocks/") && self.is_out_of_order.load(Ordering::Relaxed) {
+            self.failures.fetch_add(1, Ordering::Relaxed);
+            return Err(Error::rejected(Code::Io, "503 Service Unavailable"));
+        }
+        Ok(())
     }
 
     fn storage(&self) -> &DirectoryStorage {
@@ -45,15 +55,14 @@ impl Gate {
 
 impl Storage for Gate {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.check(name)?;
         self.storage().put(name, content)
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
-        if name.contains("/blocks/") && self.is_out_of_order.load(Ordering::Relaxed) {
-            self.failures.fetch_add(1, Ordering::Relaxed);
-            return Err(Error::rejected(Code::Io, "503 Service Unavailable"));
-        }
-        self.storage().get(name, content)
+        self.check(name)?;
+        let is_lost = name.contains("/blocks/") && self.is_forgetful.load(Ordering::Relaxed);
+        Ok(!is_lost && self.storage().get(name, content)?)
     }
 
     fn remove(&self, name: &str) -> Result<()> {
@@ -204,11 +213,9 @@ fn a_restore_during_which_the_storage_fails_is_repeated_until_it_succeeds() {
     assert!(status(&again.group).warning.is_none());
 }
 
-#[test]
-fn a_leader_that_cannot_read_its_snapshot_lets_another_member_send_one() {
-    let folder = Folder::new();
-    let storages = [Gate::new(&folder), Gate::new(&folder), Gate::new(&folder)];
-    let nodes = Vec::from_iter(storages.iter().zip(1..).map(|(it, id)| open(&folder, id, it)));
+/// Nodes 1 and 2, which have compacted an entry that node 3 lacks.
+fn without_node_3(folder: &Folder, storages: &[Arc<Gate>; 3]) -> Vec<Member> {
+    let nodes = Vec::from_iter(storages.iter().zip(1..).map(|(it, id)| open(folder, id, it)));
     let initial = members_of(&nodes);
     let run = |node| start(node, &initial, MachineKind::InMemory);
     let mut members = Vec::from_iter(nodes.into_iter().map(run));
@@ -220,9 +227,62 @@ fn a_leader_that_cannot_read_its_snapshot_lets_another_member_send_one() {
     for member in &members {
         take_snapshot(&member.group).unwrap();
     }
-    storages[leader(&members)].is_out_of_order.store(true, Ordering::Relaxed);
+    members
+}
+
+/// Node 3 catches up, although the leader's storage has a fault.
+fn catches_up_despite(fault: fn(&Gate)) {
+    let folder = Folder::new();
+    let storages = [Gate::new(&folder), Gate::new(&folder), Gate::new(&folder)];
+    let members = without_node_3(&folder, &storages);
+    fault(&storages[leader(&members)]);
     let returned = start(open(&folder, 3, &storages[2]), &[], MachineKind::InMemory);
     same_texts(&returned.probe, &members[0].probe);
+}
+
+#[test]
+fn a_leader_that_cannot_read_its_snapshot_lets_another_member_send_one() {
+    catches_up_despite(|storage| storage.is_out_of_order.store(true, Ordering::Relaxed));
+}
+
+#[test]
+fn a_leader_whose_storage_loses_every_block_lets_another_member_send_a_snapshot() {
+    catches_up_despite(|storage| storage.is_forgetful.store(true, Ordering::Relaxed));
+}
+
+#[test]
+fn a_transfer_that_hangs_on_the_leader_is_a_warning_if_the_group_needs_its_recipient() {
+    let folder = Folder::new();
+    let storages = [(); 3].map(|()| Gate::new(&folder));
+    let members = without_node_3(&folder, &storages);
+    let ahead = leader(&members);
+    // The follower stays away, so nothing commits without node 3.
+    [1 - ahead, ahead].into_iter().for_each(|at| members[at].node.close().wait().unwrap());
+    folder.expect_elections();
+    let run =
+        |at: usize| start(open(&folder, at as u64 + 1, &storages[at]), &[], MachineKind::InMemory);
+    let sender = run(ahead);
+    same_texts(&sender.probe, &members[ahead].probe);
+    storages[ahead].set_shut(true);
+    let returned = run(2);
+    let says_why = |warning: &Error| warning.message.contains("has supplied no data");
+    eventually("the warning", || status(&sender.group).warning.filter(says_why));
+    storages[ahead].set_shut(false);
+    same_texts(&returned.probe, &sender.probe);
+}
+
+#[test]
+fn a_member_that_cannot_store_the_snapshot_that_it_needs_says_why() {
+    let folder = Folder::new();
+    let storages = [Gate::new(&folder), Gate::new(&folder), Gate::new(&folder)];
+    let members = without_node_3(&folder, &storages);
+    storages[2].is_out_of_order.store(true, Ordering::Relaxed);
+    let returned = start(open(&folder, 3, &storages[2]), &[], MachineKind::InMemory);
+    let warning = eventually("the warning", || status(&returned.group).warning);
+    assert!(warning.message.contains("503 Service Unavailable"), "{warning}");
+    storages[2].is_out_of_order.store(false, Ordering::Relaxed);
+    same_texts(&returned.probe, &members[0].probe);
+    eventually("its end", || status(&returned.group).warning.is_none().then_some(()));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use libraft::{GroupStatus, NodeStatus};
 use crate::boundary::{self, SizeFirst};
 use crate::error::LIBRAFT_OK;
 
-/// The group is still forming, or this node waits to be added to it.
+/// The group is forming or starting, or this node waits to be added.
 pub const LIBRAFT_ROLE_FORMING: i32 = 0;
 /// Follows a leader.
 pub const LIBRAFT_ROLE_FOLLOWER: i32 = 1;

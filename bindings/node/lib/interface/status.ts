@@ -147,7 +147,7 @@ export interface GroupStatus {
 /**
  * The role of a replica in its group.
  *
- * - `'forming'`: The group is still forming, or this node waits to be added to it.
+ * - `'forming'`: The group is forming or starting, or this node waits to be added.
  * - `'follower'`: Follows a leader.
  * - `'pre-candidate'`: Asks the other voters whether they would vote for it.
  * - `'candidate'`: Asks the other voters for their votes.
@@ -216,8 +216,8 @@ export interface Member {
    */
   featureLevel: number;
   /**
-   * The member's problem, as a human-readable phrase that follows its name: "is behind".
-   * Empty if there is none. Only the leader knows it; on other members it is empty.
+   * The member's problem, as a human-readable phrase that follows its name: "is behind". Empty if
+   * there is none. Only the leader knows it; on other members it is empty.
    */
   problem: string;
 }

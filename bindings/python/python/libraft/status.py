@@ -12,7 +12,7 @@ class Role(str, enum.Enum):
     """The role of a replica in its group."""
 
     FORMING = "forming"
-    """The group is still forming, or this node waits to be added to it."""
+    """The group is forming or starting, or this node waits to be added."""
     FOLLOWER = "follower"
     """Follows a leader."""
     PRE_CANDIDATE = "pre_candidate"

@@ -29,7 +29,7 @@ pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
 }
 
 fn unconnected(directory: &Path, error: &io::Error) -> Error {
-    let (holder, directory) = (lock::named_holder(directory), directory.display());
+    let (holder, directory) = (lock::holder(directory), directory.display());
     let message = match (error.kind(), holder) {
         (io::ErrorKind::NotFound, Some(process_id)) => format!(
             "process {process_id} uses the data directory {directory}, but the socket `{}` is \

@@ -40,12 +40,12 @@ use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
 use crate::os::stream::Stream;
-use crate::runtime::{Dial, NodeHandle, Origin};
+use crate::runtime::{ConnectionGuard, Dial, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Leader, Result};
-use crate::types::ids::GroupId;
+use crate::types::ids::{GroupId, NodeId};
 use crate::types::message::Completion;
 use crate::types::status::{Member, Role};
 use crate::wire::Intent;
@@ -210,13 +210,28 @@ struct Request<'a> {
     words: &'a [&'a str],
 }
 
+/// The longest wait for a new leader, if the known one cannot be reached.
+const ELECTION_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// A dedicated connection to the leader.
+struct Forwarding<'a> {
+    node_id: NodeId,
+    stream: Box<dyn Stream>,
+    timeout: Duration,
+    _guard: ConnectionGuard<'a>,
+}
+
 impl Request<'_> {
     fn answer(&self, client: &mut Client) -> Result<()> {
         if let ["group" | "change" | "transfer" | "skip", group_id, ..] = self.words {
             let group = self.group(group_id)?;
+            if self.node.group(number_in(group_id)?).is_some_and(|group| group.is_starting()) {
+                let message = format!("group {group_id} is still starting on this node: try again");
+                return Err(Error::rejected(Code::Forming, message));
+            }
             self.authorize(&group)?;
-            if let Some(leader) = self.leader_elsewhere(&group)? {
-                let passed = self.pass_on(&leader, client);
+            if let Some(leader) = self.reach_leader(&group, client)? {
+                let passed = self.pass_on(leader, client);
                 // Fall back to this node's own view.
                 if passed.is_ok() || self.words[0] != "group" || client.has_answer {
                     return passed;
@@ -294,17 +309,48 @@ impl Request<'_> {
         Ok(status.leader.filter(|leader| !is_final && leader.node_id != self.node.identity.node_id))
     }
 
-    /// Forwards the request to the leader, over a dedicated connection.
-    fn pass_on(&self, leader: &Leader, client: &mut Client) -> Result<()> {
-        let Leader { node_id, address } = leader;
+    /// Connects to the leader, unless this node is to answer itself. A leader that cannot be
+    /// reached may just have died, so a change waits for an election.
+    fn reach_leader(&self, group: &Group, client: &mut Client) -> Result<Option<Forwarding<'_>>> {
+        let Some(leader) = self.leader_elsewhere(group)? else { return Ok(None) };
+        let mut failure = match self.dial(&leader) {
+            Ok(forwarding) => return Ok(Some(forwarding)),
+            Err(_) if self.words[0] == "group" => return Ok(None),
+            Err(error) => error,
+        };
+        let (system, options) = (&self.node.system, &self.node.options);
+        let election = Duration::from_millis(options.election_ticks * options.tick_ms);
+        let deadline = system.now() + (3 * election).min(ELECTION_WAIT_MAX);
+        while system.now() < deadline {
+            system.sleep(LOOK_EVERY);
+            client.line("")?;
+            match self.leader_elsewhere(group)?.filter(|next| next.node_id != leader.node_id) {
+                Some(next) => match self.dial(&next) {
+                    Ok(forwarding) => return Ok(Some(forwarding)),
+                    Err(error) => failure = error,
+                },
+                None if group.status()?.role == Role::Leader => return Ok(None),
+                None => {}
+            }
+        }
+        Err(failure)
+    }
+
+    fn dial(&self, Leader { node_id, address }: &Leader) -> Result<Forwarding<'_>> {
         let reached_at = self.node.peer_addresses.lock().get(node_id).cloned();
         let address = reached_at.as_ref().unwrap_or(address);
         let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
         let dial = Dial { address, intent: Intent::Control, node_id: *node_id, timeout };
-        let (mut stream, _, _guard) = self.node.connections.dial(&dial).map_err(|error| Error {
+        let (stream, _, guard) = self.node.connections.dial(&dial).map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {}", error.message),
             ..error
         })?;
+        Ok(Forwarding { node_id: *node_id, stream, timeout, _guard: guard })
+    }
+
+    /// Forwards the request to the leader.
+    fn pass_on(&self, leader: Forwarding<'_>, client: &mut Client) -> Result<()> {
+        let Forwarding { node_id, mut stream, timeout, _guard } = leader;
         let gone = |what: &dyn std::fmt::Display| {
             let message = format!(
                 "node {node_id}, the leader, did not answer: {what}. Check `members` to see \

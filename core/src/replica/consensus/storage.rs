@@ -245,6 +245,12 @@ impl ReplicaStorage {
             .collect()
     }
 
+    /// The first index of each read for which a follower waits.
+    pub fn running_reads(&self) -> Vec<Index> {
+        let requests = self.requests.borrow();
+        requests.reads.iter().filter(|read| read.issued).map(|read| read.low).collect()
+    }
+
     /// Takes the result of a read, and returns the requests of raft-rs that waited for it. The
     /// entries are available until `end_fetched`.
     pub(super) fn begin_fetched(

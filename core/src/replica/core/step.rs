@@ -121,8 +121,14 @@ impl<C> Replica<C> {
             Event::SnapshotDamaged { snapshot } => {
                 self.with_snapshots(|snapshots| snapshots.on_damaged(snapshot));
             }
-            Event::SnapshotDoesNotFit { index, error } => {
-                self.snapshots.on_out_of_space(index, &error)
+            Event::SnapshotNotStored { index, error } => {
+                self.snapshots.on_not_stored(index, &error)
+            }
+            Event::StreamWaits { error } => {
+                // The warning lasts for as long as the wait, also after a handover.
+                if self.diagnosis().leads_without_commits() || self.snapshots.cannot_send() {
+                    self.snapshots.on_stream_failed(&self.cx, &error);
+                }
             }
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,

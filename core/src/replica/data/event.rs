@@ -103,8 +103,9 @@ pub enum Event<C> {
     RestoreDelayed {
         error: Error,
     },
-    /// The snapshot at `index` was not received for lack of space. The sender retries.
-    SnapshotDoesNotFit {
+    /// The snapshot at `index` was not received, because a storage is full or fails. The sender
+    /// retries.
+    SnapshotNotStored {
         index: Index,
         error: Error,
     },
@@ -154,6 +155,11 @@ pub enum Event<C> {
     /// `MachineWork::Stream` failed in the state machine, rather than in the connection or the
     /// receiver. `SnapshotSent` follows.
     StreamFailed {
+        error: Error,
+    },
+    /// A transfer has waited for an election timeout for this node's storage or state machine. That
+    /// counts as a failure only if the group commits nothing meanwhile. Repeated at every tick.
+    StreamWaits {
         error: Error,
     },
     /// The transfer that `Effects::send_snapshots` asked for has ended.

@@ -29,7 +29,7 @@ pub enum Impairment {
     RestoreDelayed = 13,
     /// A snapshot pauses its state machine: see `health/turns.rs`.
     Saving = 14,
-    /// Reads of its log keep failing, or hang.
+    /// Reads of its log keep failing, hang, or are so slow that they have stalled the group.
     LogUnreadable = 15,
     /// Its node lacks descriptors, threads or memory.
     Shortage = 16,
@@ -85,7 +85,7 @@ impl Impairment {
             Impairment::LogFull => "has no space for its log",
             Impairment::DiskHangs => "has a disk that does not answer",
             Impairment::LogBehind => "accepts no entries until its log is checkpointed",
-            Impairment::MachineStuck => "has a state machine that applies nothing",
+            Impairment::MachineStuck => "has stopped applying entries",
             Impairment::StateDiffers => "has a different state from the other members",
             Impairment::Lags => "is behind",
             Impairment::SnapshotsFail => "cannot save or send snapshots",

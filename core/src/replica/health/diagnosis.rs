@@ -106,10 +106,14 @@ impl<'a, C> Diagnosis<'a, C> {
         self.lasting(self.phase.consensus()?.waits_since(&self.cx.outbox))
     }
 
-    /// Whether a read of the log hangs, or has kept failing for an election timeout.
+    /// Whether a read of the log hangs, stalls the group, or has kept failing for an election
+    /// timeout.
     pub(super) fn is_log_unreadable(&self) -> bool {
         let failing = self.phase.consensus().and_then(|raft| raft.read_failures().oldest());
-        self.health.symptoms.does_read_hang || self.lasting(failing.map(|it| it.1)).is_some()
+        let symptoms = &self.health.symptoms;
+        symptoms.does_read_hang
+            || symptoms.stalling_read_at.is_some()
+            || self.lasting(failing.map(|it| it.1)).is_some()
     }
 
     pub(super) fn lacks_resources(&self) -> bool {
@@ -125,6 +129,10 @@ impl<'a, C> Diagnosis<'a, C> {
         let symptoms = &self.health.symptoms;
         roster.consensus.commit_index() == symptoms.commit_index
             && self.lasting(symptoms.stalled_since).is_some()
+    }
+
+    pub fn leads_without_commits(&self) -> bool {
+        self.roster().is_some_and(|roster| self.is_stalled(&roster))
     }
 
     /// Whether the state machine lacks entries that a healthy member has by now.

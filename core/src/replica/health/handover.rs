@@ -9,6 +9,10 @@
 //! reports that it can lead. If that member still does not take over, the others get their turn,
 //! and the pause before the next offer to it doubles.
 //!
+//! Some impairments show only while a member leads, since only a leader sends snapshots and old
+//! entries. Members that share one would pass the leadership back and forth, and none would finish.
+//! So the pause before an offer also grows with each term in which a member has reported one.
+//!
 //! A leader that removes or demotes itself cannot transfer anything: raft-rs ignores the request
 //! until the change is applied, and afterwards it comes from no voter. So it names a voter in its
 //! heartbeats, which campaigns when it applies the change.
@@ -19,7 +23,7 @@ use std::collections::BTreeMap;
 use super::turns::{Successor, Turns};
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
-use crate::replica::data::clock::Tick;
+use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::report::Impairment;
 use crate::replica::members::Roster;
@@ -31,6 +35,8 @@ use crate::types::message::Completion;
 /// serve, and for one that can.
 const URGENT_PAUSE_ELECTIONS_MAX: u64 = 4;
 const PAUSE_ELECTIONS_MAX: u64 = 256;
+/// The same after a relapse. One that is twice as old is forgotten.
+const RELAPSE_PAUSE_ELECTIONS_MAX: u64 = 64;
 
 pub struct Handover<C> {
     /// The group is about to stop on this node.
@@ -38,6 +44,7 @@ pub struct Handover<C> {
     requested: Option<Requested<C>>,
     /// The members to which leadership was offered, and which were not seen to lead since.
     offers: BTreeMap<RaftId, Offers>,
+    relapses: BTreeMap<RaftId, Relapses>,
     /// The member that got the last offer.
     offered_to: Option<RaftId>,
     /// The term in which this leader has told the members that it gives up its vote.
@@ -60,6 +67,14 @@ struct Requested<C> {
 #[derive(Clone, Copy, Default)]
 struct Offers {
     count: u32,
+    last_at: Tick,
+}
+
+/// The terms in which this replica led, and a member could not supply snapshots or entries.
+#[derive(Clone, Copy, Default)]
+struct Relapses {
+    count: u32,
+    last_term: Term,
     last_at: Tick,
 }
 
@@ -97,6 +112,7 @@ impl<C> Handover<C> {
             is_stopping: false,
             requested: None,
             offers: BTreeMap::new(),
+            relapses: BTreeMap::new(),
             offered_to: None,
             leaving_in: 0,
             leaderless_term: None,
@@ -134,6 +150,20 @@ impl<C> Handover<C> {
         self.successor(roster, turns, Reason::Pause(wanted)).is_some()
     }
 
+    fn note_relapses(&mut self, roster: &Roster<'_>) {
+        let (clock, term) = (roster.clock, roster.consensus.term());
+        let memory_ticks = clock.elections(2 * RELAPSE_PAUSE_ELECTIONS_MAX);
+        self.relapses.retain(|_, relapses| clock.since(relapses.last_at) < memory_ticks);
+        for id in roster.membership().voters().map(Member::raft_id) {
+            let impairment = roster.report_of_peer(id).and_then(|report| report.impairment);
+            if let Some(Impairment::LogUnreadable | Impairment::SnapshotsFail) = impairment {
+                let relapses = self.relapses.entry(id).or_default();
+                let count = relapses.count.saturating_add((relapses.last_term != term).into());
+                *relapses = Relapses { count, last_term: term, last_at: clock.now() };
+            }
+        }
+    }
+
     /// The best voter that can take over and is not affected by the same `reason`. Voters are
     /// ranked by fewest ignored offers, then known good health and no snapshot due, then highest
     /// priority, before a pause then the most recent snapshot, and then longest log.
@@ -145,16 +175,21 @@ impl<C> Handover<C> {
             let report = roster.report_of_peer(id);
             let is_well = report.is_some_and(|report| report.impairment.is_none() || is_blind());
             let is_idle = is_well && !peer.reported.outlook.wants_turn;
+            let has_recovered =
+                self.relapses.get(&id).is_none_or(|relapses| relapses.are_over(&roster.clock));
             let suits = match reason {
                 Reason::Leaving | Reason::LogFull => true,
                 Reason::DiskHangs { since } => peer.acknowledged_at >= Some(since),
                 Reason::Machine { applied, has_state } => {
                     !has_state && is_well || peer.reported.applied_index > applied
                 }
-                Reason::Snapshots | Reason::LogUnreadable | Reason::Shortage => is_well,
+                Reason::Snapshots | Reason::LogUnreadable => is_well && has_recovered,
+                Reason::Shortage => is_well,
                 Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
                 // A preferred member that has handed over for its snapshot must take that first.
-                Reason::Outranked { priority } => is_idle && peer.reported.priority > priority,
+                Reason::Outranked { priority } => {
+                    is_idle && has_recovered && peer.reported.priority > priority
+                }
             };
             let is_before_pause = matches!(reason, Reason::Pause(_));
             let recency = Reverse(is_before_pause.then_some(peer.reported.outlook.due_percent));
@@ -194,6 +229,13 @@ impl Offers {
     }
 }
 
+impl Relapses {
+    fn are_over(&self, clock: &Clock) -> bool {
+        let pause_elections = 4u64.saturating_pow(self.count).min(RELAPSE_PAUSE_ELECTIONS_MAX);
+        self.count < 2 || clock.since(self.last_at) >= clock.elections(pause_elections)
+    }
+}
+
 /// Automatic transfers.
 impl<C> HealthHandler<'_, C> {
     /// The group is about to stop on this node.
@@ -210,8 +252,10 @@ impl<C> HealthHandler<'_, C> {
         if !consensus.leads() {
             return;
         }
+        let roster = Roster::new(self.cx, consensus, self.members);
+        self.health.handover.note_relapses(&roster);
         if let Some(to) = consensus.transferee() {
-            if Roster::new(self.cx, consensus, self.members).can_take_over(to) {
+            if roster.can_take_over(to) {
                 return;
             }
             consensus.abort_transfer();
@@ -259,7 +303,9 @@ impl<C> HealthHandler<'_, C> {
             let is_outranked =
                 self.members.peers().any_reports(|report| report.priority > priority);
             // The preferred member may have handed over because it could not send this snapshot.
-            (is_outranked && !self.snapshots.is_sending()).then_some(Reason::Outranked { priority })
+            let answers = |to| diagnosis.roster().is_some_and(|roster| roster.answers(to));
+            (is_outranked && !self.snapshots.recipients().any(answers))
+                .then_some(Reason::Outranked { priority })
         }
     }
 

@@ -52,6 +52,10 @@ struct Symptoms {
     /// Since when the node has lacked descriptors, threads or memory.
     short_since: Option<Tick>,
     does_read_hang: bool,
+    /// The first index of a read for which a follower waits, and since when.
+    running_read: Option<(Index, Tick)>,
+    /// When a read that had stalled the group was last seen running.
+    stalling_read_at: Option<Tick>,
 }
 
 /// What was last reported to the listener and the log.
@@ -114,6 +118,7 @@ impl<C> HealthHandler<'_, C> {
             self.health.symptoms.led_at = self.cx.now();
         }
         self.check_commits();
+        self.check_reads();
         self.log_leadership();
         let warning = self.diagnosis().warning().map(|warning| warning.code);
         if std::mem::replace(&mut self.health.announced.warning, warning) != warning {
@@ -143,6 +148,22 @@ impl<C> HealthHandler<'_, C> {
         let stalled_since = is_stalled.then_some(symptoms.stalled_since.unwrap_or(self.cx.now()));
         let symptoms = &mut self.health.symptoms;
         (symptoms.commit_index, symptoms.stalled_since) = (commit_index, stalled_since);
+    }
+
+    /// A read that is merely slow is a problem only if nothing commits meanwhile. It stays one
+    /// until an election timeout after its end, so that the next leader hears of it.
+    fn check_reads(&mut self) {
+        let Some(roster) = self.diagnosis().roster() else { return };
+        let is_stalled = self.diagnosis().leads_without_commits();
+        let (reads, clock) = (roster.consensus.log().running_reads(), self.cx.clock);
+        let Symptoms { running_read, stalling_read_at, .. } = &mut self.health.symptoms;
+        let next = reads.first().map(|low| (*low, clock.now()));
+        *running_read = running_read.filter(|(low, _)| reads.contains(low)).or(next);
+        stalling_read_at.take_if(|at| clock.has_lasted(*at));
+        let is_slow = running_read.is_some_and(|(_, since)| clock.has_lasted(since));
+        if is_slow && (is_stalled || stalling_read_at.is_some()) {
+            *stalling_read_at = Some(clock.now());
+        }
     }
 
     fn log_leadership(&mut self) {

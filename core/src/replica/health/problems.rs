@@ -27,7 +27,7 @@ enum Problem {
     LogBehind,
     MachineStuck,
     StateDiffers,
-    SnapshotDoesNotFit,
+    SnapshotNotStored,
     SnapshotsFail,
     Stopping,
     NotAdded,
@@ -58,7 +58,7 @@ const WARNINGS: [Problem; 13] = [
     Problem::LogBehind,
     Problem::MachineStuck,
     Problem::StateDiffers,
-    Problem::SnapshotDoesNotFit,
+    Problem::SnapshotNotStored,
     Problem::SnapshotsFail,
 ];
 
@@ -214,7 +214,7 @@ impl<C> Diagnosis<'_, C> {
                 is_stuck() && machine.loss().is_none() && machine.restore_delay().is_none()
             }
             Problem::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
-            Problem::SnapshotDoesNotFit => self.snapshots.refusal(machine.applied()).is_some(),
+            Problem::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             Problem::SnapshotsFail => self.snapshots.warning().is_some(),
             Problem::Stopping => self.health.handover.is_stopping(),
             Problem::NoLeader => !roster.hears_leader(),
@@ -273,7 +273,10 @@ impl<C> Diagnosis<'_, C> {
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
             Problem::LogUnreadable => match roster.consensus.read_failures().oldest() {
                 Some((error, _)) => Some(error.clone()),
-                None => said(Code::Timeout, "reads of the log hang or keep failing"),
+                None if self.health.symptoms.does_read_hang => {
+                    said(Code::Timeout, "reads of the log hang or keep failing")
+                }
+                None => said(Code::Timeout, "the log is read too slowly for the members that lag"),
             },
             Problem::LogFull | Problem::LogBehind => cx.outbox.space().of_refused.cause(),
             Problem::DiskHangs => {
@@ -283,7 +286,7 @@ impl<C> Diagnosis<'_, C> {
             }
             Problem::MachineStuck => said(Code::Busy, &self.describe_stuck_machine()?),
             Problem::StateDiffers => machine.comparisons().warning(roster.own_id),
-            Problem::SnapshotDoesNotFit => self.snapshots.refusal(machine.applied()).cloned(),
+            Problem::SnapshotNotStored => self.snapshots.refusal(machine.applied()).cloned(),
             Problem::SnapshotsFail => self.snapshots.warning().cloned(),
             Problem::Stopping => said(Code::Stopped, "the group is stopping on this node"),
             Problem::NoLeader => said(Code::NoLeader, &self.describe_missing_leader(roster)),

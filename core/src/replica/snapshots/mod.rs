@@ -26,7 +26,7 @@ use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
 use crate::types::error::{Error, Result};
-use crate::types::ids::{Index, Uuid};
+use crate::types::ids::{Index, RaftId, Uuid};
 
 /// The pause after a failed snapshot, and the longest one after a failed transfer, in election
 /// timeouts.
@@ -96,9 +96,17 @@ impl<C> Snapshots<C> {
         self.schedule.failure().or(self.transfers.warning())
     }
 
-    /// The warning about a snapshot that did not fit, until `applied` has reached its index.
+    /// The warning about a snapshot that was not stored, until `applied` has reached its index.
     pub fn refusal(&self, applied: Index) -> Option<&Error> {
         self.refused.as_ref().filter(|(index, _)| applied < *index).map(|(_, warning)| warning)
+    }
+
+    pub fn cannot_send(&self) -> bool {
+        self.transfers.warning().is_some()
+    }
+
+    pub fn recipients(&self) -> impl Iterator<Item = RaftId> + '_ {
+        self.transfers.recipients()
     }
 
     pub fn activity(&self) -> SnapshotActivity {
@@ -199,11 +207,9 @@ impl<C> Snapshots<C> {
         self.schedule.restart_from(cx, index);
     }
 
-    pub fn on_out_of_space(&mut self, index: Index, error: &Error) {
-        let message = format!(
-            "the replica cannot catch up while the storage of its snapshots is full: {}",
-            error.message
-        );
+    pub fn on_not_stored(&mut self, index: Index, error: &Error) {
+        let message =
+            format!("this node cannot receive the snapshot that it needs: {}", error.message);
         self.refused = Some((index, Error::rejected(error.code, message)));
     }
 

@@ -180,7 +180,7 @@ fn a_member_without_space_for_a_snapshot_has_a_warning_until_it_has_caught_up() 
     let mut world = World::formed(3);
     let index = world.status(3).last_index + 1;
     let error = Error::rejected(Code::NoSpace, "0 bytes are free");
-    world.step(3, Event::SnapshotDoesNotFit { index, error });
+    world.step(3, Event::SnapshotNotStored { index, error });
     live(&mut world, 30, &[], &[]);
     assert_eq!(world.status(3).warning.map(|warning| warning.code), Some(Code::NoSpace));
     world.propose(1, "a");

@@ -299,6 +299,80 @@ fn a_leader_whose_read_hangs_says_so_and_lets_another_member_lead() {
     assert_eq!(problems(&world, 1), "");
 }
 
+fn set_slow(world: &World, node_id: NodeId, is_slow: bool) {
+    world.node(node_id).log.lock().unwrap().is_slow = is_slow;
+}
+
+/// Five voters, of which node 5 is down, and nodes 3 and 4 lack an entry that is not cached. The
+/// `slow` nodes do not finish reading it.
+fn needing_a_read(slow: &[NodeId]) -> World {
+    let (mut world, all) = (World::default(), [1, 2, 3, 4, 5]);
+    for node_id in all {
+        world.add(options_with(node_id, &all, |group| group.entry_cache_bytes = 1)).unwrap();
+    }
+    live(&mut world, 5, &[], &[]);
+    [3, 4].into_iter().for_each(|node_id| world.crash(node_id));
+    world.propose(1, "missed");
+    live(&mut world, 5, &[], &[]);
+    slow.iter().for_each(|node_id| set_slow(&world, *node_id, true));
+    [3, 4].into_iter().for_each(|node_id| world.restart(node_id).unwrap());
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(problems(&world, 1), "", "it still commits");
+    world.crash(5);
+    world
+}
+
+#[test]
+fn a_leader_whose_slow_reads_stall_the_group_says_so_and_lets_another_member_lead() {
+    let mut world = needing_a_read(&[1]);
+    live(&mut world, 60, &[], &[]);
+    assert_says(&world, 1, "the log is read too slowly");
+    assert!(world.serves(&[1, 2, 3, 4]));
+    set_slow(&world, 1, false);
+    live(&mut world, 15, &[], &[]);
+    assert_eq!(problems(&world, 1), "");
+}
+
+#[test]
+fn members_that_all_read_slowly_let_one_of_them_finish() {
+    let mut world = needing_a_read(&[1, 2]);
+    let term = world.status(1).term;
+    // A read takes four election timeouts.
+    let mut ages = [0, 0];
+    for _ in 0..400 {
+        for (age, node_id) in ages.iter_mut().zip(1..) {
+            *age = if world.node(node_id).reads.is_empty() { 0 } else { *age + 1 };
+            if *age == 40 {
+                set_slow(&world, node_id, false);
+                world.read(node_id);
+                set_slow(&world, node_id, true);
+                *age = 0;
+            }
+        }
+        live(&mut world, 1, &[], &[]);
+    }
+    assert_eq!(world.applied(3), ["missed"]);
+    assert!(world.status(1).term - term <= 4);
+}
+
+#[test]
+fn members_that_are_impaired_only_while_they_lead_take_turns_less_and_less_often() {
+    let mut world = running(2);
+    let term = world.status(1).term;
+    let mut led_at = [0, -100];
+    for tick in 0..1_000 {
+        for (led_at, node_id) in led_at.iter_mut().zip(1..) {
+            if world.status(node_id).role == Role::Leader {
+                *led_at = tick;
+            }
+            world.step(node_id, Event::ReadHangs { does_hang: tick - *led_at < 10 });
+        }
+        live(&mut world, 1, &[], &[]);
+    }
+    let elections = world.status(1).term - term;
+    assert!((3..=6).contains(&elections), "{elections} in 100 election timeouts");
+}
+
 #[test]
 fn a_leader_that_stops_hands_over_although_no_member_can_read_its_log() {
     let mut world = World::formed(3);
@@ -389,6 +463,24 @@ fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
     assert_says(&world, 1, "cannot send its state to a member that needs it: no memory");
     live(&mut world, 60, &[], &[]);
     assert_eq!(problems(&world, 1), "");
+}
+
+#[test]
+fn a_transfer_that_waits_for_the_leader_moves_the_leadership_only_if_nothing_commits() {
+    let mut world = needing_a_read(&[]);
+    let wait = |world: &mut World, hung_disks: &[NodeId]| {
+        for _ in 0..40 {
+            let error = Error::rejected(Code::Timeout, "no data");
+            world.step(1, Event::StreamWaits { error });
+            live(world, 1, hung_disks, &[]);
+        }
+    };
+    wait(&mut world, &[]);
+    assert_eq!((world.status(1).role, problems(&world, 1).as_str()), (Role::Leader, ""));
+    world.propose(1, "stalled");
+    wait(&mut world, &[3, 4]);
+    assert_says(&world, 1, "cannot send its state to a member that needs it: no data");
+    assert_ne!(world.status(1).role, Role::Leader);
 }
 
 #[test]

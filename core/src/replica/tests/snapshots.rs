@@ -555,7 +555,7 @@ fn a_state_is_not_streamed_again_before_the_member_has_heard_of_its_arrival() {
 }
 
 #[test]
-fn a_preferred_member_takes_the_lead_only_after_a_transfer() {
+fn a_preferred_member_interrupts_a_transfer_only_if_its_recipient_is_silent() {
     let mut world = sending();
     world.node_mut(2).replica.as_mut().unwrap().context_mut().options.group.priority = 5;
     for _ in 0..30 {
@@ -566,7 +566,9 @@ fn a_preferred_member_takes_the_lead_only_after_a_transfer() {
         assert!(!world.node(1).replica.as_ref().unwrap().is_handing_over());
         assert_eq!(world.status(1).leader.map(|leader| leader.node_id), Some(1));
     }
-    (0..30).for_each(|_| world.settle());
+    // The transfer is still open, but its recipient no longer answers.
+    let _open = std::mem::take(&mut world.node_mut(1).sends);
+    world.run(&[&[1, 2]], 30);
     assert_eq!(world.status(1).leader.map(|leader| leader.node_id), Some(2));
 }
 

@@ -30,6 +30,8 @@ pub struct LogModel {
     pub unrestored: Option<(Uuid, Index)>,
     /// Every read fails with an I/O error.
     pub is_unreadable: bool,
+    /// Requests to read wait.
+    pub is_slow: bool,
 }
 
 impl LogModel {
@@ -429,6 +431,9 @@ impl World {
 
     /// Answers all requests to read from the disk. Returns whether there were any.
     pub fn read(&mut self, node_id: NodeId) -> bool {
+        if self.node(node_id).log.lock().unwrap().is_slow {
+            return false;
+        }
         let reads = std::mem::take(&mut self.node_mut(node_id).reads);
         let any = !reads.is_empty();
         for (low, high, max_bytes) in reads {

@@ -81,7 +81,9 @@ impl View {
                 return vec![format!("out of service on this node: {}", failure.message)]
             }
             (None, Some(condition)) => condition.problems.clone(),
-            (None, None) => vec!["the group is still starting on this node".to_string()],
+            (None, None) => {
+                vec!["the group is still starting on this node, which reads its log".to_string()]
+            }
         };
         problems.extend(self.receiving.map(|Moved { bytes, total_bytes }| match total_bytes {
             0 => format!("this node receives a snapshot: {bytes} bytes so far"),
@@ -237,6 +239,12 @@ impl GroupHandle {
         status.pending_proposals = self.pending_count.load(Ordering::Relaxed) as u64;
         status.pending_bytes = self.pending_bytes.load(Ordering::Relaxed) as u64;
         status
+    }
+
+    /// Whether its replica has yet to open.
+    pub(crate) fn is_starting(&self) -> bool {
+        let view = self.view();
+        view.condition.is_none() && view.status.failure.is_none()
     }
 
     /// The replica's problems, and whether the group stays available without it.

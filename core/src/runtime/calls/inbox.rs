@@ -30,6 +30,7 @@ pub(crate) enum Command {
     /// A background job has opened the replica of a group that is starting, or failed to.
     ReplicaOpened {
         key: GroupKey,
+        group_id: GroupId,
         replica: Result<Box<Replica<Call>>>,
     },
     StopGroup {

@@ -1,8 +1,10 @@
 //! The groups of this node: how one starts, runs and stops.
 
 use std::sync::atomic::Ordering;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+
+use raft::eraftpb::Entry;
 
 use super::super::background::catch_panic;
 use super::super::calls::completions::{Call, Delivered};
@@ -16,14 +18,14 @@ use super::super::snapshots::restore::Restore;
 use super::messages::CommitUpdates;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
-use crate::log::{Lsn, RecoveredGroup};
+use crate::log::{EntryReader, Lsn, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
 use crate::options::NodeOptions;
 use crate::replica::{ConditionKey, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{GroupId, Uuid, FEATURE_LEVEL};
+use crate::types::ids::{GroupId, Index, Uuid, FEATURE_LEVEL};
 use crate::types::message::PeerIdentity;
 use crate::types::storage::Storage;
 
@@ -59,11 +61,14 @@ pub(super) struct HostedGroup {
 pub(super) struct StoppedGroup {
     pub(super) held: RecoveredGroup,
     must_be_durable: Lsn,
+    /// A background job opens a replica of it, perhaps for a start that was stopped since. The next
+    /// start waits for that job, so that one group cannot occupy all threads.
+    is_being_read: bool,
 }
 
 pub(super) enum Stage {
-    /// The group was stopped a moment ago and its last records are not durable yet, or its log
-    /// cannot be read at present. Calls wait.
+    /// The group was stopped a moment ago and its last records are not durable yet, or its log is
+    /// still being read for an earlier start, or cannot be read at present. Calls wait.
     WaitingForDisk,
     /// A background job opens the replica. Calls wait.
     Opening,
@@ -72,11 +77,26 @@ pub(super) enum Stage {
     Failed,
 }
 
+/// Ends the opening of a group that has stopped at its next read.
+struct ReaderUntilStopped {
+    group: Weak<GroupHandle>,
+    reader: Arc<dyn EntryReader>,
+}
+
+impl EntryReader for ReaderUntilStopped {
+    fn read(&self, low: Index, high: Index, max_bytes: u64) -> Result<Vec<Entry>> {
+        self.group.upgrade().ok_or_else(stopped)?.check_in_service()?;
+        self.reader.read(low, high, max_bytes)
+    }
+}
+
 impl EventLoop {
     pub(super) fn command(&mut self, command: Command) {
         match command {
             Command::StartGroup { group, machine } => self.start_group(group, machine),
-            Command::ReplicaOpened { key, replica } => self.replica_opened(key, replica),
+            Command::ReplicaOpened { key, group_id, replica } => {
+                self.opening_ended(key, group_id, replica);
+            }
             Command::StopGroup { key } => self.leave_group(key),
             Command::ForgetGroup { group_id, done } => self.forget_group(group_id, done),
             Command::ChangeMembership { key, changes, timeout_ticks, call } => {
@@ -257,8 +277,11 @@ impl EventLoop {
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let group_id = hosted.queue.group_id;
-        let stopped = self.stopped_groups.get(&group_id);
-        let position = stopped.map_or(0, |stopped| stopped.must_be_durable);
+        let stopped = self.stopped_groups.get_mut(&group_id);
+        if stopped.as_ref().is_some_and(|stopped| stopped.is_being_read) {
+            return;
+        }
+        let position = stopped.as_ref().map_or(0, |stopped| stopped.must_be_durable);
         if position > self.log.status().durable_lsn {
             return self.disk.await_start(position, key);
         }
@@ -266,7 +289,7 @@ impl EventLoop {
             replica_options(&self.node, hosted, self.next_sequence, self.random.next());
         let snapshot_log_bytes = &mut options.group.snapshot_log_bytes;
         *snapshot_log_bytes = (*snapshot_log_bytes).min(self.log.compact_after_bytes());
-        let Some(StoppedGroup { held, .. }) = stopped else {
+        let Some(StoppedGroup { held, is_being_read, .. }) = stopped else {
             let log_id = self.log.create_group(group_id);
             return match Replica::open(options, None, self.log.reader(log_id)) {
                 Ok(replica) => {
@@ -283,12 +306,31 @@ impl EventLoop {
         }
         // The store may be slow or hang, and its part of the log has no bound.
         let (held, inbox) = (held.clone(), self.node.inbox.clone());
+        let reader = Arc::new(ReaderUntilStopped { group: Arc::downgrade(&hosted.group), reader });
+        *is_being_read = true;
         self.node.background.replica_openings.run(move || {
             let open = || Replica::open(options, Some(&held), reader).map(Box::new);
             let replica = catch_panic("opening a replica", open);
             // This fails only after close, when the result is no longer needed.
-            let _ = inbox.command(Command::ReplicaOpened { key, replica });
+            let _ = inbox.command(Command::ReplicaOpened { key, group_id, replica });
         });
+    }
+
+    fn opening_ended(
+        &mut self,
+        key: GroupKey,
+        group_id: GroupId,
+        replica: Result<Box<Replica<Call>>>,
+    ) {
+        if let Some(stopped) = self.stopped_groups.get_mut(&group_id) {
+            stopped.is_being_read = false;
+        }
+        self.replica_opened(key, replica);
+        let next = self.keys.get(&group_id).copied().filter(|next| *next != key);
+        let waits = |hosted: &HostedGroup| matches!(hosted.stage, Stage::WaitingForDisk);
+        if let Some(next) = next.filter(|next| self.groups.get(next).is_some_and(waits)) {
+            self.open_replica(next);
+        }
     }
 
     /// A group stays in `stopped_groups` until its replica runs. An opening has no effect before
@@ -401,7 +443,8 @@ impl EventLoop {
         self.close_machine(&hosted, || {});
         if let Some(held) = hosted.held {
             let must_be_durable = hosted.must_be_durable;
-            self.stopped_groups.insert(group_id, StoppedGroup { held, must_be_durable });
+            let stopped = StoppedGroup { held, must_be_durable, is_being_read: false };
+            self.stopped_groups.insert(group_id, stopped);
         }
     }
 
@@ -444,7 +487,7 @@ impl Stage {
 impl StoppedGroup {
     /// A group recovered from the log, keyed by its id.
     pub(super) fn of_log(held: RecoveredGroup) -> (GroupId, StoppedGroup) {
-        (held.group_id, StoppedGroup { held, must_be_durable: 0 })
+        (held.group_id, StoppedGroup { held, must_be_durable: 0, is_being_read: false })
     }
 }
 

@@ -29,6 +29,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::snapshots::Sending;
 use super::calls::completions::{Call, Delivered};
 use super::calls::inbox::{Command, Taken};
 use super::calls::GroupKey;
@@ -86,6 +87,7 @@ pub(super) struct EventLoop {
     disk: Disk,
     space: Space,
     shortages: Shortages,
+    sendings: Vec<Sending>,
     peers: Peers,
     /// Groups with commit updates to send at the end of the turn.
     with_commit_updates: Vec<GroupKey>,
@@ -136,6 +138,7 @@ impl EventLoop {
             disk: Disk::new(data, presence, now),
             space: Space::default(),
             shortages: Shortages::default(),
+            sendings: Vec::new(),
             peers: Peers::default(),
             with_commit_updates: Vec::new(),
             ticks: Ticks::new(now),

@@ -1,14 +1,15 @@
 //! Starts backups and snapshot transfers. Each transfer has its own connection and background
 //! thread.
 
-use std::time::Duration;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use super::super::calls::backup_call::BackupCall;
 use super::super::calls::completions::{Call, Callback};
 use super::super::calls::saving_state::SavingState;
 use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
-use super::super::snapshots::progress::Direction;
+use super::super::snapshots::progress::{Direction, Progress, Wait};
 use super::super::snapshots::{receive, send::SnapshotTransfer};
 use super::groups::{HostedGroup, Stage};
 use super::EventLoop;
@@ -20,7 +21,52 @@ use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::PeerIdentity;
 
+/// A transfer to a peer that has been ordered, and may not have ended.
+pub(super) struct Sending {
+    key: GroupKey,
+    progress: Weak<Progress>,
+    stall_max: Duration,
+}
+
 impl EventLoop {
+    /// Tells the replicas whose transfers wait for this node itself. Called at every tick.
+    pub(super) fn check_transfers(&mut self, now: Instant) {
+        let mut waits = Vec::new();
+        self.sendings.retain(|sending| {
+            let wait = sending.progress.upgrade().map(|progress| progress.wait());
+            waits.extend(wait.map(|wait| (sending.key, sending.stall_max, wait)));
+            wait.is_some()
+        });
+        let moved_at = |wait: &Wait| match *wait {
+            Wait::ToBegin { .. } => None,
+            Wait::Local { since } => Some(since),
+            Wait::Peer => Some(now),
+        };
+        let any_moved_at = waits.iter().filter_map(|(.., wait)| moved_at(wait)).max();
+        let options = &self.node.options;
+        let election = Duration::from_millis(options.election_ticks * options.tick_ms);
+        for (key, stall_max, wait) in waits {
+            let waited = now.saturating_duration_since(match wait {
+                // A transfer that is queued behind others is as stuck as they are.
+                Wait::ToBegin { since } => any_moved_at.map_or(since, |at| at.max(since)),
+                Wait::Local { since } => since,
+                Wait::Peer => now,
+            });
+            if waited < election {
+                continue;
+            }
+            let seconds = waited.as_secs();
+            let message = format!(
+                "its snapshot storage or state machine has supplied no data for {seconds} s"
+            );
+            let error = Error::rejected(Code::Timeout, message);
+            match waited < stall_max {
+                true => self.step(key, Event::StreamWaits { error }),
+                false => self.step(key, Event::StreamFailed { error }),
+            }
+        }
+    }
+
     /// Sends a stored snapshot to a peer.
     pub(super) fn send_snapshot(&mut self, key: GroupKey, order: SendSnapshot) {
         let Some(transfer) = self.snapshot_transfer(key, order) else { return };
@@ -28,7 +74,7 @@ impl EventLoop {
     }
 
     pub(super) fn snapshot_transfer(
-        &self,
+        &mut self,
         key: GroupKey,
         order: SendSnapshot,
     ) -> Option<SnapshotTransfer> {
@@ -42,13 +88,15 @@ impl EventLoop {
         addresses.dedup();
         let status = hosted.group.status();
         let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
+        let stall_max = Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms);
+        self.sendings.push(Sending { key, progress: Arc::downgrade(&progress), stall_max });
         Some(SnapshotTransfer {
             transfers: self.node.transfers.clone(),
             key,
             group_id: status.group_id,
             formation: status.formation,
             from: RaftId::new(status.raft_id),
-            stall_max: Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms),
+            stall_max,
             addresses,
             order,
             progress,

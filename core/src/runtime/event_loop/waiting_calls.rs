@@ -42,11 +42,11 @@ impl EventLoop {
         if !carries_call(&event) {
             return;
         }
-        let timeout_ticks = timeout_of(&mut event).map_or(u64::MAX, |ticks| *ticks);
+        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let by_default = hosted.group.proposal_timeout_ticks;
+        let timeout_ticks = timeout_of(&mut event).map_or(by_default, |ticks| *ticks);
         let deadline = self.ticks.count().saturating_add(timeout_ticks);
-        if let Some(hosted) = self.groups.get_mut(&key) {
-            hosted.waiting_calls.for_replica.push((deadline, event));
-        }
+        hosted.waiting_calls.for_replica.push((deadline, event));
     }
 
     /// Passes the waiting calls to the replica, which has just opened.
@@ -56,7 +56,13 @@ impl EventLoop {
             if let Some(ticks) = timeout_of(&mut event) {
                 *ticks = deadline.saturating_sub(self.ticks.count()).max(1);
             }
-            self.step(key, event);
+            match event {
+                // It may have been cancelled meanwhile.
+                Event::ChangeMembership { change, completion, timeout_ticks } => {
+                    self.propose_change(key, Ok(change), timeout_ticks, completion);
+                }
+                event => self.step(key, event),
+            }
         }
     }
 
@@ -86,7 +92,9 @@ impl EventLoop {
             for_identities.into_iter().partition(|waiting| waiting.deadline <= now);
         hosted.waiting_calls = WaitingCalls { for_replica, for_identities };
         for (_, event) in late {
-            let message = format!("group {group_id} did not open in time on this node");
+            let message = format!(
+                "group {group_id} did not open in time on this node, whose health says why"
+            );
             self.refuse(key, event, Error::rejected(Code::Timeout, message));
         }
         for waiting in silent {

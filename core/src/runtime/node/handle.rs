@@ -49,7 +49,7 @@ pub(crate) struct NodeHandle {
     /// The address that peers connect to.
     pub(crate) advertised_address: String,
     pub(crate) inbox: Arc<Inbox>,
-    pub(in crate::runtime) system: Arc<dyn System>,
+    pub(crate) system: Arc<dyn System>,
     /// `None` without TLS.
     pub(crate) security: Option<Arc<Security>>,
     pub(in crate::runtime) completions: Arc<Completions>,
@@ -153,7 +153,7 @@ impl NodeHandle {
         let groups = Arc::<RunningGroups>::default();
         let transfers = Arc::new(Transfers {
             node_id: identity.node_id,
-            send_shortage: Mutex::default(),
+            shortage: Mutex::default(),
             dial_timeout: options.handshake_timeout(DIAL_TIMEOUT_MIN),
             send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),
             receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),

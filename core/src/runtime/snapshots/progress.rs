@@ -1,7 +1,7 @@
 //! Reports the progress of a snapshot transfer, in events and in the group's status.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::super::calls::events::Events;
 use super::super::calls::group_handle::{GroupHandle, Moved};
@@ -23,6 +23,20 @@ pub(in crate::runtime) enum Direction {
     In,
 }
 
+/// What a transfer waits for. The stream notices only a peer that hangs.
+#[derive(Clone, Copy)]
+pub(in crate::runtime) enum Wait {
+    /// For a thread, or for the state machine to prepare its state.
+    ToBegin {
+        since: Instant,
+    },
+    /// For this node's storage or state machine.
+    Local {
+        since: Instant,
+    },
+    Peer,
+}
+
 /// The progress of one transfer.
 pub(in crate::runtime) struct Progress {
     events: Arc<Events>,
@@ -31,6 +45,7 @@ pub(in crate::runtime) struct Progress {
     direction: Direction,
     /// `None` until the snapshot is identified.
     transfer: Mutex<Option<Transfer>>,
+    wait: Mutex<Wait>,
 }
 
 struct Transfer {
@@ -47,8 +62,18 @@ impl Progress {
         inbox: Arc<Inbox>,
         peer: NodeId,
         direction: Direction,
+        now: Instant,
     ) -> Progress {
-        Progress { events, inbox, peer, direction, transfer: Mutex::new(None) }
+        let (transfer, wait) = (Mutex::new(None), Mutex::new(Wait::ToBegin { since: now }));
+        Progress { events, inbox, peer, direction, transfer, wait }
+    }
+
+    pub(in crate::runtime) fn wait(&self) -> Wait {
+        *self.wait.lock()
+    }
+
+    pub(super) fn set_wait(&self, wait: Wait) {
+        *self.wait.lock() = wait;
     }
 
     /// Starts reporting, now that the snapshot is identified. `total_bytes` is 0 if its size is
@@ -116,8 +141,13 @@ impl Progress {
                 &transfer,
                 GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code },
             );
-            if let (Direction::In, Code::NoSpace) = (&self.direction, code) {
-                let event = Event::SnapshotDoesNotFit { index, error: error.clone() };
+            // A lost connection shows in the health as such.
+            let is_of_storage = matches!(
+                code,
+                Code::NoSpace | Code::Io | Code::PermissionDenied | Code::ResourceExhausted
+            );
+            if self.direction == Direction::In && is_of_storage {
+                let event = Event::SnapshotNotStored { index, error: error.clone() };
                 // A closing node needs no warning.
                 let _ = self.inbox.command(Command::Event { key: transfer.group.key, event });
             }

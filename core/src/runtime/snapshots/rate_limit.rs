@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::super::system::System;
-use super::progress::{Progress, STALLED_AFTER};
+use super::progress::{Progress, Wait, STALLED_AFTER};
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 
@@ -89,6 +89,7 @@ impl LimitedStream {
     /// Call this before each read and write. Returns how long that may take, so that a stall is
     /// reported in time.
     fn begin_wait(&mut self, timeout: Duration) -> Duration {
+        self.progress.set_wait(Wait::Peer);
         let now = self.system.now();
         let since = match self.idle {
             Idle::No => now,
@@ -113,6 +114,7 @@ impl LimitedStream {
         if !wait.is_zero() {
             self.system.sleep(wait);
         }
+        self.progress.set_wait(Wait::Local { since: self.system.now() });
     }
 }
 

@@ -36,6 +36,7 @@ pub(in crate::runtime) fn receive(
     });
     let Moved { bytes, total_bytes } = progress.ended(received.as_ref().err());
     if let Err(error) = received {
+        transfers.note_failure(Direction::In, &error);
         let peer = peer.node_id;
         tracing::warn!(peer, bytes, total_bytes, %error, "a snapshot was not received");
     }
@@ -74,6 +75,11 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
             format!("group {group_id} does not run on node {}", transfers.node_id),
         ));
     };
+    // Neither its members nor its formation are known yet.
+    if group.is_starting() {
+        let message = format!("group {group_id} is still starting on node {}", transfers.node_id);
+        return Err(Error::rejected(Code::Busy, message));
+    }
     if !may_send(&group, peer) {
         let message = format!("node {} is not a member of group {group_id}", peer.node_id);
         return Err(Error::rejected(Code::UnknownMember, message));

@@ -10,7 +10,7 @@ use super::super::calls::GroupKey;
 use super::super::connections::ConnectionGuard;
 use super::super::machine::queue::MachineQueue;
 use super::super::system::Dial;
-use super::progress::Progress;
+use super::progress::{Direction, Progress, Wait};
 use super::rate_limit::LimitedStream;
 use super::transfers::Transfers;
 use super::{prepare, MachineSnapshots};
@@ -71,13 +71,16 @@ impl SnapshotTransfer {
             self.send(&begin, Source::Stored(reader))
         });
         let (group_id, snapshot) = (self.group_id, self.order.snapshot);
-        let is_damaged = || self.transfers.store.has_damaged_block(group_id, snapshot);
-        if !names_members || result.is_err() && is_damaged() {
+        let is_damaged =
+            result.is_err() && self.transfers.store.has_damaged_block(group_id, snapshot);
+        if !names_members || is_damaged {
             let answer = MachineAnswer::SnapshotDamaged { snapshot };
             // This fails only after close, when the result is no longer needed.
             let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
         }
-        self.report(result);
+        // A storage that returns wrong blocks damages the next snapshot too.
+        let code = |error: &Error| if is_damaged { Code::SaveFailed } else { error.code };
+        self.report(result.map_err(|error| Error { code: code(&error), ..error }));
     }
 
     /// Streams what an on-disk state machine has prepared, as its callback writes it.
@@ -102,6 +105,7 @@ impl SnapshotTransfer {
         if let Some(group) = self.transfers.groups.get(self.group_id) {
             self.progress.begin(group, begin.point.index, begin.stream_bytes);
         }
+        self.progress.set_wait(Wait::Peer);
         let (stream, _guard) = self.dial()?;
         let limit = self.transfers.send_limit.clone();
         let stream =
@@ -140,7 +144,7 @@ impl SnapshotTransfer {
             Ok(()) => tracing::info!(group, peer, bytes, "a snapshot was sent"),
             Err(error) => {
                 tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent");
-                self.transfers.note_send_failure(error);
+                self.transfers.note_failure(Direction::Out, error);
                 // A failure of the connection or the receiver is not blamed on this replica.
                 if matches!(error.code, Code::SaveFailed | Code::Panicked | Code::ResourceExhausted)
                 {

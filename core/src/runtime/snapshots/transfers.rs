@@ -30,27 +30,29 @@ pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) events: Arc<Events>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
-    /// The shortage that an attempt to send a snapshot has met.
-    pub(in crate::runtime) send_shortage: Mutex<Option<Error>>,
+    /// The shortage that a transfer has met.
+    pub(in crate::runtime) shortage: Mutex<Option<Error>>,
 }
 
 impl Transfers {
-    pub(super) fn note_send_failure(&self, error: &Error) {
+    pub(super) fn note_failure(&self, direction: Direction, error: &Error) {
         if error.code == Code::ResourceExhausted {
-            let message = format!("a snapshot could not be sent: {}", error.message);
-            *self.send_shortage.lock() = Some(Error::rejected(error.code, message));
+            let verb = if direction == Direction::Out { "sent" } else { "received" };
+            let message = format!("a snapshot could not be {verb}: {}", error.message);
+            *self.shortage.lock() = Some(Error::rejected(error.code, message));
         }
     }
 
     /// A transfer needs three descriptors, so it may fail when no other work does. There may be no
     /// further attempt, so the error is kept until three can be opened.
     pub(in crate::runtime) fn shortage(&self) -> Option<Error> {
-        let mut shortage = self.send_shortage.lock();
+        let mut shortage = self.shortage.lock();
         shortage.take_if(|_| UnixStream::pair().and_then(|pair| pair.0.try_clone()).is_ok());
         shortage.clone()
     }
 
     pub(in crate::runtime) fn progress(&self, peer: NodeId, direction: Direction) -> Arc<Progress> {
-        Arc::new(Progress::new(self.events.clone(), self.inbox.clone(), peer, direction))
+        let (events, inbox) = (self.events.clone(), self.inbox.clone());
+        Arc::new(Progress::new(events, inbox, peer, direction, self.system.now()))
     }
 }

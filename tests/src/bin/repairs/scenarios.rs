@@ -37,6 +37,10 @@ const fn scenario(row: &'static str, case: &'static str, nodes: usize, run: Run)
 fn process_died(nodes: &mut Deployment, operator: &mut Operator) {
     let (leader, others) = nodes.roles();
     nodes.kill(leader);
+    // A command for the dead leader waits for the election, though not without limit.
+    let begun = std::time::Instant::now();
+    let said = operator.run(others[0], "transfer 99", "").expect_err("there is no such node");
+    assert!(!said.contains("was not asked") || begun.elapsed().as_secs() >= 1, "{said}");
     nodes.wait_for_writes(&others);
     operator.sees_alert(&others, "LibraftNoFailureTolerated");
     operator.does("start it");

@@ -187,7 +187,7 @@ public final class GroupOptions {
 
     /**
      * The leader transfers leadership to the member with the highest priority, as soon as that
-     * member is healthy and has caught up.
+     * member is healthy and has caught up, and no snapshot is being sent.
      *
      * @param priority By default 0.
      * @return this

@@ -4,7 +4,7 @@ package io.libraft;
 
 /** The role of a replica in its group. */
 public enum Role {
-    /** The group is still forming, or this node waits to be added to it. */
+    /** The group is forming or starting, or this node waits to be added. */
     FORMING,
     /** Follows a leader. */
     FOLLOWER,
