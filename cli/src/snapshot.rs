@@ -50,10 +50,12 @@ pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64
             (it.backup.group_id, it.backup.index) == (group_id, index)
                 && formation.is_none_or(|formation| formation == it.formation)
         }
-        // The error names the damaged manifest, and that name has the index and the formation.
+        // The error names the damaged manifest: group, generation, index and formation.
         Err(error) => {
             let formation = formation.map_or(String::new(), |it| it.to_string().replace('-', ""));
-            error.message.contains(&format!("-{index}-")) && error.message.contains(&formation)
+            let name = error.message.rsplit_once("backups/").map_or("", |(_, name)| name);
+            matches!(name.splitn(4, '-').collect::<Vec<_>>()[..], [group, _, at, rest]
+                if (group.parse(), at.parse()) == (Ok(group_id), Ok(index)) && rest.contains(&formation))
         }
     };
     if !backup::list(archive)?.into_iter().any(may_be_meant) {
