@@ -1196,7 +1196,9 @@ typedef struct {
   uint64_t snapshot_restore_timeout_ms;
   /**
    * The leader transfers leadership to the member with the highest priority, as soon as that
-   * member is healthy and has caught up, and no snapshot is being sent. By default 0.
+   * member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
+   * failed to supply other members, the leader first waits for up to 64 election timeouts. By
+   * default 0.
    */
   int64_t priority;
   /**

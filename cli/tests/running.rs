@@ -225,7 +225,7 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
     assert!(!cluster.directory(2).join("control").exists(), "a closed node has no socket");
     std::fs::remove_file(cluster.directory(1).join("control")).expect("it has a socket");
     let deleted = cluster.refused(1, &["status"]);
-    assert!(deleted.contains("but the socket `control` is missing"), "{deleted}");
+    assert!(deleted.contains("but has no socket `control`"), "{deleted}");
     let lock = |node_id| cluster.directory(node_id).join("lock");
     std::fs::copy(lock(1), lock(2)).expect("it has a lock");
     assert!(cluster.refused(2, &["status"]).contains("no node is running"), "a copy is not in use");

@@ -260,7 +260,8 @@ pub struct GroupOptions {
     /// limit.
     pub snapshot_restore_timeout_ms: u64,
     /// The leader transfers leadership to the member with the highest priority, as soon as that
-    /// member is healthy and has caught up, and no snapshot is being sent.
+    /// member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
+    /// failed to supply other members, the leader first waits for up to 64 election timeouts.
     pub priority: i64,
     /// A new group starts from a backup in this archive. Give all initial members the same backup:
     /// a member with a different backup, or none, is refused. Members that are added later receive
@@ -403,10 +404,14 @@ const MEMBERS_MAX: usize = 64;
 const HANDSHAKE_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 impl NodeOptions {
+    pub(crate) fn election_timeout(&self) -> Duration {
+        Duration::from_millis(self.tick_ms * self.election_ticks)
+    }
+
     /// The handshake timeout of a new connection. A long election timeout indicates slow links or
     /// hosts, whose nodes would never connect if the handshake always timed out.
     pub(crate) fn handshake_timeout(&self, min: Duration) -> Duration {
-        Duration::from_millis(self.tick_ms * self.election_ticks).clamp(min, HANDSHAKE_TIMEOUT_MAX)
+        self.election_timeout().clamp(min, HANDSHAKE_TIMEOUT_MAX)
     }
 
     /// Returns an error if these options are invalid. Its message says how to correct them.

@@ -140,6 +140,10 @@ impl<P: FnMut(u64)> Receiver<P> {
                 }
                 Message::Data { number, content } => self.take_block(number, content)?,
                 Message::End { stream_bytes, digest } => return self.end(stream_bytes, digest),
+                // This node would take the peer's shortage for its own.
+                Message::Refused(reason) if reason.code == Code::ResourceExhausted => {
+                    return Err(Error { code: Code::SaveFailed, ..reason })
+                }
                 Message::Refused(reason) => return Err(reason),
                 _ => return Err(broken("the peer sent a message that only a receiver may send")),
             }
@@ -215,7 +219,11 @@ impl<P: FnMut(u64)> Receiver<P> {
         if Block::of(content) != block {
             return Err(broken(&format!("block {number} is not the one that was offered")));
         }
-        self.builder.put(&block.hash, content)?;
+        // `Busy` would mean that an earlier transfer has not ended yet.
+        self.builder.put(&block.hash, content).map_err(|error| match error.code {
+            Code::Busy => Error { code: Code::Io, ..error },
+            _ => error,
+        })?;
         self.due_bytes -= u64::from(block.bytes);
         self.made_progress();
         Ok(())

@@ -6,7 +6,7 @@ use crate::support::proxy::Proxy;
 use crate::support::{
     callback, change, cluster, cluster_to_grow, eventually, form_alone, group_options, hear,
     keeping_nothing, large, leader, listen, members_of, node_options, propose, propose_many,
-    recorder, start, status, take_snapshot, Behaviour, Folder, TIMEOUT,
+    recorder, start, status, take_snapshot, Behaviour, Folder, Hook, TIMEOUT,
 };
 use libraft::machine::MachineKind;
 use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions};
@@ -96,6 +96,40 @@ fn a_transfer_that_stands_still_is_reported_with_what_it_has_moved_and_then_resu
     joined.wait_ready(TIMEOUT).wait().unwrap();
     assert!(probe.texts() == members[0].probe.texts(), "the state differs");
     assert_eq!(status(&joined).received_snapshot_total_bytes, 0);
+}
+
+#[test]
+fn a_transfer_to_a_member_that_has_frozen_ends_long_before_its_timeout() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let members = cluster_to_grow(&folder, Behaviour::default(), keeping_nothing);
+    let group = &members[0].group;
+    (0..4).for_each(|seed| drop(propose(group, &large(seed)).unwrap()));
+    take_snapshot(group).unwrap();
+    let at_leader = listen(group);
+    let proxy = Proxy::holding(&folder.address(102), &folder.address(2), 2 << 20);
+    let options =
+        NodeOptions { advertised_address: proxy.address.clone(), ..node_options(&folder, 2) };
+    let node = Node::open(options).unwrap();
+    let joined = node.start_group(waiting(), recorder(Behaviour::default()).0).unwrap();
+    // While this state machine applies, the event loop of node 2 answers nothing.
+    let (thaw, thawed) = std::sync::mpsc::channel::<()>();
+    let freeze: Hook = Box::new(move || {
+        let _ = thawed.recv();
+        Ok(())
+    });
+    let behaviour = Behaviour { quick: true, before_apply: Some(freeze), ..Behaviour::default() };
+    let alone = group_options(&members_of(std::slice::from_ref(&node)));
+    let other = start(node, GroupOptions { group_id: 2, ..alone }, behaviour);
+    // Dropped before the nodes, which could not close otherwise.
+    let _thaw = thaw;
+    other.group.wait_ready(TIMEOUT).wait().unwrap();
+    change(group, vec![Change::add_learner(2, proxy.address.clone())]).unwrap();
+    eventually("the transfer", || {
+        (status(&joined).received_snapshot_total_bytes > 0).then_some(())
+    });
+    other.group.propose(b"freeze").on_complete(callback().0).unwrap();
+    hear(&at_leader, |event| matches!(event, GroupEvent::SnapshotInterrupted { .. }).then_some(()));
 }
 
 #[test]

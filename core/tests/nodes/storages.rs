@@ -6,11 +6,14 @@ use std::sync::{Arc, Condvar, Mutex};
 
 use libraft::machine::MachineKind;
 use libraft::snapshot::DirectoryStorage;
-use libraft::{Code, Error, GroupOptions, InitialMember, Node, NodeOptions, Result, Storage};
+use libraft::{
+    Code, Error, GroupEvent, GroupOptions, InitialMember, Node, NodeOptions, Result, Storage,
+};
 
 use crate::support::{
-    eventually, group_options, keeping_nothing, leader, members_of, node_options, propose,
-    propose_many, recorder, same_texts, status, take_snapshot, Behaviour, Folder, Member, TIMEOUT,
+    eventually, group_options, hear, keeping_nothing, leader, listen, members_of, node_options,
+    propose, propose_many, recorder, same_texts, status, take_snapshot, transfer, Behaviour,
+    Folder, Member, TIMEOUT,
 };
 
 /// A storage that responds only while the test allows it.
@@ -269,6 +272,28 @@ fn a_transfer_that_hangs_on_the_leader_is_a_warning_if_the_group_needs_its_recip
     eventually("the warning", || status(&sender.group).warning.filter(says_why));
     storages[ahead].set_shut(false);
     same_texts(&returned.probe, &sender.probe);
+}
+
+#[test]
+fn a_member_gives_up_the_transfer_of_a_former_leader_that_sends_nothing() {
+    let folder = Folder::new();
+    let storages = [(); 3].map(|()| Gate::new(&folder));
+    let members = without_node_3(&folder, &storages);
+    let hanging = leader(&members);
+    storages[hanging].set_shut(true);
+    folder.expect_elections();
+    let returned = start(open(&folder, 3, &storages[2]), &[], MachineKind::InMemory);
+    let events = listen(&returned.group);
+    let has_begun = || status(&returned.group).received_snapshot_total_bytes > 0;
+    eventually("the transfer", || has_begun().then_some(()));
+    transfer(&members[hanging].group, 2 - hanging as u64).unwrap();
+    let former = hanging as u64 + 1;
+    hear(&events, |event| {
+        matches!(event, GroupEvent::SnapshotInterrupted { node_id, .. } if *node_id == former)
+            .then_some(())
+    });
+    same_texts(&returned.probe, &members[0].probe);
+    storages[hanging].set_shut(false);
 }
 
 #[test]

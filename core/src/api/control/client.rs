@@ -31,9 +31,9 @@ pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
 fn unconnected(directory: &Path, error: &io::Error) -> Error {
     let (holder, directory) = (lock::holder(directory), directory.display());
     let message = match (error.kind(), holder) {
-        (io::ErrorKind::NotFound, Some(process_id)) => format!(
-            "process {process_id} uses the data directory {directory}, but the socket `{}` is \
-             missing: a node creates it once it has opened",
+        (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, Some(process_id)) => format!(
+            "process {process_id} uses the data directory {directory}, but has no socket `{}` \
+             there: a node creates it once it has opened",
             control_socket::FILE
         ),
         (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, _) => {

@@ -225,10 +225,7 @@ impl Request<'_> {
     fn answer(&self, client: &mut Client) -> Result<()> {
         if let ["group" | "change" | "transfer" | "skip", group_id, ..] = self.words {
             let group = self.group(group_id)?;
-            if self.node.group(number_in(group_id)?).is_some_and(|group| group.is_starting()) {
-                let message = format!("group {group_id} is still starting on this node: try again");
-                return Err(Error::rejected(Code::Forming, message));
-            }
+            self.await_start(number_in(group_id)?)?;
             self.authorize(&group)?;
             if let Some(leader) = self.reach_leader(&group, client)? {
                 let passed = self.pass_on(leader, client);
@@ -279,6 +276,20 @@ impl Request<'_> {
         Ok(Group::new(self.node.clone(), handle))
     }
 
+    /// A group knows neither its members nor its leader until its replica has opened.
+    fn await_start(&self, group_id: GroupId) -> Result<()> {
+        let system = &self.node.system;
+        let deadline = system.now() + VIEW_TIMEOUT;
+        while self.node.group(group_id).is_some_and(|group| group.is_starting()) {
+            if system.now() >= deadline {
+                let message = format!("group {group_id} is still starting on this node: try again");
+                return Err(Error::rejected(Code::Forming, message));
+            }
+            system.sleep(LOOK_EVERY);
+        }
+        Ok(())
+    }
+
     /// Refuses a node that is not a member of the group, and logs who requests a change.
     fn authorize(&self, group: &Group) -> Result<()> {
         let (group_id, asked_by) = (group.status()?.group_id, self.origin);
@@ -318,8 +329,7 @@ impl Request<'_> {
             Err(_) if self.words[0] == "group" => return Ok(None),
             Err(error) => error,
         };
-        let (system, options) = (&self.node.system, &self.node.options);
-        let election = Duration::from_millis(options.election_ticks * options.tick_ms);
+        let (system, election) = (&self.node.system, self.node.options.election_timeout());
         let deadline = system.now() + (3 * election).min(ELECTION_WAIT_MAX);
         while system.now() < deadline {
             system.sleep(LOOK_EVERY);
@@ -333,7 +343,8 @@ impl Request<'_> {
                 None => {}
             }
         }
-        Err(failure)
+        // Without a leader, the call itself says why there is none.
+        self.leader_elsewhere(group)?.map_or(Ok(None), |_| Err(failure))
     }
 
     fn dial(&self, Leader { node_id, address }: &Leader) -> Result<Forwarding<'_>> {

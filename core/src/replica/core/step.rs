@@ -124,11 +124,9 @@ impl<C> Replica<C> {
             Event::SnapshotNotStored { index, error } => {
                 self.snapshots.on_not_stored(index, &error)
             }
-            Event::StreamWaits { error } => {
-                // The warning lasts for as long as the wait, also after a handover.
-                if self.diagnosis().leads_without_commits() || self.snapshots.cannot_send() {
-                    self.snapshots.on_stream_failed(&self.cx, &error);
-                }
+            Event::StreamWaits { error, is_late } => {
+                let is_stalled = self.diagnosis().leads_without_commits();
+                self.snapshots.on_stream_waits(&self.cx, &error, is_late || is_stalled);
             }
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,

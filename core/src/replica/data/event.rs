@@ -103,8 +103,8 @@ pub enum Event<C> {
     RestoreDelayed {
         error: Error,
     },
-    /// The snapshot at `index` was not received, because a storage is full or fails. The sender
-    /// retries.
+    /// The snapshot at `index` was not received, because a storage is full, fails or hangs. The
+    /// sender retries.
     SnapshotNotStored {
         index: Index,
         error: Error,
@@ -157,10 +157,12 @@ pub enum Event<C> {
     StreamFailed {
         error: Error,
     },
-    /// A transfer has waited for an election timeout for this node's storage or state machine. That
-    /// counts as a failure only if the group commits nothing meanwhile. Repeated at every tick.
+    /// A transfer has waited long for this node's storage or state machine. That counts as a
+    /// failure only if the group commits nothing meanwhile, or if it `is_late`: beyond its
+    /// timeout. Repeated at every tick.
     StreamWaits {
         error: Error,
+        is_late: bool,
     },
     /// The transfer that `Effects::send_snapshots` asked for has ended.
     SnapshotSent {

@@ -109,11 +109,15 @@ impl<'a, C> Diagnosis<'a, C> {
     /// Whether a read of the log hangs, stalls the group, or has kept failing for an election
     /// timeout.
     pub(super) fn is_log_unreadable(&self) -> bool {
-        let failing = self.phase.consensus().and_then(|raft| raft.read_failures().oldest());
         let symptoms = &self.health.symptoms;
         symptoms.does_read_hang
             || symptoms.stalling_read_at.is_some()
-            || self.lasting(failing.map(|it| it.1)).is_some()
+            || self.do_reads_keep_failing()
+    }
+
+    pub(super) fn do_reads_keep_failing(&self) -> bool {
+        let failing = self.phase.consensus().and_then(|raft| raft.read_failures().oldest());
+        self.lasting(failing.map(|it| it.1)).is_some()
     }
 
     pub(super) fn lacks_resources(&self) -> bool {

@@ -11,7 +11,7 @@
 //!
 //! Some impairments show only while a member leads, since only a leader sends snapshots and old
 //! entries. Members that share one would pass the leadership back and forth, and none would finish.
-//! So the pause before an offer also grows with each term in which a member has reported one.
+//! So the pause before an offer also grows each time that such an impairment returns.
 //!
 //! A leader that removes or demotes itself cannot transfer anything: raft-rs ignores the request
 //! until the change is applied, and afterwards it comes from no voter. So it names a voter in its
@@ -70,11 +70,14 @@ struct Offers {
     last_at: Tick,
 }
 
-/// The terms in which this replica led, and a member could not supply snapshots or entries.
+/// How often a member has become unable to supply snapshots or entries, counted once for each term
+/// in which this replica led.
 #[derive(Clone, Copy, Default)]
 struct Relapses {
     count: u32,
     last_term: Term,
+    /// The member has not reported good health since.
+    is_lasting: bool,
     last_at: Tick,
 }
 
@@ -96,6 +99,8 @@ enum Reason {
     Snapshots,
     /// Members that lag would get no entries.
     LogUnreadable,
+    /// Nothing commits, and it fails to supply the members that lag. A transfer wastes no work.
+    Stalled,
     /// Members that lag, or reconnect, may get nothing.
     Shortage,
     /// It is about to pause for a snapshot: see `turns.rs`.
@@ -155,11 +160,17 @@ impl<C> Handover<C> {
         let memory_ticks = clock.elections(2 * RELAPSE_PAUSE_ELECTIONS_MAX);
         self.relapses.retain(|_, relapses| clock.since(relapses.last_at) < memory_ticks);
         for id in roster.membership().voters().map(Member::raft_id) {
-            let impairment = roster.report_of_peer(id).and_then(|report| report.impairment);
+            let Some(impairment) = roster.report_of_peer(id).map(|it| it.impairment) else {
+                continue;
+            };
             if let Some(Impairment::LogUnreadable | Impairment::SnapshotsFail) = impairment {
                 let relapses = self.relapses.entry(id).or_default();
-                let count = relapses.count.saturating_add((relapses.last_term != term).into());
-                *relapses = Relapses { count, last_term: term, last_at: clock.now() };
+                let is_new = relapses.last_term != term && !relapses.is_lasting;
+                let count = relapses.count.saturating_add(is_new.into());
+                *relapses =
+                    Relapses { count, last_term: term, is_lasting: true, last_at: clock.now() };
+            } else if let (None, Some(relapses)) = (impairment, self.relapses.get_mut(&id)) {
+                relapses.is_lasting = false;
             }
         }
     }
@@ -184,7 +195,7 @@ impl<C> Handover<C> {
                     !has_state && is_well || peer.reported.applied_index > applied
                 }
                 Reason::Snapshots | Reason::LogUnreadable => is_well && has_recovered,
-                Reason::Shortage => is_well,
+                Reason::Stalled | Reason::Shortage => is_well,
                 Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
                 // A preferred member that has handed over for its snapshot must take that first.
                 Reason::Outranked { priority } => {
@@ -291,6 +302,10 @@ impl<C> HealthHandler<'_, C> {
             Some(Reason::LogFull)
         } else if !has_state || diagnosis.machine_stuck_since().is_some() {
             Some(Reason::Machine { applied: machine.applied(), has_state })
+        } else if diagnosis.leads_without_commits()
+            && (diagnosis.do_reads_keep_failing() || cannot_save && !self.snapshots.waits_to_send())
+        {
+            Some(Reason::Stalled)
         } else if diagnosis.is_log_unreadable() {
             Some(Reason::LogUnreadable)
         } else if cannot_save || machine.comparisons().is_outvoted(self.cx.raft_id()) {

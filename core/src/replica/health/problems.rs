@@ -136,6 +136,10 @@ impl<C> Diagnosis<'_, C> {
 
     /// The first reason why this replica should not lead.
     pub fn impairment(&self) -> Option<Impairment> {
+        // A new leader does not serve yet, but no member is ahead of it.
+        let is_behind = |roster: Roster<'_>| {
+            self.lags(&roster) && (!roster.leads() || roster.consensus.has_committed_in_term())
+        };
         let ailments = [
             (self.machine.has_failed(), Impairment::MachineFailed),
             (self.machine.loss().is_some(), Impairment::LostState),
@@ -151,9 +155,10 @@ impl<C> Diagnosis<'_, C> {
             // The mild ones come last, so that they mask no other.
             (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
-            (self.roster().is_some_and(|roster| self.lags(&roster)), Impairment::Lags),
             (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
             (self.lacks_resources(), Impairment::Shortage),
+            (self.has(Problem::SnapshotNotStored), Impairment::SnapshotsFail),
+            (self.roster().is_some_and(is_behind), Impairment::Lags),
         ];
         ailments.into_iter().find_map(|(has, impairment)| has.then_some(impairment))
     }

@@ -161,7 +161,7 @@ impl<C> SnapshotHandler<'_, C> {
     }
 
     pub fn tick(&mut self) {
-        self.snapshots.transfers.expire_stream_failures(&self.cx.clock);
+        self.snapshots.transfers.expire_stream_failures(&self.cx.clock, self.consensus.leads());
         if self.machine.has_failed() && !self.machine.is_state_given_up() {
             self.check_log_of_failed_machine();
         }

@@ -19,7 +19,7 @@ use self::log_size::LogSize;
 use self::pause::Pause;
 use self::schedule::Schedule;
 pub use self::schedule::{Need, Taken};
-use self::transfers::Transfers;
+use self::transfers::{Failure, Transfers};
 use super::consensus::ReplicaStorage;
 use super::context::Context;
 use super::data::report::PauseLength;
@@ -101,8 +101,9 @@ impl<C> Snapshots<C> {
         self.refused.as_ref().filter(|(index, _)| applied < *index).map(|(_, warning)| warning)
     }
 
-    pub fn cannot_send(&self) -> bool {
-        self.transfers.warning().is_some()
+    /// Whether the warning is about a transfer that may still succeed.
+    pub fn waits_to_send(&self) -> bool {
+        self.schedule.failure().is_none() && self.transfers.last_failure() == Some(Failure::Wait)
     }
 
     pub fn recipients(&self) -> impl Iterator<Item = RaftId> + '_ {
@@ -213,7 +214,14 @@ impl<C> Snapshots<C> {
         self.refused = Some((index, Error::rejected(error.code, message)));
     }
 
+    /// A wait that `counts` as a failure keeps doing so until it ends, also after a handover.
+    pub fn on_stream_waits(&mut self, cx: &Context<C>, error: &Error, counts: bool) {
+        if counts || self.transfers.warning().is_some() {
+            self.transfers.on_stream_failed(&cx.clock, error, Failure::Wait);
+        }
+    }
+
     pub fn on_stream_failed(&mut self, cx: &Context<C>, error: &Error) {
-        self.transfers.on_stream_failed(&cx.clock, error);
+        self.transfers.on_stream_failed(&cx.clock, error, Failure::Error);
     }
 }

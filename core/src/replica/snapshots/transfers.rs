@@ -35,7 +35,15 @@ struct StreamFailures {
     count: u32,
     first_at: Tick,
     last_at: Tick,
+    last: Failure,
     warning: Option<Error>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Failure {
+    Error,
+    /// The transfer waits for this node, and may still succeed.
+    Wait,
 }
 
 impl Transfers {
@@ -53,6 +61,10 @@ impl Transfers {
 
     pub fn warning(&self) -> Option<&Error> {
         self.stream_failures.as_ref()?.warning.as_ref()
+    }
+
+    pub fn last_failure(&self) -> Option<Failure> {
+        self.stream_failures.as_ref().map(|failures| failures.last)
     }
 
     /// Whether the last transfer to a member has failed. True once for each failure.
@@ -85,7 +97,9 @@ impl Transfers {
             return;
         }
         self.pauses.remove(&to);
-        self.stream_failures = None;
+        // A member drops the snapshot of a former leader. If that were healthy at once, it would
+        // get the leadership back just before its successor has finished.
+        self.stream_failures.take_if(|failures| failures.last == Failure::Error);
         if cx.has_on_disk_machine() {
             // The member rejects entries until its replica has processed the snapshot. Those
             // rejections must not trigger another stream.
@@ -94,7 +108,7 @@ impl Transfers {
         }
     }
 
-    pub fn on_stream_failed(&mut self, clock: &Clock, error: &Error) {
+    pub fn on_stream_failed(&mut self, clock: &Clock, error: &Error, last: Failure) {
         let (before, now) = (self.stream_failures.as_ref(), clock.now());
         let (count, first_at) =
             before.map_or((1, now), |it| (it.count.saturating_add(1), it.first_at));
@@ -102,14 +116,17 @@ impl Transfers {
             format!("this node cannot send its state to a member that needs it: {}", error.message);
         let lasts = count >= STREAM_FAILURES_MIN && clock.has_lasted(first_at);
         let warning = lasts.then(|| Error::rejected(Code::SaveFailed, message));
-        self.stream_failures = Some(StreamFailures { count, first_at, last_at: now, warning });
+        self.stream_failures =
+            Some(StreamFailures { count, first_at, last_at: now, last, warning });
     }
 
-    /// The state is sent only to a member that needs it. Once none does, no success
-    /// could end the warning.
-    pub fn expire_stream_failures(&mut self, clock: &Clock) {
+    /// The state is sent only to a member that needs it. Once none does, no success could end the
+    /// warning. That of a wait ends with the wait, if this replica still `leads`.
+    pub fn expire_stream_failures(&mut self, clock: &Clock, leads: bool) {
         let is_old = |at| clock.since(at) > clock.elections(2 * RETRY_ELECTIONS);
-        self.stream_failures
-            .take_if(|failures| self.sending.is_empty() && is_old(failures.last_at));
+        self.stream_failures.take_if(|failures| {
+            self.sending.is_empty() && is_old(failures.last_at)
+                || leads && failures.last == Failure::Wait && clock.has_lasted(failures.last_at)
+        });
     }
 }

@@ -374,6 +374,21 @@ fn members_that_are_impaired_only_while_they_lead_take_turns_less_and_less_often
 }
 
 #[test]
+fn a_member_whose_log_is_repaired_leads_soon_if_the_group_waits_for_that() {
+    for repaired in [1, 2] {
+        let mut world = needing_a_read(&[1, 2]);
+        for node_id in [1, 2] {
+            set_unreadable(&world, node_id, true);
+            set_slow(&world, node_id, false);
+        }
+        live(&mut world, 600, &[], &[]);
+        set_unreadable(&world, repaired, false);
+        live(&mut world, 100, &[], &[]);
+        assert_eq!(world.applied(3), ["missed"]);
+    }
+}
+
+#[test]
 fn a_leader_that_stops_hands_over_although_no_member_can_read_its_log() {
     let mut world = World::formed(3);
     for node_id in [3, 2, 1] {
@@ -471,7 +486,7 @@ fn a_transfer_that_waits_for_the_leader_moves_the_leadership_only_if_nothing_com
     let wait = |world: &mut World, hung_disks: &[NodeId]| {
         for _ in 0..40 {
             let error = Error::rejected(Code::Timeout, "no data");
-            world.step(1, Event::StreamWaits { error });
+            world.step(1, Event::StreamWaits { error, is_late: false });
             live(world, 1, hung_disks, &[]);
         }
     };
@@ -481,6 +496,23 @@ fn a_transfer_that_waits_for_the_leader_moves_the_leadership_only_if_nothing_com
     wait(&mut world, &[3, 4]);
     assert_says(&world, 1, "cannot send its state to a member that needs it: no data");
     assert_ne!(world.status(1).role, Role::Leader);
+    let to = crate::types::ids::RaftId::new(3);
+    world.step(1, Event::SnapshotSent { to, succeeded: true });
+    live(&mut world, 30, &[], &[]);
+    assert_says(&world, 1, "no data");
+}
+
+#[test]
+fn the_warning_of_a_leader_whose_transfer_has_waited_ends_when_it_moves() {
+    let mut world = running(1);
+    for _ in 0..15 {
+        let error = Error::rejected(Code::Timeout, "no data");
+        world.step(1, Event::StreamWaits { error, is_late: true });
+        live(&mut world, 1, &[], &[]);
+    }
+    assert_says(&world, 1, "no data");
+    live(&mut world, 12, &[], &[]);
+    assert_eq!(problems(&world, 1), "");
 }
 
 #[test]
@@ -514,4 +546,39 @@ fn a_learner_that_is_down_breaks_no_link_between_voters() {
     cannot_dial(&mut world, 3, &[2, 55]);
     world.run(&[&[1, 2, 3]], 200);
     assert!(!condition(&world, 1).can_stop, "it hides no broken link either");
+}
+
+/// Node 2's store has one outage, as a follower. Meanwhile the leadership moves to node 5 and back
+/// up to twice. Two election timeouts after its end, the leader's reads stall the group.
+#[test]
+fn one_outage_of_a_follower_is_no_relapse() {
+    let mut waits = Vec::new();
+    for moves in 0..3 {
+        let (mut world, all) = (World::default(), [1, 2, 3, 4, 5]);
+        for node_id in all {
+            world.add(options_with(node_id, &all, |group| group.entry_cache_bytes = 1)).unwrap();
+        }
+        live(&mut world, 5, &[], &[]);
+        world.step(2, Event::ReadHangs { does_hang: true });
+        live(&mut world, 5, &[], &[]);
+        for to in [5, 1].repeat(moves) {
+            world.elect_by_transfer(to);
+            live(&mut world, 5, &[], &[]);
+        }
+        world.step(2, Event::ReadHangs { does_hang: false });
+        [3, 4].into_iter().for_each(|node_id| world.crash(node_id));
+        world.propose(1, "missed");
+        live(&mut world, 20, &[], &[]);
+        set_slow(&world, 1, true);
+        world.step(1, Event::ReadHangs { does_hang: true });
+        world.crash(5);
+        [3, 4].into_iter().for_each(|node_id| world.restart(node_id).unwrap());
+        let mut ticks = 0;
+        while world.applied(3).is_empty() && ticks < 2000 {
+            live(&mut world, 1, &[], &[]);
+            ticks += 1;
+        }
+        waits.push(ticks / 10);
+    }
+    assert!(waits.iter().all(|wait| *wait < 10), "election timeouts without commits: {waits:?}");
 }

@@ -375,8 +375,7 @@ impl EventLoop {
 
     /// Returns how long the disk has been unresponsive, if that is at least an election timeout.
     pub(super) fn disk_hangs_for(&self) -> Option<Duration> {
-        let options = &self.node.options;
-        let election = Duration::from_millis(options.election_ticks * options.tick_ms);
+        let election = self.node.options.election_timeout();
         self.disk.waiting_for(self.now()).filter(|waited| *waited >= election)
     }
 

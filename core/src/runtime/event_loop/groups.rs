@@ -85,8 +85,11 @@ struct ReaderUntilStopped {
 
 impl EntryReader for ReaderUntilStopped {
     fn read(&self, low: Index, high: Index, max_bytes: u64) -> Result<Vec<Entry>> {
-        self.group.upgrade().ok_or_else(stopped)?.check_in_service()?;
-        self.reader.read(low, high, max_bytes)
+        match self.group.upgrade().ok_or_else(stopped)?.check_in_service() {
+            Err(error) if matches!(error.code, Code::Stopped | Code::Closed) => Err(error),
+            // A replica that has failed in another way may still vote.
+            _ => self.reader.read(low, high, max_bytes),
+        }
     }
 }
 

@@ -26,7 +26,7 @@ mod waiting_calls;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use self::snapshots::Sending;
@@ -34,6 +34,7 @@ use super::calls::completions::{Call, Delivered};
 use super::calls::inbox::{Command, Taken};
 use super::calls::GroupKey;
 use super::node::NodeHandle;
+use super::snapshots::progress::Progress;
 use super::system::random::Random;
 use super::system::Network;
 use crate::directory::Presence;
@@ -87,7 +88,9 @@ pub(super) struct EventLoop {
     disk: Disk,
     space: Space,
     shortages: Shortages,
+    /// The snapshot transfers to and from peers that may not have ended.
     sendings: Vec<Sending>,
+    receptions: Vec<Weak<Progress>>,
     peers: Peers,
     /// Groups with commit updates to send at the end of the turn.
     with_commit_updates: Vec<GroupKey>,
@@ -139,6 +142,7 @@ impl EventLoop {
             space: Space::default(),
             shortages: Shortages::default(),
             sendings: Vec::new(),
+            receptions: Vec::new(),
             peers: Peers::default(),
             with_commit_updates: Vec::new(),
             ticks: Ticks::new(now),

@@ -21,50 +21,94 @@ use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::PeerIdentity;
 
+/// A transfer is aborted when its peer has neither accepted data nor answered a heartbeat for this
+/// many election timeouts, after the first. It would hold one of the few threads until its timeout.
+const SILENT_ELECTIONS_MAX: u32 = 2;
+/// A transfer may wait this long for its own node before the replica is told. A healthy database
+/// may need seconds before its first byte.
+const LOCAL_WAIT_ELECTIONS_MAX: u32 = 5;
+
 /// A transfer to a peer that has been ordered, and may not have ended.
 pub(super) struct Sending {
     key: GroupKey,
+    peer: PeerIdentity,
     progress: Weak<Progress>,
     stall_max: Duration,
+    silent_since: Option<Instant>,
 }
 
 impl EventLoop {
-    /// Tells the replicas whose transfers wait for this node itself. Called at every tick.
-    pub(super) fn check_transfers(&mut self, now: Instant) {
-        let mut waits = Vec::new();
-        self.sendings.retain(|sending| {
-            let wait = sending.progress.upgrade().map(|progress| progress.wait());
-            waits.extend(wait.map(|wait| (sending.key, sending.stall_max, wait)));
-            wait.is_some()
+    /// Aborts the incoming transfers that wait for a sender which has no further use: the term of
+    /// its snapshot is over, or it has not even announced one. Called at every tick.
+    pub(super) fn check_receptions(&mut self, now: Instant) {
+        let election = self.node.options.election_timeout();
+        self.receptions.retain(|progress| {
+            let Some(progress) = progress.upgrade() else { return false };
+            let (wait, since) = progress.wait();
+            let is_over = || match progress.is_of_earlier_term() {
+                Some(is_earlier) => is_earlier,
+                None => now >= since + (1 + SILENT_ELECTIONS_MAX) * election,
+            };
+            if wait == Wait::Peer && now >= since + election && is_over() {
+                progress.abort();
+            }
+            true
         });
-        let moved_at = |wait: &Wait| match *wait {
-            Wait::ToBegin { .. } => None,
-            Wait::Local { since } => Some(since),
-            Wait::Peer => Some(now),
-        };
-        let any_moved_at = waits.iter().filter_map(|(.., wait)| moved_at(wait)).max();
-        let options = &self.node.options;
-        let election = Duration::from_millis(options.election_ticks * options.tick_ms);
-        for (key, stall_max, wait) in waits {
-            let waited = now.saturating_duration_since(match wait {
+    }
+
+    /// Looks after the outgoing transfers that make no progress. Called at every tick.
+    pub(super) fn check_sendings(&mut self, now: Instant) {
+        let mut sendings = std::mem::take(&mut self.sendings);
+        let running = sendings.iter().filter_map(|sending| sending.progress.upgrade());
+        let moved_at = running.filter_map(|progress| match progress.wait() {
+            (Wait::Thread, _) => None,
+            (Wait::Local, since) => Some(since),
+            (Wait::Peer | Wait::RateLimit, _) => Some(now),
+        });
+        let any_moved_at = moved_at.max();
+        sendings.retain_mut(|sending| {
+            let Some(progress) = sending.progress.upgrade() else { return false };
+            let (wait, since) = progress.wait();
+            if self.has_lost_peer(sending, now.saturating_duration_since(since), now) {
+                progress.abort();
+            }
+            let local_since = match wait {
                 // A transfer that is queued behind others is as stuck as they are.
-                Wait::ToBegin { since } => any_moved_at.map_or(since, |at| at.max(since)),
-                Wait::Local { since } => since,
-                Wait::Peer => now,
-            });
-            if waited < election {
-                continue;
-            }
-            let seconds = waited.as_secs();
-            let message = format!(
-                "its snapshot storage or state machine has supplied no data for {seconds} s"
-            );
-            let error = Error::rejected(Code::Timeout, message);
-            match waited < stall_max {
-                true => self.step(key, Event::StreamWaits { error }),
-                false => self.step(key, Event::StreamFailed { error }),
-            }
+                Wait::Thread => any_moved_at.map_or(since, |at| at.max(since)),
+                Wait::Local => since,
+                Wait::Peer | Wait::RateLimit => now,
+            };
+            self.report_local_wait(sending, now.saturating_duration_since(local_since));
+            true
+        });
+        self.sendings.append(&mut sendings);
+    }
+
+    /// Whether the peer was removed, or is silent. Only a leader expects to hear from a member.
+    fn has_lost_peer(&self, sending: &mut Sending, waited: Duration, now: Instant) -> bool {
+        let election = self.node.options.election_timeout();
+        let is_gone = |hosted: &HostedGroup| {
+            let Stage::Running(replica) = &hosted.stage else { return false };
+            !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
+                || replica.silent_members().any(|member| member == sending.peer)
+        };
+        let is_silent = waited >= election && self.groups.get(&sending.key).is_some_and(is_gone);
+        sending.silent_since = is_silent.then(|| sending.silent_since.unwrap_or(now));
+        sending.silent_since.is_some_and(|since| now >= since + SILENT_ELECTIONS_MAX * election)
+    }
+
+    fn report_local_wait(&mut self, sending: &Sending, waited: Duration) {
+        if waited
+            < sending.stall_max.min(LOCAL_WAIT_ELECTIONS_MAX * self.node.options.election_timeout())
+        {
+            return;
         }
+        let seconds = waited.as_secs();
+        let message =
+            format!("its snapshot storage or state machine has supplied no data for {seconds} s");
+        let (error, is_late) =
+            (Error::rejected(Code::Timeout, message), waited >= sending.stall_max);
+        self.step(sending.key, Event::StreamWaits { error, is_late });
     }
 
     /// Sends a stored snapshot to a peer.
@@ -89,7 +133,8 @@ impl EventLoop {
         let status = hosted.group.status();
         let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
         let stall_max = Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms);
-        self.sendings.push(Sending { key, progress: Arc::downgrade(&progress), stall_max });
+        let (peer, weak) = (order.peer, Arc::downgrade(&progress));
+        self.sendings.push(Sending { key, peer, progress: weak, stall_max, silent_since: None });
         Some(SnapshotTransfer {
             transfers: self.node.transfers.clone(),
             key,
@@ -198,8 +243,10 @@ impl EventLoop {
         let timeout_ms = self.groups.values().map(timeout_ms).max().unwrap_or(0);
         let stall_max = Duration::from_millis(timeout_ms);
         let transfers = self.node.transfers.clone();
+        let progress = transfers.progress(peer.node_id, Direction::In);
+        self.receptions.push(Arc::downgrade(&progress));
         let accepted = self.node.background.snapshots_in.run_unless_full(move || {
-            receive::receive(&transfers, peer, stream, stall_max);
+            receive::receive(&transfers, peer, stream, stall_max, progress);
         });
         if !accepted {
             tracing::warn!(

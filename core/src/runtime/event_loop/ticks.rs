@@ -70,7 +70,8 @@ impl EventLoop {
         self.report_dial_failures();
         *self.node.missed_groups.lock() =
             self.missed_groups.current(self.ticks.count, self.node.options.election_ticks);
-        self.check_transfers(now);
+        self.check_sendings(now);
+        self.check_receptions(now);
         self.tick_groups(now);
         self.node.note_tick(now);
         self.publish_node();

@@ -81,12 +81,8 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
 }
 
 impl NodeFacts<'_> {
-    fn election_timeout(&self) -> Duration {
-        Duration::from_millis(self.options.tick_ms * self.options.election_ticks)
-    }
-
     fn is_stuck(&self) -> bool {
-        !self.is_closing && self.since_tick > 2 * self.election_timeout()
+        !self.is_closing && self.since_tick > 2 * self.options.election_timeout()
     }
 
     fn problems(&self) -> Vec<String> {

@@ -47,12 +47,17 @@ impl MachineSnapshots {
     }
 
     fn hash_beside_apply(&self, queue: &Arc<MachineQueue>) {
-        prepare(queue, &self.saves, None, |queue, prepared| {
-            let result = prepared
-                .and_then(|prepared| save(StateHasher::default(), queue, prepared))
-                .and_then(|(hasher, saved)| saved.map(|()| hasher.finish()));
-            queue.notify_event_loop(MachineAnswer::StateHashed(result));
-        });
+        prepare(
+            queue,
+            &self.saves,
+            || None,
+            |queue, prepared| {
+                let result = prepared
+                    .and_then(|prepared| save(StateHasher::default(), queue, prepared))
+                    .and_then(|(hasher, saved)| saved.map(|()| hasher.finish()));
+                queue.notify_event_loop(MachineAnswer::StateHashed(result));
+            },
+        );
     }
 }
 

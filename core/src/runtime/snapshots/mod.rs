@@ -72,18 +72,18 @@ impl MachineSnapshots {
 
 /// Asks a state machine to prepare a view of its state. `work` receives it on a background thread,
 /// while the state machine continues.
-/// The event loop gets `answer` as soon as the state machine is free again.
+/// The event loop gets the result of `on_prepared` as soon as the state machine is free again.
 fn prepare(
     queue: &Arc<MachineQueue>,
     jobs: &Arc<Jobs>,
-    answer: Option<MachineAnswer>,
+    on_prepared: impl FnOnce() -> Option<MachineAnswer> + Send + 'static,
     work: impl FnOnce(&Arc<MachineQueue>, Result<Box<dyn SnapshotSaver>>) + Send + 'static,
 ) {
     let (jobs, queue_of_reply) = (jobs.clone(), queue.clone());
     let reply = Reply::new(move |prepared: MachineResult<Box<dyn SnapshotSaver>>| {
         let queue = queue_of_reply;
         let prepared = prepared.map(|prepared| queue.prepared(prepared));
-        queue.answered(answer);
+        queue.answered(on_prepared());
         jobs.run(move || {
             let failed = |error| save_failed("prepare_snapshot", &queue, &error);
             work(&queue, prepared.map_err(failed));

@@ -1,5 +1,7 @@
 //! Reports the progress of a snapshot transfer, in events and in the group's status.
 
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,9 +10,10 @@ use super::super::calls::group_handle::{GroupHandle, Moved};
 use super::super::calls::inbox::{Command, Inbox};
 use crate::os::lock::Mutex;
 use crate::replica::Event;
+use crate::snapshot::Begin;
 use crate::types::error::{Code, Error};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId};
+use crate::types::ids::{Index, NodeId, Term};
 
 /// An event is emitted each time this many bytes have been transferred.
 const EVENT_EVERY_BYTES: u64 = 16 << 20;
@@ -23,18 +26,14 @@ pub(in crate::runtime) enum Direction {
     In,
 }
 
-/// What a transfer waits for. The stream notices only a peer that hangs.
-#[derive(Clone, Copy)]
+/// What a transfer waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::runtime) enum Wait {
-    /// For a thread, or for the state machine to prepare its state.
-    ToBegin {
-        since: Instant,
-    },
-    /// For this node's storage or state machine.
-    Local {
-        since: Instant,
-    },
+    Thread,
+    /// This node's storage or state machine.
+    Local,
     Peer,
+    RateLimit,
 }
 
 /// The progress of one transfer.
@@ -45,12 +44,16 @@ pub(in crate::runtime) struct Progress {
     direction: Direction,
     /// `None` until the snapshot is identified.
     transfer: Mutex<Option<Transfer>>,
-    wait: Mutex<Wait>,
+    /// What it waits for, and since when.
+    wait: Mutex<(Wait, Instant)>,
+    is_aborted: AtomicBool,
 }
 
 struct Transfer {
     group: Arc<GroupHandle>,
     index: Index,
+    /// The term of the sender.
+    term: Term,
     moved: Moved,
     /// The byte count at which the next event is emitted.
     next_event_bytes: u64,
@@ -64,23 +67,47 @@ impl Progress {
         direction: Direction,
         now: Instant,
     ) -> Progress {
-        let (transfer, wait) = (Mutex::new(None), Mutex::new(Wait::ToBegin { since: now }));
-        Progress { events, inbox, peer, direction, transfer, wait }
+        let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
+        Progress { events, inbox, peer, direction, transfer, wait, is_aborted: false.into() }
     }
 
-    pub(in crate::runtime) fn wait(&self) -> Wait {
+    pub(in crate::runtime) fn wait(&self) -> (Wait, Instant) {
         *self.wait.lock()
     }
 
-    pub(super) fn set_wait(&self, wait: Wait) {
-        *self.wait.lock() = wait;
+    /// A wait of the same kind continues.
+    pub(super) fn set_wait(&self, kind: Wait, now: Instant) {
+        let mut wait = self.wait.lock();
+        *wait = if wait.0 == kind { *wait } else { (kind, now) };
     }
 
-    /// Starts reporting, now that the snapshot is identified. `total_bytes` is 0 if its size is
-    /// unknown.
-    pub(super) fn begin(&self, group: Arc<GroupHandle>, index: Index, total_bytes: u64) {
+    /// Ends the transfer at its next read or write.
+    pub(in crate::runtime) fn abort(&self) {
+        self.is_aborted.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn check_not_aborted(&self) -> io::Result<()> {
+        match self.is_aborted.load(Ordering::Relaxed) {
+            true => Err(io::Error::other(match self.direction {
+                Direction::Out => "the peer is silent, or no longer a member",
+                Direction::In => "the peer is silent, and does not lead in this term",
+            })),
+            false => Ok(()),
+        }
+    }
+
+    /// Whether the group has reached a later term than the sender had. `None` until the snapshot is
+    /// identified.
+    pub(in crate::runtime) fn is_of_earlier_term(&self) -> Option<bool> {
+        let transfer = self.transfer.lock();
+        transfer.as_ref().map(|transfer| transfer.term < transfer.group.status().term)
+    }
+
+    /// Starts reporting, now that the snapshot is identified.
+    pub(super) fn begin(&self, group: Arc<GroupHandle>, begin: &Begin) {
+        let (index, term, total_bytes) = (begin.point.index, begin.leader_term, begin.stream_bytes);
         let moved = Moved { bytes: 0, total_bytes };
-        let transfer = Transfer { group, index, moved, next_event_bytes: 0 };
+        let transfer = Transfer { group, index, term, moved, next_event_bytes: 0 };
         // Publish now: on a slow link the first block takes seconds.
         self.publish(&transfer, Some(moved));
         *self.transfer.lock() = Some(transfer);
@@ -141,12 +168,16 @@ impl Progress {
                 &transfer,
                 GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code },
             );
-            // A lost connection shows in the health as such.
-            let is_of_storage = matches!(
+            // A lost connection shows in the health as such, and the sender reports its own errors.
+            let is_reported = matches!(
                 code,
-                Code::NoSpace | Code::Io | Code::PermissionDenied | Code::ResourceExhausted
+                Code::NoSpace
+                    | Code::Io
+                    | Code::Timeout
+                    | Code::PermissionDenied
+                    | Code::ResourceExhausted
             );
-            if self.direction == Direction::In && is_of_storage {
+            if self.direction == Direction::In && is_reported {
                 let event = Event::SnapshotNotStored { index, error: error.clone() };
                 // A closing node needs no warning.
                 let _ = self.inbox.command(Command::Event { key: transfer.group.key, event });

@@ -11,6 +11,8 @@ use super::progress::{Progress, Wait, STALLED_AFTER};
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 
+/// How often a read or write that waits checks whether its transfer was aborted.
+const ABORT_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How much unused time may be saved up as credit. Otherwise every oversleep would lower the rate.
 const SAVED_MAX: Duration = Duration::from_millis(100);
 /// Limit on the bytes transferred between two waits.
@@ -87,10 +89,10 @@ impl LimitedStream {
     }
 
     /// Call this before each read and write. Returns how long that may take, so that a stall is
-    /// reported in time.
+    /// reported and an abort is noticed in time.
     fn begin_wait(&mut self, timeout: Duration) -> Duration {
-        self.progress.set_wait(Wait::Peer);
-        let now = self.system.now();
+        let (now, timeout) = (self.system.now(), timeout.min(ABORT_POLL_INTERVAL));
+        self.progress.set_wait(Wait::Peer, now);
         let since = match self.idle {
             Idle::No => now,
             Idle::Since(since) => since,
@@ -112,9 +114,10 @@ impl LimitedStream {
         }
         let wait = self.limit.moved(bytes, self.system.now());
         if !wait.is_zero() {
+            self.progress.set_wait(Wait::RateLimit, self.system.now());
             self.system.sleep(wait);
         }
-        self.progress.set_wait(Wait::Local { since: self.system.now() });
+        self.progress.set_wait(Wait::Local, self.system.now());
     }
 }
 
@@ -129,6 +132,7 @@ impl Stream for LimitedStream {
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
         let piece = buffer.len().min(self.limit.piece_bytes());
+        self.progress.check_not_aborted()?;
         let timeout = self.begin_wait(timeout);
         let read = self.stream.read(&mut buffer[..piece], timeout)?;
         self.moved(read);
@@ -137,6 +141,7 @@ impl Stream for LimitedStream {
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
         let piece = bytes.len().min(self.limit.piece_bytes());
+        self.progress.check_not_aborted()?;
         let timeout = self.begin_wait(timeout);
         let written = self.stream.write(&bytes[..piece], timeout)?;
         self.moved(written);

@@ -27,8 +27,8 @@ pub(in crate::runtime) fn receive(
     peer: PeerIdentity,
     stream: Box<dyn Stream>,
     stall_max: Duration,
+    progress: Arc<Progress>,
 ) {
-    let progress = transfers.progress(peer.node_id, Direction::In);
     let limit = transfers.receive_limit.clone();
     let received = transfers.connections.hold(&*stream).and_then(|_guard| {
         let stream = LimitedStream::new(stream, limit, &transfers.system, progress.clone());
@@ -53,7 +53,7 @@ fn receive_over(
         let group = accept(transfers, peer, begin)?;
         // The sender waits meanwhile.
         save_old_state(transfers, &group, stall_max / 2);
-        progress.begin(group, begin.point.index, begin.stream_bytes);
+        progress.begin(group, begin);
         Ok(())
     };
     let (store, moved) = (&transfers.store, |bytes| progress.moved(bytes));

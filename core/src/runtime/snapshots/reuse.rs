@@ -48,15 +48,20 @@ impl MachineSnapshots {
         point: SnapshotPoint,
     ) {
         let store = self.store.clone();
-        prepare(queue, &self.saves, None, move |queue, prepared| {
-            let result = prepared
-                .and_then(|prepared| save(store.begin(point)?, queue, prepared))
-                .and_then(|(writer, saved)| writer.finish(saved));
-            if let Err(error) = result {
-                let group = queue.group_id;
-                tracing::warn!(group, %error, "the old state is not reused: a snapshot arrives as a whole");
-            }
-            drop(saving);
-        });
+        prepare(
+            queue,
+            &self.saves,
+            || None,
+            move |queue, prepared| {
+                let result = prepared
+                    .and_then(|prepared| save(store.begin(point)?, queue, prepared))
+                    .and_then(|(writer, saved)| writer.finish(saved));
+                if let Err(error) = result {
+                    let group = queue.group_id;
+                    tracing::warn!(group, %error, "the old state is not reused: a snapshot arrives as a whole");
+                }
+                drop(saving);
+            },
+        );
     }
 }

@@ -30,7 +30,13 @@ impl MachineSnapshots {
         point: SnapshotPoint,
     ) {
         let block_sizes = self.store.block_sizes();
-        prepare(queue, &self.sends, None, move |_, prepared| {
+        let (progress, system) = (transfer.progress.clone(), self.system.clone());
+        progress.set_wait(Wait::Local, system.now());
+        let on_prepared = move || {
+            progress.set_wait(Wait::Thread, system.now());
+            None
+        };
+        prepare(queue, &self.sends, on_prepared, move |_, prepared| {
             let source = prepared.map(|prepared| Source::Live(prepared, block_sizes));
             transfer.send_live(point, source);
         });
@@ -103,9 +109,12 @@ impl SnapshotTransfer {
 
     fn send(&self, begin: &Begin, source: Source) -> Result<()> {
         if let Some(group) = self.transfers.groups.get(self.group_id) {
-            self.progress.begin(group, begin.point.index, begin.stream_bytes);
+            self.progress.begin(group, begin);
         }
-        self.progress.set_wait(Wait::Peer);
+        let unreachable =
+            |error: std::io::Error| Error::rejected(Code::Unreachable, error.to_string());
+        self.progress.check_not_aborted().map_err(unreachable)?;
+        self.progress.set_wait(Wait::Peer, self.transfers.system.now());
         let (stream, _guard) = self.dial()?;
         let limit = self.transfers.send_limit.clone();
         let stream =

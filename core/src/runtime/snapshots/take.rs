@@ -55,7 +55,7 @@ impl MachineSnapshots {
         prepare(
             queue,
             &self.saves,
-            Some(MachineAnswer::SnapshotPauseEnded),
+            || Some(MachineAnswer::SnapshotPauseEnded),
             move |queue, prepared| {
                 let result = prepared
                     .and_then(|prepared| save(store.begin(point)?, queue, prepared))

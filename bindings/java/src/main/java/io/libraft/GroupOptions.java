@@ -187,7 +187,8 @@ public final class GroupOptions {
 
     /**
      * The leader transfers leadership to the member with the highest priority, as soon as that
-     * member is healthy and has caught up, and no snapshot is being sent.
+     * member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
+     * failed to supply other members, the leader first waits for up to 64 election timeouts.
      *
      * @param priority By default 0.
      * @return this
