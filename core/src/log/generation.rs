@@ -132,7 +132,7 @@ fn lost(
 ) -> Error {
     let what = match (failure, found) {
         (Some(failure), _) => format!("{}. It", failure.message),
-        (None, Some((0, _))) => format!("the database in {} is empty, and", folder.display()),
+        (None, Some((0, display))) => format!("{display} holds no entries, and"),
         (None, Some((lsn, display))) => {
             format!("{display} is damaged: it holds what was moved up to position {lsn}, and")
         }
