@@ -201,7 +201,6 @@ impl<C> Changes<C> {
         for change in &mut self.pending {
             if change.stage == (Stage::Joint { is_last: false }) {
                 change.stage = Stage::Waiting;
-                change.deadline = cx.now().saturating_add(change.timeout_ticks);
             }
         }
         if let Some(error) = deposed {
@@ -210,7 +209,6 @@ impl<C> Changes<C> {
         for mut change in self.take(|change| change.stage == Stage::Joint { is_last: true }) {
             if changes_voters && change.call.is_some() {
                 change.stage = Stage::Unconfirmed { index, term };
-                change.deadline = cx.clock.deadline(change.timeout_ticks);
                 self.pending.push(change);
             } else {
                 change.succeed(cx, index, term);

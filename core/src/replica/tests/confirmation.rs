@@ -1,10 +1,12 @@
 //! Changes of the voters whose commit only the leader knows of.
 
+use super::handover::live;
 use super::world::{learner, options, World};
 use crate::replica::Event;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{NodeId, RaftId};
+use crate::types::status::Role;
 
 fn voter(node_id: NodeId) -> Change {
     Change { kind: ChangeKind::AddVoter, ..learner(node_id) }
@@ -34,6 +36,25 @@ fn a_demoted_leader_neither_succeeds_nor_may_stop_while_the_remaining_voter_need
     assert!(!world.is_done(demoted) && !can_stop(&world, 1));
     world.run(&[&[1, 2]], 30);
     assert!(world.has_succeeded(demoted) && can_stop(&world, 1));
+}
+
+#[test]
+fn a_change_that_is_committed_late_still_ends_by_its_timeout() {
+    let mut world = World::formed(2);
+    world.add(options(3, &[])).unwrap();
+    world.crash(3);
+    let added = world.change(1, vec![voter(3)]);
+    live(&mut world, 30, &[2], &[]);
+    assert!(!world.is_done(added));
+    live(&mut world, 22, &[], &[]);
+    assert_eq!(world.code(added).0, Code::Timeout, "its learner was added late");
+
+    let mut world = World::formed(2);
+    let demoted = world.change(1, vec![Change::demote(1)]);
+    live(&mut world, 30, &[2], &[]);
+    world.run_until(|world| world.status(1).role == Role::Learner);
+    world.run(&[&[1], &[2]], 22);
+    assert_eq!(world.code(demoted).0, Code::Timeout, "its confirmation is missing");
 }
 
 #[test]
