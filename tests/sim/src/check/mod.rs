@@ -213,11 +213,13 @@ impl Checks {
         match *observation {
             Observation::MachineOpened { place, group_id, applied, .. } => {
                 self.ended(place, group_id);
+                self.transfers.applied(place, group_id, applied);
                 self.machines.opened(place, self.histories.of(place, group_id), applied)
             }
             Observation::Applied { place, group_id, entry, result, hash } => {
                 let history = self.histories.of(place, group_id);
                 self.commits.prove(place, history, entry.index, &self.logs)?;
+                self.transfers.applied(place, group_id, entry.index);
                 let known = (&self.logs, &self.commits);
                 match self.machines.applied(place, history, entry, (result, hash), known)? {
                     true => self.calls.took_effect(history, entry, result),

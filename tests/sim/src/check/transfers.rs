@@ -16,6 +16,9 @@ pub struct Transfers {
     /// The index of the last state that a replica saved. It need not keep the blocks of a snapshot
     /// that is no newer.
     saved: BTreeMap<(Place, GroupId), Index>,
+    /// The same for the state of its state machine. A late answer to a request brings such a
+    /// snapshot, and the replica discards it.
+    applied: BTreeMap<(Place, GroupId), Index>,
 }
 
 /// The blocks received of the last snapshot sent to a replica.
@@ -35,7 +38,8 @@ impl Transfers {
     /// Called when a complete block has arrived.
     pub fn arrived(&mut self, place: Place, transfer: u64, arrived: Arrived) -> Verdict {
         let Arrived { group_id, snapshot, index, block } = arrived;
-        if self.saved.get(&(place, group_id)).is_some_and(|saved| index <= *saved) {
+        let key = (place, group_id);
+        if self.saved.get(&key).max(self.applied.get(&key)).is_some_and(|held| index <= *held) {
             return Ok(());
         }
         let new = || Arriving {
@@ -71,9 +75,14 @@ impl Transfers {
         self.saved.insert((place, group_id), index);
     }
 
+    pub fn applied(&mut self, place: Place, group_id: GroupId, index: Index) {
+        self.applied.insert((place, group_id), index);
+    }
+
     pub fn forget(&mut self, place: Place, group_id: GroupId) {
         self.arriving.remove(&(place, group_id));
         self.saved.remove(&(place, group_id));
+        self.applied.remove(&(place, group_id));
     }
 
     /// A fault may have destroyed received blocks.
