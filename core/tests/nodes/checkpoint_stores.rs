@@ -34,6 +34,8 @@ struct State {
     fault: Option<(&'static str, Fault)>,
     /// `first` has no fault for the rows that the node checks every second, as if they were cached.
     has_cache: bool,
+    /// Only the thread that starts groups meets the fault, not a checkpoint that is still due.
+    spares_checkpoints: bool,
     /// How many calls have met the fault.
     faulty_calls: usize,
     /// Every `write` and `sync` fails once this many have succeeded.
@@ -81,7 +83,9 @@ impl Store {
 
     fn enter(&self, method: &'static str) -> Result<MutexGuard<'_, State>> {
         let mut state = self.state();
-        if let Some((_, fault)) = state.fault.filter(|(faulty, _)| *faulty == method) {
+        let is_spared =
+            state.spares_checkpoints && std::thread::current().name() != Some("libraft-opener");
+        if let Some((_, fault)) = state.fault.filter(|(name, _)| *name == method && !is_spared) {
             state.faulty_calls += 1;
             match fault {
                 Fault::Fails(code) => return Err(Error::rejected(code, "out of order")),
@@ -442,7 +446,7 @@ fn a_group_that_cannot_read_its_entries_does_not_stop_the_other_groups() {
         let initial = group_options(&members_of(std::slice::from_ref(&node)));
         let other = run(node.clone(), GroupOptions { group_id: 2, ..initial });
         other.group.wait_ready(TIMEOUT).wait().unwrap();
-        store.state().has_cache = true;
+        store.state().spares_checkpoints = true;
         store.set_fault(Some(("first", fault)));
         let abandoned = run(node.clone(), group_options(&[]));
         eventually("a read", || (store.state().faulty_calls > 0).then_some(()));
@@ -465,7 +469,7 @@ fn starts_that_hang_and_are_given_up_occupy_one_thread_and_their_calls_time_out(
     spill(&member, &store);
     close(member);
     let node = Node::open(options(&folder, 1, &store)).unwrap();
-    store.state().has_cache = true;
+    store.state().spares_checkpoints = true;
     store.set_fault(Some(("first", Fault::Hangs)));
     for _ in 0..3 {
         let impatient = GroupOptions { proposal_timeout_ms: 300, ..group_options(&[]) };
