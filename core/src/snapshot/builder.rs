@@ -53,7 +53,8 @@ impl SnapshotBuilder {
             is_finished,
         };
         if is_received {
-            builder.store.put_mark(builder.point.group_id, builder.point.index)?;
+            let SnapshotPoint { group_id, index, .. } = builder.point;
+            builder.store.put_mark(group_id, index).map_err(not_stored)?;
         }
         Ok(builder)
     }
@@ -133,6 +134,15 @@ impl SnapshotBuilder {
             return Err(Error::rejected(Code::Busy, message));
         }
         Ok(())
+    }
+}
+
+/// Marks an error as one of the receiver's storage. That of a program may return any code, but in a
+/// transfer `Busy` would blame an earlier one, and `Timeout` the connection.
+pub(super) fn not_stored(error: Error) -> Error {
+    match error.code {
+        Code::NoSpace | Code::PermissionDenied | Code::ResourceExhausted | Code::Stopped => error,
+        _ => Error { code: Code::Io, ..error },
     }
 }
 

@@ -22,6 +22,7 @@ pub(super) struct FramedStream {
     /// The body of the last frame received. The buffer only grows, so it may be longer
     /// than that body.
     body: Vec<u8>,
+    sent_at: Instant,
 }
 
 impl FramedStream {
@@ -31,7 +32,7 @@ impl FramedStream {
     ) -> Result<FramedStream> {
         let stream = stream.into();
         stream.prepare().map_err(|error| lost(&error))?;
-        Ok(FramedStream { stream, stall_max, body: Vec::new() })
+        Ok(FramedStream { sent_at: stream.now(), stream, stall_max, body: Vec::new() })
     }
 
     /// Sends one frame, whose body is `head` followed by `payload`.
@@ -41,7 +42,14 @@ impl FramedStream {
         let header = header(FrameKind::Snapshot, 0, [head, payload].into_iter());
         let start = [header.as_slice(), head].concat();
         self.write_all(&start)?;
-        self.write_all(payload)
+        self.write_all(payload)?;
+        self.sent_at = self.stream.now();
+        Ok(())
+    }
+
+    /// The time since the last frame was sent.
+    pub(super) fn idle_time(&self) -> Duration {
+        self.stream.now().saturating_duration_since(self.sent_at)
     }
 
     /// Receives the next frame and returns its body of at most `body_bytes_max` bytes.
@@ -94,7 +102,7 @@ impl FramedStream {
             match self.stream.read(&mut self.body, remaining) {
                 Ok(0) => return,
                 Ok(_) => {}
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) if tolerate(&error).is_ok() => {}
                 Err(_) => return,
             }
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::block::Block;
-use super::builder::SnapshotBuilder;
+use super::builder::{not_stored, SnapshotBuilder};
 use super::chunks::{ChunkBits, ChunkHash, OldState};
 use super::exchange::{
     Begin, BlocksDigest, Message, Want, CONTROL_BYTES_MAX, DATA_BYTES_MAX, OFFER_BLOCKS_MAX,
@@ -219,11 +219,7 @@ impl<P: FnMut(u64)> Receiver<P> {
         if Block::of(content) != block {
             return Err(broken(&format!("block {number} is not the one that was offered")));
         }
-        // `Busy` would mean that an earlier transfer has not ended yet.
-        self.builder.put(&block.hash, content).map_err(|error| match error.code {
-            Code::Busy => Error { code: Code::Io, ..error },
-            _ => error,
-        })?;
+        self.builder.put(&block.hash, content).map_err(not_stored)?;
         self.due_bytes -= u64::from(block.bytes);
         self.made_progress();
         Ok(())
@@ -240,6 +236,6 @@ impl<P: FnMut(u64)> Receiver<P> {
         if !is_complete {
             return Err(broken("the peer ended before everything had arrived"));
         }
-        self.builder.finish()
+        self.builder.finish().map_err(not_stored)
     }
 }

@@ -19,8 +19,9 @@ pub enum Source {
     /// The store. The reader pins it until the transfer ends.
     Stored(BlockReader),
     /// The state machine itself, which writes its state directly to the peer, without a copy on
-    /// this node's disk.
-    Live(Box<dyn SnapshotSaver>, BlockSizes),
+    /// this node's disk. A slow one may need minutes for a block. As long as it writes, an empty
+    /// offer is sent after each `keepalive`, so that neither end takes it for one that hangs.
+    Live { saver: Box<dyn SnapshotSaver>, sizes: BlockSizes, keepalive: Duration },
 }
 
 /// Sends a snapshot over a connection whose handshake is done. On success, the peer has the whole
@@ -45,12 +46,13 @@ pub fn send_snapshot(
     if let Source::Stored(reader) = &source {
         check_stored(begin, reader)?;
     }
-    let chunk_bytes = match &source {
-        Source::Stored(reader) => reader.block_sizes().chunk_bytes,
-        Source::Live(_, sizes) => sizes.chunk_bytes,
+    let (chunk_bytes, keepalive) = match &source {
+        Source::Stored(reader) => (reader.block_sizes().chunk_bytes, Duration::MAX),
+        Source::Live { sizes, keepalive, .. } => (sizes.chunk_bytes, *keepalive),
     };
     let mut sender = Sender {
         chunk_bytes,
+        keepalive,
         framed: FramedStream::new(stream, stall_max)?,
         progress,
         wants_all: false,
@@ -62,8 +64,8 @@ pub fn send_snapshot(
     sender.send_message(&Message::Begin(begin.clone()))?;
     let sent = match source {
         Source::Stored(reader) => sender.send_stored(reader),
-        Source::Live(prepared, sizes) => {
-            let (mut writer, saved) = save_to(BlockWriter::new(sender, sizes), prepared)?;
+        Source::Live { saver, sizes, .. } => {
+            let (mut writer, saved) = save_to(BlockWriter::new(sender, sizes), saver)?;
             let sent = writer.end(saved.map_err(|error| {
                 Error::rejected(Code::SaveFailed, format!("save_snapshot failed: {error}"))
             }));
@@ -108,6 +110,7 @@ struct Sender<P> {
     stream_bytes: u64,
     digest: BlocksDigest,
     chunk_bytes: u32,
+    keepalive: Duration,
 }
 
 impl<P: FnMut(u64) + Send> Sender<P> {
@@ -262,6 +265,13 @@ impl<P: FnMut(u64) + Send> BlockSink for Sender<P> {
             self.data(number, content)?;
         }
         self.moved(&block);
+        Ok(())
+    }
+
+    fn on_buffered(&mut self) -> Result<()> {
+        if !self.done && self.framed.idle_time() >= self.keepalive {
+            self.offer(&[])?;
+        }
         Ok(())
     }
 }

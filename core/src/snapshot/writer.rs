@@ -14,6 +14,11 @@ use crate::types::error::{Error, Result};
 pub trait BlockSink {
     /// Consumes the next block. Not called again after an error.
     fn take(&mut self, content: &[u8]) -> Result<()>;
+
+    /// Input has arrived, but has not completed a block.
+    fn on_buffered(&mut self) -> Result<()> {
+        Ok(())
+    }
 }
 
 /// Splits its input into blocks for its sink. It buffers one block, regardless of the
@@ -86,12 +91,13 @@ impl<S: BlockSink> Write for BlockWriter<S> {
             return Err(io_error(failure));
         }
         let taken = self.cutter.push(bytes);
-        if self.cutter.is_full() {
-            if let Err(error) = self.flush_blocks(false) {
-                let reported = io_error(&error);
-                self.failure = Some(error);
-                return Err(reported);
-            }
+        let passed = match self.cutter.is_full() {
+            true => self.flush_blocks(false),
+            false if taken > 0 => self.sink.on_buffered(),
+            false => Ok(()),
+        };
+        if let Err(error) = passed {
+            return Err(io_error(self.failure.insert(error)));
         }
         Ok(taken)
     }

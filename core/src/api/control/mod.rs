@@ -281,7 +281,8 @@ impl Request<'_> {
         let system = &self.node.system;
         let deadline = system.now() + VIEW_TIMEOUT;
         while self.node.group(group_id).is_some_and(|group| group.is_starting()) {
-            if system.now() >= deadline {
+            // Another node is not known to be a member yet, so it must not hold a thread.
+            if self.origin.is_peer() || system.now() >= deadline {
                 let message = format!("group {group_id} is still starting on this node: try again");
                 return Err(Error::rejected(Code::Forming, message));
             }

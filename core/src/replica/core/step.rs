@@ -126,7 +126,9 @@ impl<C> Replica<C> {
             }
             Event::StreamWaits { error, is_late } => {
                 let is_stalled = self.diagnosis().leads_without_commits();
-                self.snapshots.on_stream_waits(&self.cx, &error, is_late || is_stalled);
+                let stalled = self.phase.consensus().filter(|_| is_stalled);
+                let stall = stalled.map(|raft| (raft.commit_index(), raft.term()));
+                self.snapshots.on_stream_waits(&self.cx, &error, stall, is_late);
             }
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,

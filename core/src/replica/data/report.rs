@@ -33,6 +33,7 @@ pub enum Impairment {
     LogUnreadable = 15,
     /// Its node lacks descriptors, threads or memory.
     Shortage = 16,
+    SnapshotNotStored = 17,
     /// A reason that only a newer libraft knows.
     Other = 127,
 }
@@ -57,6 +58,7 @@ impl Impairment {
             Saving,
             LogUnreadable,
             Shortage,
+            SnapshotNotStored,
         ];
         let found = known.into_iter().find(|impairment| *impairment as u64 == number);
         found.or((number != 0).then_some(Other))
@@ -71,7 +73,10 @@ impl Impairment {
     /// Whether the member could still serve as the leader if there is no better candidate.
     pub fn is_mild(self) -> bool {
         use Impairment::*;
-        matches!(self, LogUnreadable | StateDiffers | Lags | SnapshotsFail | Shortage)
+        matches!(
+            self,
+            LogUnreadable | StateDiffers | Lags | SnapshotsFail | Shortage | SnapshotNotStored
+        )
     }
 
     /// A description that completes a sentence such as "node 3 ...".
@@ -93,6 +98,7 @@ impl Impairment {
             Impairment::Saving => "is saving a snapshot",
             Impairment::LogUnreadable => "cannot read its log",
             Impairment::Shortage => "lacks file descriptors, threads or memory",
+            Impairment::SnapshotNotStored => "cannot store the snapshot that it needs",
             Impairment::Other => "reports a problem that this version of libraft does not know",
         }
     }

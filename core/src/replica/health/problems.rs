@@ -157,7 +157,7 @@ impl<C> Diagnosis<'_, C> {
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
             (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
             (self.lacks_resources(), Impairment::Shortage),
-            (self.has(Problem::SnapshotNotStored), Impairment::SnapshotsFail),
+            (self.has(Problem::SnapshotNotStored), Impairment::SnapshotNotStored),
             (self.roster().is_some_and(is_behind), Impairment::Lags),
         ];
         ailments.into_iter().find_map(|(has, impairment)| has.then_some(impairment))

@@ -26,7 +26,7 @@ use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
 use crate::types::error::{Error, Result};
-use crate::types::ids::{Index, RaftId, Uuid};
+use crate::types::ids::{Index, RaftId, Term, Uuid};
 
 /// The pause after a failed snapshot, and the longest one after a failed transfer, in election
 /// timeouts.
@@ -214,9 +214,17 @@ impl<C> Snapshots<C> {
         self.refused = Some((index, Error::rejected(error.code, message)));
     }
 
-    /// A wait that `counts` as a failure keeps doing so until it ends, also after a handover.
-    pub fn on_stream_waits(&mut self, cx: &Context<C>, error: &Error, counts: bool) {
-        if counts || self.transfers.warning().is_some() {
+    /// `stall` is the commit index and the term, if this replica leads and commits nothing. A wait
+    /// that counts as a failure keeps doing so until it ends, also after a handover.
+    pub fn on_stream_waits(
+        &mut self,
+        cx: &Context<C>,
+        error: &Error,
+        stall: Option<(Index, Term)>,
+        is_late: bool,
+    ) {
+        let counts = stall.is_some_and(|stall| self.transfers.is_first_turn(stall));
+        if counts || is_late || self.transfers.warning().is_some() {
             self.transfers.on_stream_failed(&cx.clock, error, Failure::Wait);
         }
     }

@@ -7,7 +7,7 @@ use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::membership::Membership;
 use crate::types::error::{Code, Error};
-use crate::types::ids::RaftId;
+use crate::types::ids::{Index, RaftId, Term};
 
 /// A replica counts as unable to send its state after this many failures in a row, if they span an
 /// election timeout. The first pauses are so short that a brief shortage would otherwise suffice.
@@ -19,6 +19,8 @@ pub struct Transfers {
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
     pauses: BTreeMap<RaftId, Pause>,
     stream_failures: Option<StreamFailures>,
+    /// The commit index at which a transfer last stalled the group, and the first term of that.
+    stall: Option<(Index, Term)>,
 }
 
 #[derive(Default)]
@@ -61,6 +63,14 @@ impl Transfers {
 
     pub fn warning(&self) -> Option<&Error> {
         self.stream_failures.as_ref()?.warning.as_ref()
+    }
+
+    /// Whether this is the first term in which this replica's transfer holds up the group at this
+    /// commit index. A slow state machine cannot be told from one that hangs, so each member hands
+    /// over only once. Otherwise no member might ever finish.
+    pub fn is_first_turn(&mut self, stall: (Index, Term)) -> bool {
+        self.stall.take_if(|(commit_index, _)| *commit_index != stall.0);
+        *self.stall.get_or_insert(stall) == stall
     }
 
     pub fn last_failure(&self) -> Option<Failure> {

@@ -7,7 +7,7 @@ use crate::replica::{Condition, Event, MachineWork, ReplicaOptions};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{NodeId, Uuid};
-use crate::types::message::PeerIdentity;
+use crate::types::message::{PeerIdentity, PeerMessage};
 use crate::types::status::Role;
 
 fn condition(world: &World, node_id: NodeId) -> Condition {
@@ -500,6 +500,26 @@ fn a_transfer_that_waits_for_the_leader_moves_the_leadership_only_if_nothing_com
     world.step(1, Event::SnapshotSent { to, succeeded: true });
     live(&mut world, 30, &[], &[]);
     assert_says(&world, 1, "no data");
+}
+
+#[test]
+fn members_whose_transfers_keep_pausing_hand_over_once_each() {
+    let mut world = needing_a_read(&[]);
+    let term = world.status(1).term;
+    world.propose(1, "stalled");
+    for tick in 0..1_500 {
+        let leader = (1..=4).find(|node_id| world.status(*node_id).role == Role::Leader);
+        if let Some(leader) = leader.filter(|_| tick % 80 < 30) {
+            let error = Error::rejected(Code::Timeout, "no data");
+            world.step(leader, Event::StreamWaits { error, is_late: false });
+        }
+        // Nodes 3 and 4 vote, but get no entries.
+        live_losing(&mut world, 1, &[], &[], &mut |packet| {
+            matches!(&packet.envelope.body, PeerMessage::Raft(message)
+                if packet.to > 2 && !message.entries.is_empty())
+        });
+    }
+    assert_eq!(world.status(1).term - term, 2);
 }
 
 #[test]

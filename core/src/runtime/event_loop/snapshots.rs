@@ -24,9 +24,12 @@ use crate::types::message::PeerIdentity;
 /// A transfer is aborted when its peer has neither accepted data nor answered a heartbeat for this
 /// many election timeouts, after the first. It would hold one of the few threads until its timeout.
 const SILENT_ELECTIONS_MAX: u32 = 2;
-/// A transfer may wait this long for its own node before the replica is told. A healthy database
-/// may need seconds before its first byte.
-const LOCAL_WAIT_ELECTIONS_MAX: u32 = 5;
+/// A transfer may wait this long for an on-disk state machine before the replica is told. A healthy
+/// database may need seconds before its first byte. A stored snapshot gets one election timeout.
+const SAVE_WAIT_ELECTIONS_MAX: u32 = 5;
+/// How often a state machine that writes slowly shows that it is alive. At a shorter interval, a
+/// receiver could not tell that a former leader supplies no data.
+const KEEPALIVE_ELECTIONS: u32 = 2;
 
 /// A transfer to a peer that has been ordered, and may not have ended.
 pub(super) struct Sending {
@@ -34,6 +37,7 @@ pub(super) struct Sending {
     peer: PeerIdentity,
     progress: Weak<Progress>,
     stall_max: Duration,
+    local_wait_max: Duration,
     silent_since: Option<Instant>,
 }
 
@@ -42,11 +46,17 @@ impl EventLoop {
     /// its snapshot is over, or it has not even announced one. Called at every tick.
     pub(super) fn check_receptions(&mut self, now: Instant) {
         let election = self.node.options.election_timeout();
+        let is_crowded = self.receptions.iter().any(waits_for_thread);
         self.receptions.retain(|progress| {
             let Some(progress) = progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
-            let is_over = || match progress.is_of_earlier_term() {
-                Some(is_earlier) => is_earlier,
+            // A state that replaces a lost one is of use in any term.
+            let has_lost_state = |key| {
+                matches!(self.groups.get(&key).map(|hosted| &hosted.stage),
+                    Some(Stage::Running(replica)) if replica.has_lost_state())
+            };
+            let is_over = || match progress.group_and_lateness() {
+                Some((key, is_late)) => is_late && (is_crowded || !has_lost_state(key)),
                 None => now >= since + (1 + SILENT_ELECTIONS_MAX) * election,
             };
             if wait == Wait::Peer && now >= since + election && is_over() {
@@ -66,10 +76,19 @@ impl EventLoop {
             (Wait::Peer | Wait::RateLimit, _) => Some(now),
         });
         let any_moved_at = moved_at.max();
+        let is_crowded = sendings.iter().any(|sending| waits_for_thread(&sending.progress));
         sendings.retain_mut(|sending| {
             let Some(progress) = sending.progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
-            if self.has_lost_peer(sending, now.saturating_duration_since(since), now) {
+            // A former leader cannot tell whether the peer is silent, and others need the thread.
+            let is_late = || progress.group_and_lateness().is_some_and(|(_, is_late)| is_late);
+            let is_useless = is_crowded && wait == Wait::Peer && is_late();
+            let waited = now.saturating_duration_since(since);
+            let is_idle = wait != Wait::Local && waited >= self.node.options.election_timeout();
+            let is_lost = is_idle && (is_useless || self.has_lost_peer(sending));
+            sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
+            let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
+            if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
                 progress.abort();
             }
             let local_since = match wait {
@@ -85,22 +104,16 @@ impl EventLoop {
     }
 
     /// Whether the peer was removed, or is silent. Only a leader expects to hear from a member.
-    fn has_lost_peer(&self, sending: &mut Sending, waited: Duration, now: Instant) -> bool {
-        let election = self.node.options.election_timeout();
-        let is_gone = |hosted: &HostedGroup| {
+    fn has_lost_peer(&self, sending: &Sending) -> bool {
+        self.groups.get(&sending.key).is_some_and(|hosted| {
             let Stage::Running(replica) = &hosted.stage else { return false };
             !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
                 || replica.silent_members().any(|member| member == sending.peer)
-        };
-        let is_silent = waited >= election && self.groups.get(&sending.key).is_some_and(is_gone);
-        sending.silent_since = is_silent.then(|| sending.silent_since.unwrap_or(now));
-        sending.silent_since.is_some_and(|since| now >= since + SILENT_ELECTIONS_MAX * election)
+        })
     }
 
     fn report_local_wait(&mut self, sending: &Sending, waited: Duration) {
-        if waited
-            < sending.stall_max.min(LOCAL_WAIT_ELECTIONS_MAX * self.node.options.election_timeout())
-        {
+        if waited < sending.stall_max.min(sending.local_wait_max) {
             return;
         }
         let seconds = waited.as_secs();
@@ -133,8 +146,17 @@ impl EventLoop {
         let status = hosted.group.status();
         let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
         let stall_max = Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms);
-        let (peer, weak) = (order.peer, Arc::downgrade(&progress));
-        self.sendings.push(Sending { key, peer, progress: weak, stall_max, silent_since: None });
+        let is_live = hosted.queue.kind == MachineKind::OnDisk;
+        let elections = if is_live { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
+        let election = self.node.options.election_timeout();
+        self.sendings.push(Sending {
+            key,
+            peer: order.peer,
+            progress: Arc::downgrade(&progress),
+            stall_max,
+            local_wait_max: elections * election,
+            silent_since: None,
+        });
         Some(SnapshotTransfer {
             transfers: self.node.transfers.clone(),
             key,
@@ -142,6 +164,7 @@ impl EventLoop {
             formation: status.formation,
             from: RaftId::new(status.raft_id),
             stall_max,
+            keepalive: (KEEPALIVE_ELECTIONS * election).min(stall_max / 4),
             addresses,
             order,
             progress,
@@ -282,4 +305,8 @@ impl EventLoop {
             }
         });
     }
+}
+
+fn waits_for_thread(progress: &Weak<Progress>) -> bool {
+    progress.upgrade().is_some_and(|progress| progress.wait().0 == Wait::Thread)
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use super::super::calls::events::Events;
 use super::super::calls::group_handle::{GroupHandle, Moved};
 use super::super::calls::inbox::{Command, Inbox};
+use super::super::calls::GroupKey;
 use crate::os::lock::Mutex;
 use crate::replica::Event;
 use crate::snapshot::Begin;
@@ -96,11 +97,11 @@ impl Progress {
         }
     }
 
-    /// Whether the group has reached a later term than the sender had. `None` until the snapshot is
-    /// identified.
-    pub(in crate::runtime) fn is_of_earlier_term(&self) -> Option<bool> {
+    /// Its group, and whether that has reached a later term than the sender had. `None` until the
+    /// snapshot is identified.
+    pub(in crate::runtime) fn group_and_lateness(&self) -> Option<(GroupKey, bool)> {
         let transfer = self.transfer.lock();
-        transfer.as_ref().map(|transfer| transfer.term < transfer.group.status().term)
+        transfer.as_ref().map(|it| (it.group.key, it.term < it.group.status().term))
     }
 
     /// Starts reporting, now that the snapshot is identified.
@@ -171,11 +172,7 @@ impl Progress {
             // A lost connection shows in the health as such, and the sender reports its own errors.
             let is_reported = matches!(
                 code,
-                Code::NoSpace
-                    | Code::Io
-                    | Code::Timeout
-                    | Code::PermissionDenied
-                    | Code::ResourceExhausted
+                Code::NoSpace | Code::Io | Code::PermissionDenied | Code::ResourceExhausted
             );
             if self.direction == Direction::In && is_reported {
                 let event = Event::SnapshotNotStored { index, error: error.clone() };

@@ -29,7 +29,7 @@ impl MachineSnapshots {
         transfer: SnapshotTransfer,
         point: SnapshotPoint,
     ) {
-        let block_sizes = self.store.block_sizes();
+        let (sizes, keepalive) = (self.store.block_sizes(), transfer.keepalive);
         let (progress, system) = (transfer.progress.clone(), self.system.clone());
         progress.set_wait(Wait::Local, system.now());
         let on_prepared = move || {
@@ -37,7 +37,7 @@ impl MachineSnapshots {
             None
         };
         prepare(queue, &self.sends, on_prepared, move |_, prepared| {
-            let source = prepared.map(|prepared| Source::Live(prepared, block_sizes));
+            let source = prepared.map(|saver| Source::Live { saver, sizes, keepalive });
             transfer.send_live(point, source);
         });
     }
@@ -54,6 +54,8 @@ pub(in crate::runtime) struct SnapshotTransfer {
     pub(in crate::runtime) from: RaftId,
     /// The transfer is aborted if it makes no progress for this long.
     pub(in crate::runtime) stall_max: Duration,
+    /// See [`Source::Live`].
+    pub(in crate::runtime) keepalive: Duration,
     /// Addresses at which to try the peer, best first.
     pub(in crate::runtime) addresses: Vec<String>,
     pub(in crate::runtime) order: SendSnapshot,

@@ -114,7 +114,7 @@ impl PreparedSnapshot for Machine {
 }
 
 fn live_from(prepared: impl PreparedSnapshot) -> Source {
-    Source::Live(prepared.into_saver(), SMALL)
+    Source::Live { saver: prepared.into_saver(), sizes: SMALL, keepalive: Duration::MAX }
 }
 
 fn live(content: &[u8], fails: bool) -> Source {
@@ -173,6 +173,38 @@ fn the_state_of_a_machine_is_streamed_without_a_copy_on_the_senders_disk() {
         assert_eq!(manifest.stream_bytes, length as u64);
         assert_eq!(manifest.point, point());
         assert!(read(&to) == content, "{length} bytes");
+    }
+}
+
+/// Writes a byte at a time, until it is told to stop.
+struct Trickle(mpsc::Receiver<()>);
+
+impl PreparedSnapshot for Trickle {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        for _ in 0..3 {
+            writer.write_all(b"x")?;
+            self.0.recv_timeout(STALL_MAX).expect("the receiver has noticed the write");
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn the_receiver_hears_of_a_machine_that_writes_less_than_a_block() {
+    // One that has blocks answers every offer.
+    let (_, used) = empty_store();
+    let mut writer = used.begin(SnapshotPoint { group_id: 4, ..point() }).unwrap();
+    writer.write_all(b"other").unwrap();
+    writer.finish(Ok(())).unwrap();
+    for store in [empty_store().1, used] {
+        let ((heard, hears), (ours, theirs)) = (mpsc::channel(), connection());
+        let saver = Trickle(hears).into_saver();
+        let source = Source::Live { saver, sizes: SMALL, keepalive: Duration::ZERO };
+        let sender = thread::spawn(|| send_snapshot(ours, &begin(), source, STALL_MAX, drop));
+        let progress = |_| heard.send(()).unwrap_or_default();
+        receive_snapshot(theirs, &store, |_| Ok(()), u64::MAX, STALL_MAX, progress).unwrap();
+        sender.join().unwrap().unwrap();
+        assert_eq!(read(&store), b"xxx");
     }
 }
 
@@ -848,7 +880,8 @@ fn a_state_of_any_length_arrives() {
     let (bytes_min, bytes_average, bytes_max) = (256 << 10, 512 << 10, 1 << 20);
     let sizes = BlockSizes { bytes_min, bytes_average, bytes_max, ..BlockSizes::default() };
     let store = SnapshotStore::open(storage.clone(), &[], sizes).unwrap();
-    let source = Source::Live(Endless { bytes: mib << 20 }.into_saver(), sizes);
+    let saver = Endless { bytes: mib << 20 }.into_saver();
+    let source = Source::Live { saver, sizes, keepalive: Duration::MAX };
     let (ours, theirs) = connection();
     let sender = thread::spawn(move || send_snapshot(ours, &begin(), source, STALL_MAX, |_| {}));
     let accept = |_: &Begin| Ok(());
