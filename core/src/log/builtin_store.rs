@@ -312,6 +312,10 @@ impl KeyValueStore for BuiltinStore {
 
     fn excess_bytes(&self) -> Result<u64> {
         let Generation { tree, renewed_bytes, .. } = self.current.read().clone();
+        // A job that is repeated may find nothing left to write, and so succeed on a failed tree.
+        if tree.needs_reopening() {
+            return Ok(u64::MAX);
+        }
         let bytes = tree.disk_bytes()?;
         // A renewal that gained little is not repeated until the tree has doubled.
         if bytes <= 2 * renewed_bytes {

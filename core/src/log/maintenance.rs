@@ -382,6 +382,8 @@ impl Log {
     /// third failure is permanent, as is the first `StorageFailed`. A temporary error does
     /// not count as a failure.
     fn retry_checkpoint(&mut self, error: Error) -> Result<()> {
+        // Otherwise a checkpoint that keeps failing would always go before the renewal.
+        self.maintenance.is_checkpoint_next = false;
         if error.code == Code::NoSpace {
             // sled keeps returning its first error, so only a new database works after the
             // disk was full.

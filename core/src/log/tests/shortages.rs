@@ -7,6 +7,7 @@ use super::checkpoint::{fill, Folder};
 use super::model::{Model, ModelGroup};
 use super::*;
 use crate::disk::{File, OpenMode};
+use crate::log::checkpoint::{Changes, Visit};
 use crate::types::ids::Uuid;
 
 type Rule = Box<dyn FnMut(&str, &str) -> bool + Send>;
@@ -379,4 +380,176 @@ fn a_reopened_tree_with_an_earlier_row_is_not_accepted() {
     assert!(store.renew(u64::MAX).unwrap_err().is_temporary());
     assert!(store.renew(u64::MAX).unwrap());
     assert_eq!(store.get(STATE_KEY).unwrap(), Some(progress(5)));
+}
+
+/// A tree that fails as sled does: after one failed write, every write fails with the same error.
+struct Sticky(Arc<dyn KeyValueStore>, Arc<Mutex<Option<Code>>>, Mutex<Option<Code>>);
+struct StickyFolder(FileCheckpoints, Arc<Mutex<Option<Code>>>);
+
+impl Sticky {
+    fn check(&self) -> Result<()> {
+        let mut failed = self.2.lock().unwrap();
+        *failed = failed.or(self.1.lock().unwrap().take());
+        failed.map_or(Ok(()), |code| Err(Error::rejected(code, "sled's first error")))
+    }
+}
+
+impl KeyValueStore for Sticky {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.0.get(key)
+    }
+    fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()> {
+        self.0.scan(low, high, visit)
+    }
+    fn apply(&self, changes: Changes) -> Result<()> {
+        // Reads see a batch that has failed.
+        self.0.apply(changes).and_then(|()| self.check())
+    }
+    fn sync(&self) -> Result<()> {
+        self.check().and_then(|()| self.0.sync())
+    }
+    fn disk_bytes(&self) -> Result<u64> {
+        self.0.disk_bytes()
+    }
+    fn close(&self) -> Result<()> {
+        self.0.close()
+    }
+    fn display(&self) -> String {
+        self.0.display()
+    }
+}
+
+impl CheckpointFolder for StickyFolder {
+    fn generations(&self) -> Result<Vec<u64>> {
+        self.0.generations()
+    }
+    fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
+        Ok(Arc::new(Sticky(self.0.open(generation)?, self.1.clone(), Mutex::new(None))))
+    }
+    fn delete(&self, generation: u64) -> Result<()> {
+        self.0.delete(generation)
+    }
+    fn spare_bytes(&self) -> u64 {
+        0
+    }
+    fn display(&self) -> String {
+        self.0.display()
+    }
+}
+
+/// Random records on a disk whose free space comes and goes, with a tree that fails as sled does.
+/// Then all faults end, and the log must serve again. Kills and power cuts must lose nothing.
+fn run_with_sticky_failures(seed: u64) -> std::result::Result<(), String> {
+    let (mut random, disk) = (Random(seed), MemoryDisk::new());
+    let (mut log, mut model) = (open(&disk, 1).unwrap().0, Model::default());
+    let fault = Arc::new(Mutex::new(None));
+    let shared: Arc<dyn Disk> = Arc::new(disk.clone());
+    let folder = Arc::new(StickyFolder(FileCheckpoints::new(shared.clone()), fault.clone()));
+    log.checkpoint =
+        BuiltinStore::open(folder, shared, 64 << 10, CheckpointMark::default()).unwrap().0;
+    for group_id in 1..=3 {
+        let log_id = log.create_group(group_id);
+        model.groups.insert(log_id, ModelGroup { group_id, ..ModelGroup::default() });
+    }
+    let (mut job, mut finished) = (None::<MaintenanceJob>, None);
+    for step in 0..100 + random.below(200) {
+        match random.below(40) {
+            0 => disk.set_capacity(Some(disk.used_bytes() + random.below(150_000))),
+            1 | 2 => disk.set_capacity(None),
+            3 => *fault.lock().unwrap() = Some([Code::NoSpace, Code::Io][seed as usize % 2]),
+            _ => {}
+        }
+        for _ in 0..2 {
+            let log_id = 1 + random.below(3);
+            let group = model.groups.get_mut(&log_id).unwrap();
+            let (last, low, term) = (group.last(), group.compacted.0, group.last_term().max(1));
+            let record = match random.below(40) {
+                0..=1 if last > low => {
+                    let index = low + 1 + random.below((last - low).div_ceil(log_id * log_id));
+                    Record::Compact { index, term: group.entries[&index].1.term }
+                }
+                _ if !log.admits(10_000) => continue,
+                3 if log_id == 1 => Record::Reset {
+                    index: low + 1 + random.below(last - low + 5),
+                    term: term + 1,
+                    membership: Bytes::new(),
+                    snapshot: Uuid([1; 16]),
+                    hard_state: HardState::default(),
+                },
+                4 if last > low => {
+                    entries(last - random.below((last - low).min(30)), 2, term + 1, 700)
+                }
+                _ => entries(
+                    last + 1,
+                    1 + random.below(4),
+                    term,
+                    [20, 1500, 2500][random.below(3) as usize],
+                ),
+            };
+            let lsn = log.append(log_id, record.clone(), true);
+            group.apply(&record, lsn);
+        }
+        let barrier = log.begin_barrier();
+        for _ in 0..random.below(9) {
+            if let Some(done) = finished.take() {
+                log.finish_maintenance(done).map_err(|error| format!("job: {error}"))?;
+            } else if let Some(job) = job.take() {
+                finished = Some(job.run());
+            } else {
+                job = log.begin_maintenance(random.below(10) == 0);
+            }
+        }
+        if let Some(barrier) = barrier {
+            log.finish_barrier(barrier.run()).map_err(|error| format!("barrier: {error}"))?;
+        }
+        if random.below(4) == 0 && log.retry_delay().is_some() {
+            log.retry();
+        }
+        let status = log.status();
+        if status.durable_lsn == status.appended_lsn && step % 15 == 0 {
+            let after = if step % 30 == 0 { disk.crash(seed + step) } else { disk.image() };
+            after.set_capacity(None);
+            let (log, groups) = open(&after, 9).map_err(|error| format!("step {step}: {error}"))?;
+            model.check(&log, &groups, &format!("seed {seed}, step {step}"));
+        }
+    }
+    *fault.lock().unwrap() = None;
+    disk.set_capacity(None);
+    if let Some(done) = finished.or(job.map(MaintenanceJob::run)) {
+        log.finish_maintenance(done).map_err(|error| format!("job: {error}"))?;
+    }
+    tick(&mut log, 100);
+    if log.admits(1000) && log.temporary_failure().is_none() {
+        return Ok(());
+    }
+    Err(format!("stuck: {:?}, {:?}", log.admission(1000), log.temporary_failure()))
+}
+
+#[test]
+fn the_log_serves_again_after_any_mix_of_a_full_disk_and_failed_writes_of_the_tree() {
+    (0..24).for_each(|seed| assert_eq!(run_with_sticky_failures(seed), Ok(()), "seed {seed}"));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_write_of_sled_that_fails_while_reclaiming_is_repaired() {
+    let (disk, folder) = (MemoryDisk::new(), Folder::new("reclaiming"));
+    let checkpoint = CheckpointPlace::Sled(folder.0.join("sled"));
+    let options = LogOptions { checkpoint, segment_bytes: 1 << 20, segments_max: 4, ..small() };
+    let mut log = Log::open(Arc::new(disk), options).unwrap().0;
+    let groups = [log.create_group(1), log.create_group(2)];
+    for log_id in groups {
+        for index in 1..=200 {
+            log.append(log_id, entries(index, 1, 1, 50_000), true);
+            log.barrier().unwrap();
+            log.maintain().unwrap();
+        }
+    }
+    let before = log.status().checkpoint_bytes;
+    break_writes_of_sled(&folder);
+    log.append(groups[0], Record::Compact { index: 200, term: 1 }, true);
+    tick(&mut log, 50);
+    assert!(log.maintenance.generation > 1);
+    assert!(log.status().checkpoint_bytes + 5_000_000 < before, "the space comes back");
+    assert_eq!(log.reader(groups[1]).read(1, 201, u64::MAX).unwrap().len(), 200);
 }
