@@ -82,6 +82,28 @@ fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
 }
 
 #[test]
+fn an_entry_that_never_fits_does_not_keep_the_log_full() {
+    in_own_namespace("small_disk::an_entry_that_never_fits_does_not_keep_the_log_full", || {
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "large-entry").join("member");
+        let _disk = Tmpfs::mount(&directory, 64 * MIB);
+        let node = Node::open(node_options(&directory)).unwrap();
+        let options = GroupOptions { proposal_bytes_max: 32 * MIB, ..alone() };
+        let group = node.start_group(options, Counter::default()).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
+        let refusal = group.propose(&vec![b'x'; 32 << 20]).wait().unwrap_err();
+        assert_eq!(refusal.code, libraft::Code::NoSpace, "{refusal}");
+        let until = Instant::now() + TIMEOUT;
+        for warns in [true, false] {
+            while group.status().unwrap().warning.is_some() != warns {
+                assert!(Instant::now() < until, "{:?}", group.status());
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        }
+        node.close().wait().unwrap();
+    });
+}
+
+#[test]
 fn a_disk_that_is_too_small_is_named_at_the_opening() {
     in_own_namespace("small_disk::a_disk_that_is_too_small_is_named_at_the_opening", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "tiny-disk").join("member");

@@ -17,6 +17,9 @@ use crate::replica::{Event, Payload};
 use crate::types::error::{Code, Error};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
+/// The log counts as full for this many election timeouts after it has last refused an entry.
+const REFUSAL_ELECTIONS: u64 = 10;
+
 /// The journal is sealed once the node has written nothing for this long.
 const IDLE: Duration = Duration::from_secs(1);
 
@@ -102,6 +105,8 @@ pub(super) struct Space {
     /// The size of the largest entry that the log refused and still would refuse; 0 if there is
     /// none.
     refused_bytes: u64,
+    /// The ticks until that is forgotten. So large an entry may never fit, nor be proposed again.
+    refused_ticks: u64,
     /// Whether the log admits a small entry, and one of `refused_bytes`, as the replicas were last
     /// told.
     admission: Admission,
@@ -115,6 +120,7 @@ impl Default for Space {
         Space {
             queued_bytes: 0,
             refused_bytes: 0,
+            refused_ticks: 0,
             admission,
             of_refused: admission,
             is_scarce: false,
@@ -140,9 +146,23 @@ impl EventLoop {
             self.step(key, Event::Propose { proposals, timeout_ticks });
         }
         if let Some(error) = refusal {
-            self.space.refused_bytes = self.space.refused_bytes.max(bytes as u64);
+            self.note_refusal(refused.first().map_or(0, |(payload, _)| payload.len() as u64));
             self.refuse(key, Event::Propose { proposals: refused, timeout_ticks }, error);
         }
+    }
+
+    fn note_refusal(&mut self, bytes: u64) {
+        self.space.refused_bytes = self.space.refused_bytes.max(bytes);
+        self.space.refused_ticks = REFUSAL_ELECTIONS * u64::from(self.node.options.election_ticks);
+    }
+
+    /// Called at every tick.
+    pub(super) fn tick_space(&mut self) {
+        self.space.refused_ticks = self.space.refused_ticks.saturating_sub(1);
+        if self.space.refused_ticks == 0 {
+            self.space.refused_bytes = 0;
+        }
+        self.update_space();
     }
 
     /// Whether `bytes` more of proposals may be queued. They wait there while the log is behind.
@@ -183,7 +203,7 @@ impl EventLoop {
         envelope: Envelope,
         admission: Admission,
     ) {
-        self.space.refused_bytes = self.space.refused_bytes.max(entry_bytes(&envelope));
+        self.note_refusal(entry_bytes(&envelope));
         let PeerMessage::Propose { .. } = envelope.body else { return };
         let Some(key) = self.keys.get(&envelope.group_id).copied() else { return };
         let is_scarce = self.space.is_scarce;
@@ -219,7 +239,7 @@ impl EventLoop {
     }
 
     /// Tells every replica when the log stops admitting entries, and when it admits them again.
-    pub(super) fn update_space(&mut self) {
+    fn update_space(&mut self) {
         if self.failure.is_some() {
             // A node that is out of service accepts no proposals, regardless of space.
             return;

@@ -49,7 +49,7 @@ impl EventLoop {
         if !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
             return;
         }
-        self.update_space();
+        self.tick_space();
         self.retry_after_shortages(now);
         if self.node.wants_free_space.swap(false, Ordering::Relaxed) {
             self.log.measure_free_space();
