@@ -131,6 +131,10 @@ impl<C> Schedule<C> {
         self.taking.is_some()
     }
 
+    pub fn taking_since(&self) -> Option<Tick> {
+        self.taking.as_ref().map(|taking| taking.begun_at)
+    }
+
     /// The index of the snapshot that is being taken.
     pub fn taking_index(&self) -> Option<Index> {
         self.taking.as_ref().map(|taking| taking.meta.index)
@@ -202,6 +206,10 @@ impl<C> Schedule<C> {
             || reaches(group.snapshot_log_bytes, bytes / 2)
         {
             return Some(Need::Pressing);
+        }
+        // Members that rest until the need is pressing would all save at once, and again each time.
+        if cx.meta.has_long_pauses && reaches(group.snapshot_log_bytes, bytes) {
+            self.rest.end = self.rest.end.min(cx.now());
         }
         if self.rest.contains(&cx.now()) && repeat.is_none() {
             self.rested_entries = entries;

@@ -405,3 +405,19 @@ fn a_journal_that_is_behind_for_two_ticks_does_not_stop_the_group() {
     cluster.write(2 * LONG_TICKS);
     assert!(cluster.seen.gap_ticks_max < 10, "{:?}", cluster.seen);
 }
+
+#[test]
+fn members_that_have_saved_together_once_take_turns_afterwards() {
+    // The log reaches its limit in 120 ticks, and three voters need 90 to save one after the other.
+    let mut cluster = Cluster::new(3, 0, |options| {
+        options.group.snapshot_entries = 0;
+        options.group.snapshot_log_bytes = 38 * 120;
+    });
+    cluster.write(360);
+    cluster.save_ticks.values_mut().for_each(|ticks| *ticks = LONG_TICKS);
+    // The first long pause stops the group.
+    cluster.write(120 + 2 * LONG_TICKS);
+    cluster.seen = Seen::default();
+    cluster.write(1000);
+    assert!(cluster.seen.gap_ticks_max <= 5, "{:?}", cluster.seen);
+}
