@@ -124,11 +124,11 @@ impl<C> Replica<C> {
             Event::SnapshotNotStored { index, error } => {
                 self.snapshots.on_not_stored(index, &error)
             }
-            Event::StreamWaits { error, is_late } => {
+            Event::StreamWaits(wait) => {
                 let is_stalled = self.diagnosis().leads_without_commits();
                 let stalled = self.phase.consensus().filter(|_| is_stalled);
                 let stall = stalled.map(|raft| (raft.commit_index(), raft.term()));
-                self.snapshots.on_stream_waits(&self.cx, &error, stall, is_late);
+                self.snapshots.on_stream_waits(&self.cx, wait, stall);
             }
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,
@@ -186,7 +186,7 @@ impl<C> Replica<C> {
             self.calls.expire_waiters(&mut self.cx, &why);
         }
         if !self.changes.is_empty() {
-            let activity = self.snapshots.activity();
+            let activity = self.snapshots.activity(&self.cx);
             self.with_changes(|changes| changes.expire(&activity));
         }
         self.health_handler().expire_transfer();

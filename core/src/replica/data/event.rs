@@ -157,13 +157,8 @@ pub enum Event<C> {
     StreamFailed {
         error: Error,
     },
-    /// A transfer has waited long for this node's storage or state machine. That counts as a
-    /// failure only if the group commits nothing meanwhile, or if it `is_late`: beyond its
-    /// timeout. Repeated at every tick.
-    StreamWaits {
-        error: Error,
-        is_late: bool,
-    },
+    /// Repeated at every tick while the wait lasts.
+    StreamWaits(StreamWait),
     /// The transfer that `Effects::send_snapshots` asked for has ended.
     SnapshotSent {
         to: RaftId,
@@ -226,3 +221,14 @@ pub type StateHash = [u8; 32];
 
 /// For each unreachable node, why the last connection attempt failed.
 pub type DialFailures = Arc<[(NodeId, String)]>;
+
+/// A transfer has waited long for this node's storage or state machine. That counts as a failure
+/// only if the group commits nothing meanwhile, or if it is late.
+#[derive(Debug)]
+pub struct StreamWait {
+    pub error: Error,
+    /// Its length, as a multiple of the shortest wait that is reported.
+    pub multiple: u32,
+    /// It has exceeded the timeout of the transfer.
+    pub is_late: bool,
+}

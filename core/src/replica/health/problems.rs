@@ -375,7 +375,7 @@ impl<C> Diagnosis<'_, C> {
                 "this node is behind: it has applied the log up to index {applied} of {committed}"
             ),
             None => "this node was added, and waits for the state of the group".to_string(),
-            Some(_) => "the leader is new, and has committed nothing yet".to_string(),
+            Some(_) => "the leader has committed nothing in its term yet".to_string(),
         }
     }
 
@@ -434,12 +434,19 @@ impl<C> Diagnosis<'_, C> {
             let problem = self.problem_of(raft_id);
             let problem = problem.filter(|_| lacks_next || !quorum.stores_entries(raft_id));
             let problem = problem.or(lacks_next.then(|| format!("has not stored entry {next}")));
-            Some(format!("node {node_id} {}", problem?))
+            let is_served = self.snapshots.recipients().any(|recipient| recipient == raft_id);
+            let waits = match is_served && roster.answers(raft_id) {
+                true => ", and waits for a snapshot from this node",
+                false => "",
+            };
+            Some(format!("node {node_id} {}{waits}", problem?))
         };
         let members = roster.membership().members.iter();
         let voters =
             members.filter(|member| member.role() == ConfiguredRole::Voter || member.outgoing);
         let mut causes: Vec<String> = voters.filter_map(cause).collect();
+        let wait = self.snapshots.transfer_wait(self.cx).filter(|_| !causes.is_empty());
+        causes.extend(wait.map(|wait| format!("this node is slow to send: {}", wait.message)));
         causes.extend(overload(self.cx, self.machine).map(|overload| overload.message));
         if causes.is_empty() {
             return "this node leads the group, and a majority has not answered yet".to_string();

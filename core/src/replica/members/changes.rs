@@ -427,7 +427,10 @@ impl<C> ChangeHandler<'_, C> {
                 Some(Progress::None) | None => {}
             }
             if change.deadline <= self.cx.now() {
-                let error = change.timeout_error(&reports, target.as_ref());
+                let mut error = change.timeout_error(&reports, target.as_ref());
+                if let Some(warning) = snapshots.warning.as_ref().filter(|_| waits) {
+                    error.message = format!("{}. On the leader: {warning}", error.message);
+                }
                 self.changes.pending.remove(position).fail(self.cx, error);
             }
         }

@@ -37,6 +37,8 @@ pub enum Progress {
 pub struct SnapshotActivity {
     pub is_saving: bool,
     pub recipients: Vec<RaftId>,
+    /// Why it cannot save or send one.
+    pub warning: Option<String>,
 }
 
 impl Readiness {
@@ -77,7 +79,8 @@ impl Readiness {
             return Some(format!("{}{advice}", reports.describe_silence(member)));
         }
         let is_unready = |impairment: &Impairment| {
-            matches!(impairment, Impairment::Stopping | Impairment::LogFull | Impairment::DiskHangs)
+            use Impairment::{DiskHangs, LogFull, SnapshotNotStored, Stopping};
+            matches!(impairment, Stopping | LogFull | DiskHangs | SnapshotNotStored)
                 || impairment.lacks_state() && !is_on(Bug::PromoteAVoterWithoutState)
         };
         if let Some(impairment) = reports.impairment_of(raft_id).filter(is_unready) {

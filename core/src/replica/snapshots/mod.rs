@@ -22,6 +22,7 @@ pub use self::schedule::{Need, Taken};
 use self::transfers::{Failure, Transfers};
 use super::consensus::ReplicaStorage;
 use super::context::Context;
+use super::data::event::StreamWait;
 use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
@@ -110,9 +111,21 @@ impl<C> Snapshots<C> {
         self.transfers.recipients()
     }
 
-    pub fn activity(&self) -> SnapshotActivity {
-        let recipients = self.transfers.recipients().collect();
-        SnapshotActivity { is_saving: self.schedule.is_taking(), recipients }
+    /// What a transfer is waiting for on this node, if it has done so for long.
+    pub fn transfer_wait(&self, cx: &Context<C>) -> Option<&Error> {
+        self.transfers.wait(&cx.clock)
+    }
+
+    /// A save that hangs never reports its end, so it counts only until it is overdue.
+    pub fn activity(&self, cx: &Context<C>) -> SnapshotActivity {
+        let timeout_ticks = cx.clock.ticks(cx.options.group.snapshot_transfer_timeout_ms);
+        let saved_ticks = self.schedule.taking_since().map(|since| cx.clock.since(since));
+        let hangs = self.transfers.warning().is_some() && self.transfer_wait(cx).is_some();
+        SnapshotActivity {
+            is_saving: saved_ticks.is_some_and(|ticks| ticks < timeout_ticks),
+            recipients: self.transfers.recipients().filter(|_| !hangs).collect(),
+            warning: self.warning().map(|warning| warning.message.clone()),
+        }
     }
 
     pub fn is_sending(&self) -> bool {
@@ -214,19 +227,14 @@ impl<C> Snapshots<C> {
         self.refused = Some((index, Error::rejected(error.code, message)));
     }
 
-    /// `stall` is the commit index and the term, if this replica leads and commits nothing. A wait
-    /// that counts as a failure keeps doing so until it ends, also after a handover.
+    /// See [`Transfers::on_wait`].
     pub fn on_stream_waits(
         &mut self,
         cx: &Context<C>,
-        error: &Error,
+        wait: StreamWait,
         stall: Option<(Index, Term)>,
-        is_late: bool,
     ) {
-        let counts = stall.is_some_and(|stall| self.transfers.is_first_turn(stall));
-        if counts || is_late || self.transfers.warning().is_some() {
-            self.transfers.on_stream_failed(&cx.clock, error, Failure::Wait);
-        }
+        self.transfers.on_wait(&cx.clock, wait, stall);
     }
 
     pub fn on_stream_failed(&mut self, cx: &Context<C>, error: &Error) {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::RETRY_ELECTIONS;
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
+use crate::replica::data::event::StreamWait;
 use crate::replica::data::membership::Membership;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, RaftId, Term};
@@ -12,6 +13,10 @@ use crate::types::ids::{Index, RaftId, Term};
 /// A replica counts as unable to send its state after this many failures in a row, if they span an
 /// election timeout. The first pauses are so short that a brief shortage would otherwise suffice.
 const STREAM_FAILURES_MIN: u32 = 3;
+/// A slow state machine cannot be told from one that hangs. So each time that a wait has cost the
+/// leadership, the next one may be this many times as long. Then any save with bounded pauses
+/// finishes, and any that hangs is given up.
+const WAIT_BACKOFF: u32 = 4;
 
 #[derive(Default)]
 pub struct Transfers {
@@ -19,8 +24,18 @@ pub struct Transfers {
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
     pauses: BTreeMap<RaftId, Pause>,
     stream_failures: Option<StreamFailures>,
-    /// The commit index at which a transfer last stalled the group, and the first term of that.
-    stall: Option<(Index, Term)>,
+    /// The last report that a transfer waits for this node, and when it came.
+    wait: Option<(Error, Tick)>,
+    stall: Option<Stall>,
+}
+
+/// How often a waiting transfer has held up the group at one commit index, counted once for each
+/// term in which this replica led.
+#[derive(Clone, Copy)]
+struct Stall {
+    commit_index: Index,
+    last_term: Term,
+    count: u32,
 }
 
 #[derive(Default)]
@@ -65,12 +80,29 @@ impl Transfers {
         self.stream_failures.as_ref()?.warning.as_ref()
     }
 
-    /// Whether this is the first term in which this replica's transfer holds up the group at this
-    /// commit index. A slow state machine cannot be told from one that hangs, so each member hands
-    /// over only once. Otherwise no member might ever finish.
-    pub fn is_first_turn(&mut self, stall: (Index, Term)) -> bool {
-        self.stall.take_if(|(commit_index, _)| *commit_index != stall.0);
-        *self.stall.get_or_insert(stall) == stall
+    /// What a transfer is waiting for on this node, if it has done so for long.
+    pub fn wait(&self, clock: &Clock) -> Option<&Error> {
+        self.wait.as_ref().filter(|(_, at)| !clock.has_lasted(*at)).map(|(error, _)| error)
+    }
+
+    /// `stall` is the commit index and the term, if this replica leads and commits nothing. A wait
+    /// that counts as a failure keeps doing so until it ends, also after a handover.
+    pub fn on_wait(&mut self, clock: &Clock, wait: StreamWait, stall: Option<(Index, Term)>) {
+        let counts = stall.is_some_and(|stall| self.exceeds_limit(stall, wait.multiple));
+        if counts || wait.is_late || self.warning().is_some() {
+            self.on_stream_failed(clock, &wait.error, Failure::Wait);
+        }
+        self.wait = Some((wait.error, clock.now()));
+    }
+
+    fn exceeds_limit(&mut self, (commit_index, term): (Index, Term), multiple: u32) -> bool {
+        let same = self.stall.filter(|stall| stall.commit_index == commit_index);
+        let earlier = same.map_or(0, |stall| stall.count - u32::from(stall.last_term == term));
+        let exceeds = multiple >= WAIT_BACKOFF.saturating_pow(earlier);
+        if exceeds {
+            self.stall = Some(Stall { commit_index, last_term: term, count: earlier + 1 });
+        }
+        exceeds
     }
 
     pub fn last_failure(&self) -> Option<Failure> {

@@ -3,7 +3,7 @@
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};
 use crate::log::Admission;
-use crate::replica::{Condition, Event, MachineWork, ReplicaOptions};
+use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, StreamWait};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{NodeId, Uuid};
@@ -480,13 +480,17 @@ fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
     assert_eq!(problems(&world, 1), "");
 }
 
+pub fn stream_waits(multiple: u32, is_late: bool) -> Event<u64> {
+    let error = Error::rejected(Code::Timeout, "no data");
+    Event::StreamWaits(StreamWait { error, multiple, is_late })
+}
+
 #[test]
 fn a_transfer_that_waits_for_the_leader_moves_the_leadership_only_if_nothing_commits() {
     let mut world = needing_a_read(&[]);
     let wait = |world: &mut World, hung_disks: &[NodeId]| {
         for _ in 0..40 {
-            let error = Error::rejected(Code::Timeout, "no data");
-            world.step(1, Event::StreamWaits { error, is_late: false });
+            world.step(1, stream_waits(1, false));
             live(world, 1, hung_disks, &[]);
         }
     };
@@ -503,31 +507,33 @@ fn a_transfer_that_waits_for_the_leader_moves_the_leadership_only_if_nothing_com
 }
 
 #[test]
-fn members_whose_transfers_keep_pausing_hand_over_once_each() {
+fn members_whose_transfers_keep_pausing_let_one_finish_unless_it_hangs() {
     let mut world = needing_a_read(&[]);
     let term = world.status(1).term;
     world.propose(1, "stalled");
-    for tick in 0..1_500 {
+    let wait = |world: &mut World, multiple: Option<u32>| {
         let leader = (1..=4).find(|node_id| world.status(*node_id).role == Role::Leader);
-        if let Some(leader) = leader.filter(|_| tick % 80 < 30) {
-            let error = Error::rejected(Code::Timeout, "no data");
-            world.step(leader, Event::StreamWaits { error, is_late: false });
+        if let Some((leader, multiple)) = leader.zip(multiple) {
+            world.step(leader, stream_waits(multiple, false));
         }
         // Nodes 3 and 4 vote, but get no entries.
-        live_losing(&mut world, 1, &[], &[], &mut |packet| {
+        live_losing(world, 1, &[], &[], &mut |packet| {
             matches!(&packet.envelope.body, PeerMessage::Raft(message)
                 if packet.to > 2 && !message.entries.is_empty())
         });
-    }
-    assert_eq!(world.status(1).term - term, 2);
+    };
+    (0..1_460).for_each(|tick| wait(&mut world, (tick % 80 < 30).then_some(3)));
+    assert_eq!((world.status(1).role, world.status(1).term - term), (Role::Leader, 2));
+    assert_says(&world, 1, "this node is slow to send: no data");
+    (0..30).for_each(|_| wait(&mut world, Some(4)));
+    assert_eq!(world.status(2).role, Role::Leader);
 }
 
 #[test]
 fn the_warning_of_a_leader_whose_transfer_has_waited_ends_when_it_moves() {
     let mut world = running(1);
     for _ in 0..15 {
-        let error = Error::rejected(Code::Timeout, "no data");
-        world.step(1, Event::StreamWaits { error, is_late: true });
+        world.step(1, stream_waits(1, true));
         live(&mut world, 1, &[], &[]);
     }
     assert_says(&world, 1, "no data");

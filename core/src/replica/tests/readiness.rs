@@ -1,6 +1,7 @@
 //! When a change of the voters begins, and when it gives up.
 
-use super::world::{learner, options, World};
+use super::problems::stream_waits;
+use super::world::{learner, options, options_with, World};
 use crate::replica::Event;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome};
@@ -121,6 +122,36 @@ fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other(
         run_with(&mut world, 1, |world, node_id| while world.work(node_id) {});
     }
     assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
+}
+
+#[test]
+fn a_change_ends_if_the_save_for_its_new_voter_hangs() {
+    let hanging = || {
+        let mut world = World::default();
+        let options = |id| options_with(id, &[1, 2], |it| it.snapshot_transfer_timeout_ms = 8_000);
+        [1, 2].into_iter().for_each(|node_id| world.add(options(node_id)).unwrap());
+        world.settle();
+        world.elect(1);
+        world.add(options_with(3, &[], |_| {})).unwrap();
+        let added = world.change(1, vec![add_voter(3)]);
+        (world, added)
+    };
+    let (mut world, added) = hanging();
+    run_without_machines(&mut world, 70, &[1, 2]);
+    assert!(!world.is_done(added), "the timeout is paused: {:?}", world.outcome(added));
+    run_without_machines(&mut world, 70, &[1, 2]);
+    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
+
+    // The transfer begins, and then waits. Node 2 has the same fault, so node 1 keeps the lead.
+    let (mut world, added) = hanging();
+    run_with(&mut world, 70, |world, node_id| while world.work(node_id) {});
+    assert!(!world.is_done(added), "the timeout is paused: {:?}", world.outcome(added));
+    for node_id in [2; 15].into_iter().chain([1; 70]) {
+        [node_id, 2].into_iter().for_each(|node_id| world.step(node_id, stream_waits(1, true)));
+        run_with(&mut world, 1, |world, node_id| while world.work(node_id) {});
+    }
+    let error = world.outcome(added).as_ref().unwrap_err();
+    assert!(error.code == Code::Timeout && error.message.contains("no data"), "{error}");
 }
 
 #[test]

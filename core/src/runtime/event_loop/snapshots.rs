@@ -15,7 +15,7 @@ use super::groups::{HostedGroup, Stage};
 use super::EventLoop;
 use crate::machine::MachineKind;
 use crate::os::stream::Stream;
-use crate::replica::{Event, SendSnapshot};
+use crate::replica::{Event, SendSnapshot, StreamWait};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
@@ -84,7 +84,11 @@ impl EventLoop {
             let is_late = || progress.group_and_lateness().is_some_and(|(_, is_late)| is_late);
             let is_useless = is_crowded && wait == Wait::Peer && is_late();
             let waited = now.saturating_duration_since(since);
-            let is_idle = wait != Wait::Local && waited >= self.node.options.election_timeout();
+            let is_idle = match wait {
+                // The peer may be back before the next block, unless others need the thread.
+                Wait::Local => is_crowded,
+                _ => waited >= self.node.options.election_timeout(),
+            };
             let is_lost = is_idle && (is_useless || self.has_lost_peer(sending));
             sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
             let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
@@ -119,9 +123,12 @@ impl EventLoop {
         let seconds = waited.as_secs();
         let message =
             format!("its snapshot storage or state machine has supplied no data for {seconds} s");
-        let (error, is_late) =
-            (Error::rejected(Code::Timeout, message), waited >= sending.stall_max);
-        self.step(sending.key, Event::StreamWaits { error, is_late });
+        let wait = StreamWait {
+            error: Error::rejected(Code::Timeout, message),
+            multiple: waited.div_duration_f64(sending.local_wait_max) as u32,
+            is_late: waited >= sending.stall_max,
+        };
+        self.step(sending.key, Event::StreamWaits(wait));
     }
 
     /// Sends a stored snapshot to a peer.
