@@ -279,7 +279,8 @@ impl KeyValueStore for BuiltinStore {
     }
 
     fn disk_bytes(&self) -> Result<u64> {
-        Ok(self.tree().disk_bytes()? + self.space.lock().values.disk_bytes())
+        let (tree_bytes, space) = (self.tree().disk_bytes()?, self.space.lock());
+        Ok(tree_bytes + space.values.disk_bytes() + space.values.undeleted_bytes())
     }
 
     fn close(&self) -> Result<()> {
@@ -306,16 +307,16 @@ impl KeyValueStore for BuiltinStore {
         self.space.lock().values.check()
     }
 
+    fn needs_reopening(&self) -> bool {
+        self.tree().needs_reopening()
+    }
+
     fn generation(&self) -> u64 {
         self.current.read().number
     }
 
     fn excess_bytes(&self) -> Result<u64> {
         let Generation { tree, renewed_bytes, .. } = self.current.read().clone();
-        // A job that is repeated may find nothing left to write, and so succeed on a failed tree.
-        if tree.needs_reopening() {
-            return Ok(u64::MAX);
-        }
         let bytes = tree.disk_bytes()?;
         // A renewal that gained little is not repeated until the tree has doubled.
         if bytes <= 2 * renewed_bytes {

@@ -38,8 +38,11 @@ pub(super) struct Maintenance {
     /// The oldest segment was found not to be sparse, and no entries were deleted since.
     is_oldest_dense: bool,
     is_renewal_due: bool,
-    /// Space was freed for checkpointing the oldest segment. Until that is done, no other job may
-    /// use the space.
+    /// As the last job found it. No job uses such a store, except the renewal: it would fail with
+    /// the old error, or take a change that is not durable for one that is done.
+    pub has_store_failed: bool,
+    /// Space was freed for checkpointing the oldest segment, or for the renewal. Until that is
+    /// done, no other job may use the space.
     is_checkpoint_next: bool,
     /// The free bytes at the time an operation failed on a full disk. It is not retried until
     /// more are free.
@@ -79,6 +82,7 @@ impl Maintenance {
             plan: None,
             is_oldest_dense: false,
             is_renewal_due: false,
+            has_store_failed: false,
             is_checkpoint_next: false,
             starved_at: None,
             refusal: None,
@@ -174,6 +178,7 @@ impl Log {
             return self.maintenance.is_measure_due.then_some(Work::Measure);
         }
         self.is_deferred = false;
+        self.maintenance.is_renewal_due |= self.maintenance.has_store_failed;
         let is_short = self.ready_bytes < self.ready_bytes_wanted();
         self.plan_if_due(is_short, idle);
         if self.maintenance.is_checkpoint_next {
@@ -183,6 +188,9 @@ impl Log {
             }
             if let Some((plan, bytes)) = self.take_durable_plan() {
                 return Some(Work::Checkpoint(plan, bytes));
+            }
+            if self.maintenance.is_renewal_due {
+                return Some(Work::Renew);
             }
         }
         // The next barrier may need a file sooner than a long job could free one.
@@ -277,6 +285,9 @@ impl Log {
 
     /// The planned checkpoint, once the records that it depends on are durable.
     fn take_durable_plan(&mut self) -> Option<(CheckpointPlan, u64)> {
+        if self.maintenance.has_store_failed {
+            return None;
+        }
         let durable_lsn = self.durable_lsn;
         if self.maintenance.plan.as_ref().is_some_and(|(plan, _)| plan.durable_from > durable_lsn) {
             // Request a barrier here. Entries may be refused until this checkpoint is done, so no
@@ -306,6 +317,7 @@ impl Log {
     /// permanent. After a temporary error the job becomes due again: see [`Log::retry`].
     pub fn finish_maintenance(&mut self, finished: FinishedMaintenance) -> Result<()> {
         self.maintenance.is_under_way = false;
+        self.maintenance.has_store_failed = finished.has_store_failed;
         // If the free space cannot be measured, the last measurement is the best estimate.
         if let Ok(bytes) = finished.available_bytes {
             self.maintenance.available_bytes = bytes;
@@ -325,7 +337,9 @@ impl Log {
                 self.recycle(plan);
             }
             Done::Reclaimed(Ok((lsn, checkpointed))) => {
-                self.maintenance.reclaim.forget_up_to(lsn);
+                if !finished.has_store_failed {
+                    self.maintenance.reclaim.forget_up_to(lsn);
+                }
                 // A renewal that is due after an error stays due.
                 let is_renewal_due = self.maintenance.is_renewal_due;
                 self.maintenance.on_written(checkpointed);
@@ -335,7 +349,10 @@ impl Log {
                 self.maintenance.reclaim.suspend();
                 return self.retry_checkpoint(error);
             }
-            Done::Renewed(Ok(checkpointed)) => self.maintenance.on_written(checkpointed),
+            Done::Renewed(Ok(checkpointed)) => {
+                self.maintenance.is_checkpoint_next = false;
+                self.maintenance.on_written(checkpointed);
+            }
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
             Done::Renewed(Err(error)) => return self.retry_checkpoint(error),
             // Delete a prepared file to make room, then retry the checkpoint.

@@ -23,6 +23,8 @@ pub struct MaintenanceJob {
 pub struct FinishedMaintenance {
     pub(super) done: Done,
     pub(super) available_bytes: Result<u64>,
+    /// See [`KeyValueStore::needs_reopening`].
+    pub(super) has_store_failed: bool,
 }
 
 pub(super) enum Work {
@@ -105,7 +107,8 @@ impl MaintenanceJob {
             }
             Work::Measure => Done::Measured,
         };
-        FinishedMaintenance { done, available_bytes: files.available_bytes() }
+        let has_store_failed = checkpoint.needs_reopening();
+        FinishedMaintenance { done, available_bytes: files.available_bytes(), has_store_failed }
     }
 }
 

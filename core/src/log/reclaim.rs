@@ -84,14 +84,17 @@ impl Log {
         &mut self,
         other: impl FnOnce(&mut Log) -> Option<Work>,
     ) -> Option<Work> {
-        if !self.is_reclaim_due() {
+        if self.maintenance.has_store_failed || !self.is_reclaim_due() {
             return other(self);
         }
         // The others go first, because a checkpoint that is already planned may add entries that
         // are to be deleted.
         if self.maintenance.reclaim.turn == Turn::Others {
             if let Some(work) = other(self) {
-                self.maintenance.reclaim.turn = Turn::Reclaim;
+                // A probe only finds out whether the others can take their turn.
+                if !matches!(work, Work::Probe { .. }) {
+                    self.maintenance.reclaim.turn = Turn::Reclaim;
+                }
                 return Some(work);
             }
         }

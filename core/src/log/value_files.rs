@@ -82,6 +82,9 @@ impl Reference {
 pub(super) struct ValueFiles {
     disk: Arc<dyn Disk>,
     files: BTreeMap<u64, Usage>,
+    /// The unreferenced files whose deletion has failed, with their sizes. Their numbers are below
+    /// `next_number`.
+    undeleted: BTreeMap<u64, u64>,
     /// The file to append to. Never one from an earlier opening, whose end may be torn.
     active: Option<u64>,
     next_number: u64,
@@ -112,7 +115,8 @@ impl ValueFiles {
             files.insert(number, Usage { disk_bytes, live_bytes: 0 });
         }
         let file_bytes_min = FILE_BYTES_MIN.min(segment_bytes);
-        Ok(ValueFiles { disk, files, active: None, next_number: 1, file_bytes_min })
+        let undeleted = BTreeMap::new();
+        Ok(ValueFiles { disk, files, undeleted, active: None, next_number: 1, file_bytes_min })
     }
 
     /// Sets the referenced bytes of all files.
@@ -213,13 +217,16 @@ impl ValueFiles {
     pub fn delete_unreferenced(&mut self) {
         let unreferenced: Vec<u64> = self.unreferenced().collect();
         for number in &unreferenced {
-            // A file that cannot be deleted, or that a power cut brings back, is found again when
-            // the log is next opened.
-            let _ = self.disk.delete(&path_of(*number));
-            self.files.remove(number);
+            self.undeleted.extend(self.files.remove(number).map(|it| (*number, it.disk_bytes)));
             self.active.take_if(|active| active == number);
         }
-        if !unreferenced.is_empty() {
+        if !self.undeleted.is_empty() {
+            // The next call tries again. A file that a power cut brings back is found when the log
+            // is next opened.
+            self.undeleted.retain(|number, _| {
+                let deleted = self.disk.delete(&path_of(*number));
+                deleted.is_err_and(|error| error.kind() != io::ErrorKind::NotFound)
+            });
             // Some file systems count the space as free only once the deletion is durable.
             let _ = self.disk.sync_dir(Path::new(FOLDER));
         }
@@ -266,6 +273,10 @@ impl ValueFiles {
     /// Makes the next append create a file.
     pub fn seal(&mut self) {
         self.active = None;
+    }
+
+    pub fn undeleted_bytes(&self) -> u64 {
+        self.undeleted.values().sum()
     }
 
     pub fn disk_bytes(&self) -> u64 {

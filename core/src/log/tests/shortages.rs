@@ -43,6 +43,9 @@ impl Disk for Short {
         self.0.rename(from, to)
     }
     fn delete(&self, path: &Path) -> io::Result<()> {
+        if path.starts_with("values") {
+            self.call("delete", path)?;
+        }
         self.0.delete(path)
     }
     fn delete_dir(&self, path: &Path) -> io::Result<()> {
@@ -387,6 +390,12 @@ struct Sticky(Arc<dyn KeyValueStore>, Arc<Mutex<Option<Code>>>, Mutex<Option<Cod
 struct StickyFolder(FileCheckpoints, Arc<Mutex<Option<Code>>>);
 
 impl Sticky {
+    /// sled cannot read the pages that it has evicted. Here that depends on the error.
+    fn check_readable(&self) -> Result<()> {
+        let failed = self.2.lock().unwrap().filter(|code| *code == Code::NoSpace);
+        failed.map_or(Ok(()), |code| Err(Error::rejected(code, "sled's first error")))
+    }
+
     fn check(&self) -> Result<()> {
         let mut failed = self.2.lock().unwrap();
         *failed = failed.or(self.1.lock().unwrap().take());
@@ -399,7 +408,7 @@ impl KeyValueStore for Sticky {
         self.0.get(key)
     }
     fn scan(&self, low: &[u8], high: &[u8], visit: &mut Visit<'_>) -> Result<()> {
-        self.0.scan(low, high, visit)
+        self.check_readable().and_then(|()| self.0.scan(low, high, visit))
     }
     fn apply(&self, changes: Changes) -> Result<()> {
         // Reads see a batch that has failed.
@@ -416,6 +425,9 @@ impl KeyValueStore for Sticky {
     }
     fn display(&self) -> String {
         self.0.display()
+    }
+    fn needs_reopening(&self) -> bool {
+        self.2.lock().unwrap().is_some() || self.0.needs_reopening()
     }
 }
 
@@ -437,16 +449,21 @@ impl CheckpointFolder for StickyFolder {
     }
 }
 
+/// The next write of the log's tree fails with the code that is put into the second value.
+fn sticky_log(disk: &MemoryDisk) -> (Log, Arc<Mutex<Option<Code>>>) {
+    let (mut log, fault) = (open(disk, 1).unwrap().0, Arc::new(Mutex::new(None)));
+    let disk: Arc<dyn Disk> = Arc::new(disk.clone());
+    let folder = Arc::new(StickyFolder(FileCheckpoints::new(disk.clone()), fault.clone()));
+    log.checkpoint =
+        BuiltinStore::open(folder, disk, 64 << 10, CheckpointMark::default()).unwrap().0;
+    (log, fault)
+}
+
 /// Random records on a disk whose free space comes and goes, with a tree that fails as sled does.
 /// Then all faults end, and the log must serve again. Kills and power cuts must lose nothing.
 fn run_with_sticky_failures(seed: u64) -> std::result::Result<(), String> {
     let (mut random, disk) = (Random(seed), MemoryDisk::new());
-    let (mut log, mut model) = (open(&disk, 1).unwrap().0, Model::default());
-    let fault = Arc::new(Mutex::new(None));
-    let shared: Arc<dyn Disk> = Arc::new(disk.clone());
-    let folder = Arc::new(StickyFolder(FileCheckpoints::new(shared.clone()), fault.clone()));
-    log.checkpoint =
-        BuiltinStore::open(folder, shared, 64 << 10, CheckpointMark::default()).unwrap().0;
+    let ((mut log, fault), mut model) = (sticky_log(&disk), Model::default());
     for group_id in 1..=3 {
         let log_id = log.create_group(group_id);
         model.groups.insert(log_id, ModelGroup { group_id, ..ModelGroup::default() });
@@ -531,25 +548,120 @@ fn the_log_serves_again_after_any_mix_of_a_full_disk_and_failed_writes_of_the_tr
 }
 
 #[test]
-#[cfg(target_os = "linux")]
-fn a_write_of_sled_that_fails_while_reclaiming_is_repaired() {
-    let (disk, folder) = (MemoryDisk::new(), Folder::new("reclaiming"));
-    let checkpoint = CheckpointPlace::Sled(folder.0.join("sled"));
-    let options = LogOptions { checkpoint, segment_bytes: 1 << 20, segments_max: 4, ..small() };
-    let mut log = Log::open(Arc::new(disk), options).unwrap().0;
-    let groups = [log.create_group(1), log.create_group(2)];
-    for log_id in groups {
-        for index in 1..=200 {
-            log.append(log_id, entries(index, 1, 1, 50_000), true);
-            log.barrier().unwrap();
-            log.maintain().unwrap();
+fn a_tree_that_is_refused_space_once_while_it_reclaims_is_renewed() {
+    let disk = MemoryDisk::new();
+    disk.set_capacity(Some(1 << 30));
+    let (mut log, fault) = sticky_log(&disk);
+    let log_id = log.create_group(1);
+    fill(&mut log, log_id, 1, 100);
+    *fault.lock().unwrap() = Some(Code::NoSpace);
+    log.append(log_id, Record::Compact { index: 800, term: 1 }, true);
+    tick(&mut log, 200);
+    assert!(log.maintenance.generation > 1);
+    assert!(log.admits(1 << 20) && log.temporary_failure().is_none());
+}
+
+#[test]
+fn a_renewal_without_room_waits_for_it() {
+    let disk = MemoryDisk::new();
+    let (mut log, fault) = sticky_log(&disk);
+    let groups = Vec::from_iter((1..=3000).map(|group_id| log.create_group(group_id)));
+    groups.iter().for_each(|log_id| append_each(&mut log, *log_id, 1..2, 150));
+    let (before, mut index) = (log.maintenance.state.checkpointed_lsn, 2);
+    while log.maintenance.state.checkpointed_lsn == before {
+        append_each(&mut log, groups[0], index..index + 1, 2000);
+        index += 1;
+    }
+    // That is enough for a segment, but not for a copy of the tree.
+    disk.set_capacity(Some(disk.used_bytes() + 400_000));
+    log.measure_free_space();
+    log.maintain().unwrap();
+    *fault.lock().unwrap() = Some(Code::Io);
+    log.append(groups[1], Record::Compact { index: 1, term: 1 }, true);
+    for _ in 0..20 {
+        log.barrier().unwrap();
+        log.retry();
+        for count in 0.. {
+            let Some(job) = log.begin_maintenance(false) else { break };
+            log.finish_maintenance(job.run()).unwrap();
+            assert!(count < 100, "the same jobs are repeated without a pause");
         }
     }
-    let before = log.status().checkpoint_bytes;
+    disk.set_capacity(None);
+    tick(&mut log, 20);
+    assert!(log.maintenance.generation > 1 && log.admits(1000));
+}
+
+#[test]
+fn a_value_file_whose_deletion_fails_is_counted_and_deleted_later() {
+    let disk = MemoryDisk::new();
+    let short = Short::new(&disk);
+    let mut log = short.log();
+    let log_id = log.create_group(1);
+    fill(&mut log, log_id, 1, 200);
+    let before = disk.used_bytes();
+    short.fail(|call, path| call == "delete" && path.starts_with("values"));
+    log.append(log_id, Record::Compact { index: 1000, term: 1 }, true);
+    tick(&mut log, 5);
+    assert!(log.status().checkpoint_bytes > before / 2);
+    short.fail(|_, _| false);
+    log.append(log_id, Record::Compact { index: 1600, term: 1 }, true);
+    tick(&mut log, 5);
+    assert!(disk.used_bytes() < before / 4, "{} of {before}", disk.used_bytes());
+}
+
+/// Each entry has a term of its own, and so a row in the store.
+fn append_each(log: &mut Log, log_id: LogId, indexes: std::ops::Range<u64>, bytes: usize) {
+    for index in indexes {
+        log.append(log_id, entries(index, 1, index, bytes), true);
+        log.barrier().unwrap();
+        log.maintain().unwrap();
+    }
+}
+
+/// A log with the real sled, and two groups with this many entries of 5 kB.
+#[cfg(target_os = "linux")]
+fn log_with_backlog(folder: &Folder, count: u64) -> (Log, [LogId; 2]) {
+    let checkpoint = CheckpointPlace::Sled(folder.0.join("sled"));
+    let options = LogOptions { checkpoint, segment_bytes: 1 << 20, segments_max: 4, ..small() };
+    let mut log = Log::open(Arc::new(MemoryDisk::new()), options).unwrap().0;
+    let groups = [log.create_group(1), log.create_group(2)];
+    append_each(&mut log, groups[0], 1..count + 1, 5000);
+    append_each(&mut log, groups[1], 1..1001, 5000);
+    (log, groups)
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_write_of_sled_that_fails_while_reclaiming_is_repaired() {
+    // With the larger count, sled must be reopened, which undoes the deletions.
+    for count in [1000, 3000] {
+        let folder = Folder::new(&format!("reclaiming-{count}"));
+        let (mut log, groups) = log_with_backlog(&folder, count);
+        let before = log.status().checkpoint_bytes;
+        break_writes_of_sled(&folder);
+        log.append(groups[0], Record::Compact { index: count, term: count }, true);
+        tick(&mut log, 50);
+        assert!(log.maintenance.generation > 1 && log.temporary_failure().is_none());
+        assert!(log.status().checkpoint_bytes + count * 2500 < before, "the space comes back");
+        assert_eq!(log.reader(groups[1]).read(1, 1001, u64::MAX).unwrap().len(), 1000);
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_write_of_sled_that_fails_in_an_idle_checkpoint_is_repaired() {
+    let folder = Folder::new("idle");
+    let (mut log, [_, busy]) = log_with_backlog(&folder, 1000);
+    log.append(busy, Record::Compact { index: 1000, term: 1000 }, true);
+    tick(&mut log, 5);
+    let generation = log.maintenance.generation;
     break_writes_of_sled(&folder);
-    log.append(groups[0], Record::Compact { index: 200, term: 1 }, true);
+    while log.temporary_failure().is_none() {
+        let job = log.begin_maintenance(true).expect("a sparse segment is checkpointed");
+        log.finish_maintenance(job.run()).unwrap();
+    }
+    // The node is no longer idle, so that checkpoint is not repeated.
     tick(&mut log, 50);
-    assert!(log.maintenance.generation > 1);
-    assert!(log.status().checkpoint_bytes + 5_000_000 < before, "the space comes back");
-    assert_eq!(log.reader(groups[1]).read(1, 201, u64::MAX).unwrap().len(), 200);
+    assert!(log.temporary_failure().is_none() && log.maintenance.generation > generation);
 }
