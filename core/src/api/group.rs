@@ -161,11 +161,13 @@ impl Group {
     ///
     /// The leader makes the change only when it is safe: the new voters must have caught up, and a
     /// majority of the future voters must respond. The timeout is paused while a new voter makes
-    /// progress. A new learner is not waited for: it gets the state afterwards.
+    /// progress, and while a snapshot is on its way to it, unless that stalls for
+    /// `snapshot_transfer_timeout_ms`. A new learner is not waited for: it gets the state later.
     ///
-    /// **Errors**: `InvalidArgument`, `AddressInvalid`; `NotLeader`; `InitialMembersConflict` if a
-    /// node is added and the leader was started with a list of only itself; `Timeout`, whose
-    /// message says what is missing. Nodes that were to become voters may then be learners.
+    /// **Errors**: `InvalidArgument`, `AddressInvalid`; `InitialMembersConflict` if a node is added
+    /// and the leader was started with a list of only itself; `NotLeader` and `NoLeader`, also if
+    /// the leadership moves meanwhile; `Timeout`, whose message says what is missing. After those
+    /// three, nodes that were to become voters may be learners.
     pub fn change_membership(
         &self,
         changes: impl IntoIterator<Item = Change>,

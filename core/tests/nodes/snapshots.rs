@@ -15,7 +15,8 @@ use crate::support::{
     status, take_snapshot, Behaviour, Folder, Hook, Member, TIMEOUT,
 };
 use libraft::machine::{
-    Apply, MachineError, MachineKind, Opened, Reply, Request, RequestHandler, Saved, SnapshotSaver,
+    AppliedEntry, Apply, ConcurrentStateMachine, Machine, MachineError, MachineKind, MachineResult,
+    Opened, PreparedSnapshot, Reply, Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver,
     SnapshotWriter,
 };
 use libraft::{Code, GroupEvent, GroupOptions, InitialMember, Node};
@@ -475,4 +476,51 @@ fn a_prepared_snapshot_is_released_between_two_callbacks_and_never_beside_one() 
     node.close().wait().unwrap();
     assert_eq!(Arc::strong_count(&overlap), 1, "everything was released");
     assert!(!overlap.was_released_beside.load(Ordering::SeqCst));
+}
+
+/// Its saves write nothing while the value is `Some(false)`, and end once it is `None`.
+#[derive(Clone)]
+struct Paced(Arc<Mutex<Option<bool>>>);
+
+impl ConcurrentStateMachine for Paced {
+    type Snapshot = Paced;
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        Ok(vec![Bytes::new(); entries.len()])
+    }
+
+    fn prepare_snapshot(&mut self) -> MachineResult<Paced> {
+        Ok(self.clone())
+    }
+
+    fn restore_snapshot(&mut self, _: &mut SnapshotReader) -> MachineResult<()> {
+        Ok(())
+    }
+}
+
+impl PreparedSnapshot for Paced {
+    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        loop {
+            let Some(writes) = *self.0.lock().unwrap() else { return Ok(()) };
+            writer.write_all(if writes { b"x" } else { b"" })?;
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+}
+
+#[test]
+fn a_save_that_hangs_beside_apply_fails_the_health_until_it_writes_again() {
+    let (folder, machine) = (Folder::new(), Paced(Arc::new(Mutex::new(Some(false)))));
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let mut options = group_options(&members_of(std::slice::from_ref(&node)));
+    options.snapshot_transfer_timeout_ms = 300;
+    let group = node.start_group(options, Machine::concurrent(machine.clone())).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    propose(&group, "saved").unwrap();
+    assert_eq!(take_snapshot(&group).unwrap_err().code, Code::Timeout);
+    let says = |problem: &String| problem.contains("has made no progress");
+    eventually("the problem", || node.health().unwrap().problems.iter().any(says).then_some(()));
+    *machine.0.lock().unwrap() = Some(true);
+    eventually("good health", || node.health().unwrap().healthy.then_some(()));
+    *machine.0.lock().unwrap() = None;
 }

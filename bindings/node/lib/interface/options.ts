@@ -197,8 +197,9 @@ export interface GroupOptions {
   proposalTimeoutMs?: number | undefined;
   /**
    * How long a snapshot transfer to another member may make no progress. After that, the transfer
-   * is retried, and resumes where it stopped. A transfer that makes progress has no time limit. By
-   * default 10 min; from 1 ms to 365 days.
+   * is retried, and resumes where it stopped. A transfer that makes progress has no time limit. A
+   * save that writes nothing for this long is reported as failed. By default 10 min; from 1 ms to
+   * 365 days.
    */
   snapshotTransferTimeoutMs?: number | undefined;
   /**

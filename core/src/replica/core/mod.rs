@@ -135,6 +135,10 @@ impl<C> Replica<C> {
         })
     }
 
+    pub(crate) fn is_taking_snapshot(&self) -> bool {
+        self.snapshots.is_taking()
+    }
+
     /// Whether the state machine waits for the state of another member.
     pub(crate) fn has_lost_state(&self) -> bool {
         self.machine.loss().is_some()

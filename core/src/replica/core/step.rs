@@ -124,6 +124,7 @@ impl<C> Replica<C> {
             Event::SnapshotNotStored { index, error } => {
                 self.snapshots.on_not_stored(index, &error)
             }
+            Event::SaveProgressed => self.snapshots.on_save_progressed(&self.cx),
             Event::StreamWaits(wait) => {
                 let is_stalled = self.diagnosis().leads_without_commits();
                 let stalled = self.phase.consensus().filter(|_| is_stalled);

@@ -157,6 +157,8 @@ pub enum Event<C> {
     StreamFailed {
         error: Error,
     },
+    /// The snapshot that is being taken has grown since the last tick.
+    SaveProgressed,
     /// Repeated at every tick while the wait lasts.
     StreamWaits(StreamWait),
     /// The transfer that `Effects::send_snapshots` asked for has ended.
@@ -226,6 +228,7 @@ pub type DialFailures = Arc<[(NodeId, String)]>;
 /// only if the group commits nothing meanwhile, or if it is late.
 #[derive(Debug)]
 pub struct StreamWait {
+    pub to: RaftId,
     pub error: Error,
     /// Its length, as a multiple of the shortest wait that is reported.
     pub multiple: u32,

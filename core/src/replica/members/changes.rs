@@ -59,6 +59,11 @@ impl<C> PendingChange<C> {
         matches!(self.stage, Stage::Queued | Stage::Waiting)
     }
 
+    fn adds_voters(&self) -> bool {
+        let adds = |step: &Change| matches!(step.kind, ChangeKind::AddVoter | ChangeKind::Promote);
+        self.steps.iter().any(adds)
+    }
+
     fn is_committed(&self) -> bool {
         matches!(self.stage, Stage::Unconfirmed { .. })
     }
@@ -259,7 +264,16 @@ impl<C> Changes<C> {
     /// Fails the changes that are yet to be proposed. No other leader knows of them.
     pub fn give_up(&mut self, cx: &mut Context<C>, deposed: &Error) {
         for change in self.take(PendingChange::is_unproposed) {
-            change.fail(cx, deposed.clone());
+            let mut error = deposed.clone();
+            if change.stage == Stage::Waiting {
+                let rest = if change.adds_voters() { ", and new ones remain learners" } else { "" };
+                error.message = format!(
+                    "node {} lost the leadership while the change waited; its log says why. The \
+                     voters did not change{rest}: make the change again",
+                    cx.node_id()
+                );
+            }
+            change.fail(cx, error);
         }
     }
 
@@ -428,7 +442,9 @@ impl<C> ChangeHandler<'_, C> {
             }
             if change.deadline <= self.cx.now() {
                 let mut error = change.timeout_error(&reports, target.as_ref());
-                if let Some(warning) = snapshots.warning.as_ref().filter(|_| waits) {
+                if let Some(warning) =
+                    snapshots.warning.as_ref().filter(|_| waits && change.adds_voters())
+                {
                     error.message = format!("{}. On the leader: {warning}", error.message);
                 }
                 self.changes.pending.remove(position).fail(self.cx, error);

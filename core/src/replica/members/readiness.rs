@@ -35,6 +35,7 @@ pub enum Progress {
 
 /// What the leader's snapshots are doing for other members.
 pub struct SnapshotActivity {
+    /// It saves one that a member needs.
     pub is_saving: bool,
     pub recipients: Vec<RaftId>,
     /// Why it cannot save or send one.
@@ -126,7 +127,8 @@ impl Readiness {
         };
         let backlog = new_voters().map(backlog_of).fold(0, u64::saturating_add);
         let gets_state = |id| {
-            matched(id) == 0 && snapshots.is_saving
+            let can_store = reports.impairment_of(id) != Some(Impairment::SnapshotNotStored);
+            matched(id) == 0 && snapshots.is_saving && can_store
                 || snapshots.recipients.contains(&id)
                 || reports.impairment_of(id) == Some(Impairment::Restoring)
         };

@@ -39,6 +39,10 @@ impl<C> SnapshotHandler<'_, C> {
         if schedule.is_taking() || !is_ready {
             return None;
         }
+        let takes_turns = self.consensus.is_voter() && !self.consensus.has_single_voter();
+        if self.cx.meta.has_long_pauses && takes_turns {
+            schedule.end_rest_at_limit(self.cx, log_size, self.machine.submitted());
+        }
         let automatic = schedule.need(self.cx, log_size, self.machine.submitted());
         automatic.max(schedule.is_requested().then_some(Need::Pressing))
     }
@@ -161,6 +165,7 @@ impl<C> SnapshotHandler<'_, C> {
     }
 
     pub fn tick(&mut self) {
+        self.snapshots.schedule.check_progress(self.cx);
         self.snapshots.transfers.expire_stream_failures(&self.cx.clock, self.consensus.leads());
         if self.machine.has_failed() && !self.machine.is_state_given_up() {
             self.check_log_of_failed_machine();

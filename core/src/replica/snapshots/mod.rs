@@ -116,16 +116,22 @@ impl<C> Snapshots<C> {
         self.transfers.wait(&cx.clock)
     }
 
-    /// A save that hangs never reports its end, so it counts only until it is overdue.
+    /// A save or a transfer that hangs never reports its end, and does not count.
     pub fn activity(&self, cx: &Context<C>) -> SnapshotActivity {
-        let timeout_ticks = cx.clock.ticks(cx.options.group.snapshot_transfer_timeout_ms);
-        let saved_ticks = self.schedule.taking_since().map(|since| cx.clock.since(since));
-        let hangs = self.transfers.warning().is_some() && self.transfer_wait(cx).is_some();
+        let recipients = self.recipients().filter(|to| !self.transfers.hangs(&cx.clock, *to));
         SnapshotActivity {
-            is_saving: saved_ticks.is_some_and(|ticks| ticks < timeout_ticks),
-            recipients: self.transfers.recipients().filter(|_| !hangs).collect(),
+            is_saving: self.schedule.is_saving_for_member(),
+            recipients: recipients.collect(),
             warning: self.warning().map(|warning| warning.message.clone()),
         }
+    }
+
+    pub fn is_taking(&self) -> bool {
+        self.schedule.is_taking()
+    }
+
+    pub fn on_save_progressed(&mut self, cx: &Context<C>) {
+        self.schedule.on_progress(cx.now());
     }
 
     pub fn is_sending(&self) -> bool {

@@ -6,16 +6,20 @@ use std::ops::Range;
 
 use super::log_size::LogSize;
 use super::RETRY_ELECTIONS;
+use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::meta::snapshot_id;
 use crate::replica::data::snapshot::{SnapshotMeta, SnapshotTaken};
-use crate::types::error::{Error, Result};
+use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, Uuid};
 use crate::types::message::Completion;
+
+/// The least log for which a snapshot is taken at once because a large entry was refused.
+const WORTHWHILE_BYTES: u64 = 1 << 20;
 
 pub struct Schedule<C> {
     /// The number of the next snapshot. Its id also contains the raft id and the boot counter.
@@ -37,10 +41,12 @@ pub struct Schedule<C> {
     /// After a failure, no snapshot is due before this tick.
     retry_at: Tick,
     /// An in-memory state machine is blocked while it is saved. No routine snapshot is due in this
-    /// period, so that saving takes at most a tenth of the time.
+    /// period, so that saving takes at most a tenth of the time, if the log allows.
     rest: Range<Tick>,
     /// The entries that were applied in that period.
     rested_entries: u64,
+    /// When the last attempt ended.
+    ended_at: Option<Tick>,
 }
 
 /// How long a snapshot can be put off.
@@ -60,6 +66,9 @@ struct Taking<C> {
     meta: SnapshotMeta,
     calls: Vec<C>,
     begun_at: Tick,
+    progressed_at: Tick,
+    /// It has made no progress for `snapshot_transfer_timeout_ms`.
+    warning: Option<Error>,
     /// It was due, and not only requested.
     was_due: bool,
     /// The need that it is to satisfy, which remains if it fails.
@@ -88,6 +97,7 @@ impl<C> Schedule<C> {
             retry_at: 0,
             rest: 0..0,
             rested_entries: 0,
+            ended_at: None,
         }
     }
 
@@ -124,15 +134,43 @@ impl<C> Schedule<C> {
     }
 
     pub fn failure(&self) -> Option<&Error> {
-        self.failure.as_ref()
+        self.taking.as_ref().and_then(|taking| taking.warning.as_ref()).or(self.failure.as_ref())
     }
 
     pub fn is_taking(&self) -> bool {
         self.taking.is_some()
     }
 
-    pub fn taking_since(&self) -> Option<Tick> {
-        self.taking.as_ref().map(|taking| taking.begun_at)
+    /// Whether a snapshot is under way, and a member waits for it or for the next one.
+    pub fn is_saving_for_member(&self) -> bool {
+        self.taking.as_ref().is_some_and(|taking| {
+            taking.warning.is_none() && taking.wanted.or(self.wanted).is_some()
+        })
+    }
+
+    pub fn on_progress(&mut self, now: Tick) {
+        if let Some(taking) = &mut self.taking {
+            (taking.progressed_at, taking.warning) = (now, None);
+        }
+    }
+
+    /// A save that hangs cannot be interrupted, but it is reported, and its callers wait no longer.
+    /// Called at every tick.
+    pub fn check_progress(&mut self, cx: &mut Context<C>) {
+        let Some(taking) = &mut self.taking else { return };
+        let idle_ms = cx.clock.milliseconds(cx.clock.since(taking.progressed_at));
+        if idle_ms < cx.options.group.snapshot_transfer_timeout_ms {
+            return;
+        }
+        let seconds = idle_ms / 1000;
+        let message = format!("the save of a snapshot has made no progress for {seconds} s");
+        if taking.warning.is_none() {
+            tracing::warn!(group = cx.group_id(), "{message}");
+        }
+        for call in taking.calls.drain(..).chain(self.calls.drain(..)) {
+            cx.outbox.fail(call, Error::unknown(Code::Timeout, message.clone()));
+        }
+        taking.warning = Some(Error::rejected(Code::Timeout, message));
     }
 
     /// The index of the snapshot that is being taken.
@@ -184,6 +222,15 @@ impl<C> Schedule<C> {
         )
     }
 
+    /// For a member that takes turns. Those that rested until the need is pressing would all save
+    /// at once, and again each time.
+    pub fn end_rest_at_limit(&mut self, cx: &Context<C>, size: &LogSize, index: Index) {
+        let limit = cx.options.group.snapshot_log_bytes;
+        if limit > 0 && size.bytes_between(self.last_index, index) >= limit {
+            self.rest.end = self.rest.end.min(cx.now());
+        }
+    }
+
     /// The need for a snapshot at `index`, apart from requests.
     pub fn need(&mut self, cx: &Context<C>, size: &LogSize, index: Index) -> Option<Need> {
         if self.is_backing_off(cx.now()) {
@@ -201,15 +248,17 @@ impl<C> Schedule<C> {
         let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
         let limits = [group.snapshot_entries, group.snapshot_log_bytes, group.snapshot_interval_ms];
         let is_automatic = limits.iter().any(|limit| *limit > 0);
-        // If the disk is full, a snapshot may be the only way to make room.
-        if is_automatic && cx.outbox.space().is_full()
+        // If the disk is full, a snapshot may be the only way to make room. But while small entries
+        // are admitted, one after each of them would free nothing.
+        let is_worthwhile = cx.outbox.space().admission == Admission::Full
+            || bytes >= WORTHWHILE_BYTES
+            || self
+                .ended_at
+                .is_none_or(|at| cx.clock.since(at) >= cx.clock.elections(RETRY_ELECTIONS));
+        if is_automatic && cx.outbox.space().is_full() && is_worthwhile
             || reaches(group.snapshot_log_bytes, bytes / 2)
         {
             return Some(Need::Pressing);
-        }
-        // Members that rest until the need is pressing would all save at once, and again each time.
-        if cx.meta.has_long_pauses && reaches(group.snapshot_log_bytes, bytes) {
-            self.rest.end = self.rest.end.min(cx.now());
         }
         if self.rest.contains(&cx.now()) && repeat.is_none() {
             self.rested_entries = entries;
@@ -248,6 +297,8 @@ impl<C> Schedule<C> {
             meta,
             calls,
             begun_at: cx.now(),
+            progressed_at: cx.now(),
+            warning: None,
             was_due,
             wanted,
             has_met_damage: false,
@@ -256,9 +307,10 @@ impl<C> Schedule<C> {
 
     /// Completes the calls for the snapshot that was being taken.
     pub fn finish(&mut self, cx: &mut Context<C>, result: Result<SnapshotTaken>) -> Option<Taken> {
-        let Taking { meta, calls, begun_at, was_due, wanted, has_met_damage } =
+        let Taking { meta, calls, begun_at, was_due, wanted, has_met_damage, .. } =
             self.taking.take()?;
         let (group, now, duration_ticks) = (cx.group_id(), cx.now(), cx.clock.since(begun_at));
+        self.ended_at = Some(now);
         if cx.options.machine_kind == MachineKind::InMemory {
             (self.rest, self.rested_entries) = (now..now + 9 * duration_ticks, 0);
         }

@@ -24,8 +24,8 @@ pub struct Transfers {
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
     pauses: BTreeMap<RaftId, Pause>,
     stream_failures: Option<StreamFailures>,
-    /// The last report that a transfer waits for this node, and when it came.
-    wait: Option<(Error, Tick)>,
+    /// The last report that the transfer to a member waits for this node, and when it came.
+    waits: BTreeMap<RaftId, (Error, Tick)>,
     stall: Option<Stall>,
 }
 
@@ -82,7 +82,13 @@ impl Transfers {
 
     /// What a transfer is waiting for on this node, if it has done so for long.
     pub fn wait(&self, clock: &Clock) -> Option<&Error> {
-        self.wait.as_ref().filter(|(_, at)| !clock.has_lasted(*at)).map(|(error, _)| error)
+        self.waits.values().find(|(_, at)| !clock.has_lasted(*at)).map(|(error, _)| error)
+    }
+
+    /// Whether the transfer to a member waits for this node, and counts as failed.
+    pub fn hangs(&self, clock: &Clock, member: RaftId) -> bool {
+        let waits = self.waits.get(&member).is_some_and(|(_, at)| !clock.has_lasted(*at));
+        waits && self.warning().is_some()
     }
 
     /// `stall` is the commit index and the term, if this replica leads and commits nothing. A wait
@@ -92,7 +98,7 @@ impl Transfers {
         if counts || wait.is_late || self.warning().is_some() {
             self.on_stream_failed(clock, &wait.error, Failure::Wait);
         }
-        self.wait = Some((wait.error, clock.now()));
+        self.waits.insert(wait.to, (wait.error, clock.now()));
     }
 
     fn exceeds_limit(&mut self, (commit_index, term): (Index, Term), multiple: u32) -> bool {
@@ -127,6 +133,7 @@ impl Transfers {
         succeeded: bool,
     ) {
         self.sending.remove(&to);
+        self.waits.remove(&to);
         self.pauses.retain(|member, _| membership.get(*member).is_some());
         let clock = cx.clock;
         if !succeeded {

@@ -482,7 +482,12 @@ fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
 
 pub fn stream_waits(multiple: u32, is_late: bool) -> Event<u64> {
     let error = Error::rejected(Code::Timeout, "no data");
-    Event::StreamWaits(StreamWait { error, multiple, is_late })
+    Event::StreamWaits(StreamWait {
+        to: crate::types::ids::RaftId::new(3),
+        error,
+        multiple,
+        is_late,
+    })
 }
 
 #[test]
@@ -607,4 +612,39 @@ fn one_outage_of_a_follower_is_no_relapse() {
         waits.push(ticks / 10);
     }
     assert!(waits.iter().all(|wait| *wait < 10), "election timeouts without commits: {waits:?}");
+}
+
+#[test]
+fn a_save_is_reported_only_while_it_makes_no_progress() {
+    let mut world = World::default();
+    world.add(options_with(1, &[1], |group| group.snapshot_transfer_timeout_ms = 3_000)).unwrap();
+    live(&mut world, 30, &[], &[]);
+    world.propose(1, "saved");
+    live(&mut world, 2, &[], &[]);
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    for _ in 0..5 {
+        live(&mut world, 20, &[], &[1]);
+        world.step(1, Event::SaveProgressed);
+    }
+    assert!(!world.is_done(completion));
+    live(&mut world, 35, &[], &[1]);
+    assert_says(&world, 1, "the save of a snapshot has made no progress for 3 s");
+    assert_eq!(world.code(completion), (Code::Timeout, Outcome::Unknown));
+    live(&mut world, 2, &[], &[]);
+    assert_eq!(problems(&world, 1), "");
+}
+
+#[test]
+fn an_entry_that_does_not_fit_does_not_cause_a_snapshot_after_every_small_one() {
+    let mut world = World::default();
+    world.add(options_with(1, &[1], |group| group.snapshot_entries = 1_000)).unwrap();
+    live(&mut world, 30, &[], &[]);
+    let (admission, of_refused) = (Admission::Admitted, Admission::Full);
+    world.step(1, Event::Space { admission, of_refused, is_scarce: true });
+    for _ in 0..75 {
+        world.propose(1, "small");
+        live(&mut world, 1, &[], &[]);
+    }
+    assert_eq!(world.node(1).store.len(), 2);
 }

@@ -146,14 +146,18 @@ impl EventLoop {
             self.step(key, Event::Propose { proposals, timeout_ticks });
         }
         if let Some(error) = refusal {
-            self.note_refusal(refused.first().map_or(0, |(payload, _)| payload.len() as u64));
+            let first_bytes = refused.first().map_or(0, |(payload, _)| payload.len() as u64);
+            self.note_refusal(first_bytes, Admission::Full);
             self.refuse(key, Event::Propose { proposals: refused, timeout_ticks }, error);
         }
     }
 
-    fn note_refusal(&mut self, bytes: u64) {
+    fn note_refusal(&mut self, bytes: u64, admission: Admission) {
+        // A small entry that waits for a checkpoint says nothing about a large one.
+        if admission == Admission::Full || bytes >= self.space.refused_bytes {
+            self.space.refused_ticks = REFUSAL_ELECTIONS * self.node.options.election_ticks;
+        }
         self.space.refused_bytes = self.space.refused_bytes.max(bytes);
-        self.space.refused_ticks = REFUSAL_ELECTIONS * u64::from(self.node.options.election_ticks);
     }
 
     /// Called at every tick.
@@ -203,7 +207,7 @@ impl EventLoop {
         envelope: Envelope,
         admission: Admission,
     ) {
-        self.note_refusal(entry_bytes(&envelope));
+        self.note_refusal(entry_bytes(&envelope), admission);
         let PeerMessage::Propose { .. } = envelope.body else { return };
         let Some(key) = self.keys.get(&envelope.group_id).copied() else { return };
         let is_scarce = self.space.is_scarce;

@@ -35,6 +35,7 @@ const KEEPALIVE_ELECTIONS: u32 = 2;
 pub(super) struct Sending {
     key: GroupKey,
     peer: PeerIdentity,
+    to: RaftId,
     progress: Weak<Progress>,
     stall_max: Duration,
     local_wait_max: Duration,
@@ -82,7 +83,7 @@ impl EventLoop {
             let (wait, since) = progress.wait();
             // A former leader cannot tell whether the peer is silent, and others need the thread.
             let is_late = || progress.group_and_lateness().is_some_and(|(_, is_late)| is_late);
-            let is_useless = is_crowded && wait == Wait::Peer && is_late();
+            let is_useless = is_crowded && matches!(wait, Wait::Peer | Wait::Local) && is_late();
             let waited = now.saturating_duration_since(since);
             let is_idle = match wait {
                 // The peer may be back before the next block, unless others need the thread.
@@ -124,6 +125,7 @@ impl EventLoop {
         let message =
             format!("its snapshot storage or state machine has supplied no data for {seconds} s");
         let wait = StreamWait {
+            to: sending.to,
             error: Error::rejected(Code::Timeout, message),
             multiple: waited.div_duration_f64(sending.local_wait_max) as u32,
             is_late: waited >= sending.stall_max,
@@ -159,6 +161,7 @@ impl EventLoop {
         self.sendings.push(Sending {
             key,
             peer: order.peer,
+            to: order.to,
             progress: Arc::downgrade(&progress),
             stall_max,
             local_wait_max: elections * election,

@@ -88,6 +88,10 @@ impl EventLoop {
                 late.push(*key);
             }
             let Stage::Running(replica) = &mut hosted.stage else { continue };
+            if replica.is_taking_snapshot() && hosted.queue.has_saved.swap(false, Ordering::Relaxed)
+            {
+                replica.step(Event::SaveProgressed);
+            }
             replica.step(Event::Tick { jitter: self.random.next() });
             if hosted.dirty {
                 continue;

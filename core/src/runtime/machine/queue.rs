@@ -125,6 +125,8 @@ pub(in crate::runtime) struct MachineQueue {
     /// How many snapshot bytes the state machine has read, which shows that a restore is making
     /// progress.
     pub(in crate::runtime) restored_bytes: Arc<AtomicU64>,
+    /// Set whenever it writes to a snapshot for the store, which shows the same of a save.
+    pub(in crate::runtime) has_saved: Arc<AtomicBool>,
     /// Consecutive restores whose snapshot could not be read.
     pub(in crate::runtime) failed_restores: AtomicU32,
     machine: Mutex<Option<Box<dyn RequestHandler>>>,
@@ -178,6 +180,7 @@ impl MachineQueue {
             quick: machine.quick,
             cancellation: Cancellation::default(),
             restored_bytes: Arc::default(),
+            has_saved: Arc::default(),
             failed_restores: AtomicU32::new(0),
             machine: Mutex::new(Some(machine.handler)),
             state: Mutex::default(),

@@ -27,7 +27,7 @@ impl MachineSnapshots {
     /// The state machine writes its state itself, and applies nothing meanwhile.
     fn take_exclusively(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         let writer = match self.store.begin(point) {
-            Ok(writer) => Lent::new(writer),
+            Ok(writer) => Lent::new(writer.watched(queue.has_saved.clone())),
             Err(error) => {
                 return queue.answered(Some(MachineAnswer::SnapshotTaken(Err(error))));
             }
@@ -57,8 +57,9 @@ impl MachineSnapshots {
             &self.saves,
             || Some(MachineAnswer::SnapshotPauseEnded),
             move |queue, prepared| {
+                let begin = || store.begin(point).map(|it| it.watched(queue.has_saved.clone()));
                 let result = prepared
-                    .and_then(|prepared| save(store.begin(point)?, queue, prepared))
+                    .and_then(|prepared| save(begin()?, queue, prepared))
                     .and_then(|(writer, saved)| writer.finish(saved));
                 queue.notify_event_loop(taken(result));
             },
