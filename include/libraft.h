@@ -1185,8 +1185,8 @@ typedef struct {
   /**
    * How long a snapshot transfer to another member may make no progress. After that, the
    * transfer is retried, and resumes where it stopped. A transfer that makes progress has no
-   * time limit. A save that writes nothing for this long is reported as failed. By default 10
-   * min; from 1 ms to 365 days.
+   * time limit. A snapshot into the node's own storage counts as failed while its save or `sync`
+   * has made no progress for this long. By default 10 min; from 1 ms to 365 days.
    */
   uint64_t snapshot_transfer_timeout_ms;
   /**

@@ -212,8 +212,8 @@ struct GroupOptions {
       detail::from_milliseconds(detail::default_group_options().proposal_timeout_ms);
   /// How long a snapshot transfer to another member may make no progress. After that, the transfer
   /// is retried, and resumes where it stopped. A transfer that makes progress has no time limit. A
-  /// save that writes nothing for this long is reported as failed. By default 10 min; from 1 ms to
-  /// 365 days.
+  /// snapshot into the node's own storage counts as failed while its save or `sync` has made no
+  /// progress for this long. By default 10 min; from 1 ms to 365 days.
   std::chrono::milliseconds snapshot_transfer_timeout =
       detail::from_milliseconds(detail::default_group_options().snapshot_transfer_timeout_ms);
   /// How long `restore_snapshot` may run without reading from the snapshot. After that, the group

@@ -166,8 +166,8 @@ impl Group {
     ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`; `InitialMembersConflict` if a node is added
     /// and the leader was started with a list of only itself; `NotLeader` and `NoLeader`, also if
-    /// the leadership moves meanwhile; `Timeout`, whose message says what is missing. After those
-    /// three, nodes that were to become voters may be learners.
+    /// the leadership moves meanwhile; `Timeout`, whose message says what is missing. After a
+    /// timeout or a change of leader, nodes that were to become voters may be learners.
     pub fn change_membership(
         &self,
         changes: impl IntoIterator<Item = Change>,
@@ -218,7 +218,9 @@ impl Group {
     /// Takes a snapshot of this node's state machine. Completes when the snapshot is durable, with
     /// its index.
     ///
-    /// **Errors**: `SaveFailed`; `Timeout` if there was no state to save for `proposal_timeout_ms`.
+    /// **Errors**: `SaveFailed`; `Timeout` if there was no state to save for `proposal_timeout_ms`,
+    /// or if the save or `sync` has made no progress for `snapshot_transfer_timeout_ms`. It may
+    /// then still succeed.
     pub fn take_snapshot(&self) -> Pending<'_, Completion> {
         let event = |completion| Event::TakeSnapshot { completion };
         Pending::new(move |callback| self.submit_event(callback, event))

@@ -253,7 +253,8 @@ pub struct GroupOptions {
     pub proposal_timeout_ms: u64,
     /// How long a snapshot transfer to another member may make no progress. After that, the
     /// transfer is retried, and resumes where it stopped. A transfer that makes progress has no
-    /// time limit. A save that writes nothing for this long is reported as failed.
+    /// time limit. A snapshot into the node's own storage counts as failed while its save or `sync`
+    /// has made no progress for this long.
     pub snapshot_transfer_timeout_ms: u64,
     /// How long `restore_snapshot` may run without reading from the snapshot. After that, the group
     /// stops on this node with [`Code::RestoreFailed`]. A restore that keeps reading has no time

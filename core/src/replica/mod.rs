@@ -117,7 +117,9 @@ pub use self::core::Replica;
 pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
 pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
-pub use self::data::event::{DialFailures, Event, StateHash, StreamWait, Wanted};
+pub use self::data::event::{
+    DialFailures, Event, StateHash, StreamWait, Wanted, SAVE_WAIT_ELECTIONS_MAX,
+};
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub(crate) use self::data::meta::restored_snapshot_id;
 pub use self::data::options::ReplicaOptions;

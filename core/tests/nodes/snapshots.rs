@@ -509,18 +509,28 @@ impl PreparedSnapshot for Paced {
 }
 
 #[test]
-fn a_save_that_hangs_beside_apply_fails_the_health_until_it_writes_again() {
+fn a_save_fails_the_health_while_it_hangs_but_not_while_it_waits_for_a_thread() {
     let (folder, machine) = (Folder::new(), Paced(Arc::new(Mutex::new(Some(false)))));
     let node = Node::open(node_options(&folder, 1)).unwrap();
-    let mut options = group_options(&members_of(std::slice::from_ref(&node)));
-    options.snapshot_transfer_timeout_ms = 300;
-    let group = node.start_group(options, Machine::concurrent(machine.clone())).unwrap();
-    group.wait_ready(TIMEOUT).wait().unwrap();
-    propose(&group, "saved").unwrap();
-    assert_eq!(take_snapshot(&group).unwrap_err().code, Code::Timeout);
-    let says = |problem: &String| problem.contains("has made no progress");
-    eventually("the problem", || node.health().unwrap().problems.iter().any(says).then_some(()));
-    *machine.0.lock().unwrap() = Some(true);
-    eventually("good health", || node.health().unwrap().healthy.then_some(()));
+    let start = |group_id| {
+        let mut options = group_options(&members_of(std::slice::from_ref(&node)));
+        (options.group_id, options.snapshot_transfer_timeout_ms) = (group_id, 1_000);
+        let group = node.start_group(options, Machine::concurrent(machine.clone())).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
+        propose(&group, "saved").unwrap();
+        group
+    };
+    // These take all threads.
+    let groups = Vec::from_iter((1..=4).map(start));
+    groups
+        .iter()
+        .for_each(|group| assert_eq!(take_snapshot(group).unwrap_err().code, Code::Timeout));
+    let (queued, (done, outcome)) = (start(5), callback());
+    queued.take_snapshot().on_complete(done).unwrap();
+    for writes in [true, false, true] {
+        *machine.0.lock().unwrap() = Some(writes);
+        eventually("the health", || (node.health().unwrap().healthy == writes).then_some(()));
+    }
+    assert!(outcome.try_recv().is_err(), "it still waits");
     *machine.0.lock().unwrap() = None;
 }

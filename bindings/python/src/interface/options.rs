@@ -196,8 +196,9 @@ macro_rules! start_group_options {
         new voters catch up. By default 10 s; from 1 ms to 1 day.
     snapshot_transfer_timeout_ms: How long a snapshot transfer to another member may
         make no progress. After that, the transfer is retried, and resumes where it stopped.
-        A transfer that makes progress has no time limit. A save that writes nothing for
-        this long is reported as failed. By default 10 min; from 1 ms to 365 days.
+        A transfer that makes progress has no time limit. A snapshot into the node's own
+        storage counts as failed while its save or `sync` has made no progress for this
+        long. By default 10 min; from 1 ms to 365 days.
     snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading
         from the snapshot. After that, the group stops on this node with
         Code.RESTORE_FAILED. A restore that keeps reading has no time limit. By default 10

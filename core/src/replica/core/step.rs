@@ -9,7 +9,7 @@ use crate::log::Admission;
 use crate::replica::calls::overload;
 use crate::replica::consensus::Consensus;
 use crate::replica::data::conf_change::ConfChange;
-use crate::replica::data::event::Event;
+use crate::replica::data::event::{Event, StreamWait};
 use crate::replica::data::membership::Membership;
 use crate::replica::data::report::Impairment;
 use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
@@ -125,12 +125,7 @@ impl<C> Replica<C> {
                 self.snapshots.on_not_stored(index, &error)
             }
             Event::SaveProgressed => self.snapshots.on_save_progressed(&self.cx),
-            Event::StreamWaits(wait) => {
-                let is_stalled = self.diagnosis().leads_without_commits();
-                let stalled = self.phase.consensus().filter(|_| is_stalled);
-                let stall = stalled.map(|raft| (raft.commit_index(), raft.term()));
-                self.snapshots.on_stream_waits(&self.cx, wait, stall);
-            }
+            Event::StreamWaits(wait) => self.on_stream_waits(wait),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,
 
@@ -157,6 +152,9 @@ impl<C> Replica<C> {
         }
         self.machine.comparisons_mut().ask_for_hashes(&mut self.cx, &self.members);
         self.with_snapshots(|snapshots| snapshots.tick());
+        if let Some(wait) = self.snapshots.save_wait(&self.cx) {
+            self.on_stream_waits(wait);
+        }
         self.health_handler().check();
         self.members.peers_mut().note_leadership(self.cx.now(), self.phase.leads());
         if self.cx.clock.is_election_tick() {
@@ -196,6 +194,13 @@ impl<C> Replica<C> {
             let message = format!("no snapshot could be started in time: {why}");
             self.cx.outbox.fail(call, Error::rejected(Code::Timeout, message));
         }
+    }
+
+    fn on_stream_waits(&mut self, wait: StreamWait) {
+        let is_stalled = self.diagnosis().leads_without_commits();
+        let stalled = self.phase.consensus().filter(|_| is_stalled);
+        let stall = stalled.map(|raft| (raft.commit_index(), raft.term()));
+        self.snapshots.on_stream_waits(&self.cx, wait, stall);
     }
 
     /// Returns the call if it has passed the check, and else fails it.

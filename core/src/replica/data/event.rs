@@ -224,10 +224,15 @@ pub type StateHash = [u8; 32];
 /// For each unreachable node, why the last connection attempt failed.
 pub type DialFailures = Arc<[(NodeId, String)]>;
 
+/// A save may write nothing for this many election timeouts before that is a [`StreamWait`]. A
+/// healthy database may need seconds before its first byte.
+pub const SAVE_WAIT_ELECTIONS_MAX: u32 = 5;
+
 /// A transfer has waited long for this node's storage or state machine. That counts as a failure
 /// only if the group commits nothing meanwhile, or if it is late.
 #[derive(Debug)]
 pub struct StreamWait {
+    /// `RaftId::NONE` while the snapshot is still being saved.
     pub to: RaftId,
     pub error: Error,
     /// Its length, as a multiple of the shortest wait that is reported.

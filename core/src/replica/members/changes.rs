@@ -268,9 +268,9 @@ impl<C> Changes<C> {
             if change.stage == Stage::Waiting {
                 let rest = if change.adds_voters() { ", and new ones remain learners" } else { "" };
                 error.message = format!(
-                    "node {} lost the leadership while the change waited; its log says why. The \
-                     voters did not change{rest}: make the change again",
-                    cx.node_id()
+                    "the leader stepped down while the change waited, so the voters did not \
+                     change{rest}. Make it again; {}",
+                    deposed.message
                 );
             }
             change.fail(cx, error);
@@ -435,6 +435,9 @@ impl<C> ChangeHandler<'_, C> {
             let target = change.target(reports.membership()).filter(|_| waits);
             match target.as_ref().map(|next| change.readiness.measure(&reports, snapshots, next)) {
                 Some(Progress::Transferring) => change.deadline = change.deadline.saturating_add(1),
+                Some(Progress::Lost { ticks }) => {
+                    change.deadline = change.deadline.saturating_sub(ticks)
+                }
                 Some(Progress::Gained) => {
                     change.deadline = roster.clock.deadline(change.timeout_ticks)
                 }

@@ -17,16 +17,16 @@ use self::compaction::Compaction;
 pub use self::handler::SnapshotHandler;
 use self::log_size::LogSize;
 use self::pause::Pause;
-use self::schedule::Schedule;
+use self::schedule::{describe_idle_save, Schedule};
 pub use self::schedule::{Need, Taken};
 use self::transfers::{Failure, Transfers};
 use super::consensus::ReplicaStorage;
 use super::context::Context;
-use super::data::event::StreamWait;
+use super::data::event::{StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
-use crate::types::error::{Error, Result};
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
 
 /// The pause after a failed snapshot, and the longest one after a failed transfer, in election
@@ -122,8 +122,23 @@ impl<C> Snapshots<C> {
         SnapshotActivity {
             is_saving: self.schedule.is_saving_for_member(),
             recipients: recipients.collect(),
+            failures: self.transfers.failures(),
             warning: self.warning().map(|warning| warning.message.clone()),
         }
+    }
+
+    /// A save that a member waits for is the first part of its transfer, and waits like one.
+    pub fn save_wait(&self, cx: &Context<C>) -> Option<StreamWait> {
+        let limit_ticks = cx.clock.elections(SAVE_WAIT_ELECTIONS_MAX.into());
+        let idle_ticks = self.schedule.idle_ticks(cx).filter(|_| self.is_saving_for_member());
+        let idle_ticks = idle_ticks.filter(|ticks| *ticks >= limit_ticks)?;
+        let error = Error::rejected(Code::Timeout, describe_idle_save(cx, idle_ticks));
+        let multiple = u32::try_from(idle_ticks / limit_ticks).unwrap_or(u32::MAX);
+        Some(StreamWait { to: RaftId::NONE, error, multiple, is_late: false })
+    }
+
+    pub fn is_saving_for_member(&self) -> bool {
+        self.schedule.is_saving_for_member()
     }
 
     pub fn is_taking(&self) -> bool {

@@ -148,6 +148,11 @@ impl<C> Schedule<C> {
         })
     }
 
+    /// For how long the snapshot that is being taken has made no progress.
+    pub fn idle_ticks(&self, cx: &Context<C>) -> Option<u64> {
+        self.taking.as_ref().map(|taking| cx.clock.since(taking.progressed_at))
+    }
+
     pub fn on_progress(&mut self, now: Tick) {
         if let Some(taking) = &mut self.taking {
             (taking.progressed_at, taking.warning) = (now, None);
@@ -156,14 +161,16 @@ impl<C> Schedule<C> {
 
     /// A save that hangs cannot be interrupted, but it is reported, and its callers wait no longer.
     /// Called at every tick.
-    pub fn check_progress(&mut self, cx: &mut Context<C>) {
+    pub fn check_progress(&mut self, cx: &mut Context<C>, applied: Index) {
         let Some(taking) = &mut self.taking else { return };
-        let idle_ms = cx.clock.milliseconds(cx.clock.since(taking.progressed_at));
-        if idle_ms < cx.options.group.snapshot_transfer_timeout_ms {
+        let idle_ticks = cx.clock.since(taking.progressed_at);
+        if cx.clock.milliseconds(idle_ticks) < cx.options.group.snapshot_transfer_timeout_ms {
             return;
         }
-        let seconds = idle_ms / 1000;
-        let message = format!("the save of a snapshot has made no progress for {seconds} s");
+        let mut message = describe_idle_save(cx, idle_ticks);
+        if applied < taking.meta.index {
+            message.push_str(", because earlier entries are not applied yet");
+        }
         if taking.warning.is_none() {
             tracing::warn!(group = cx.group_id(), "{message}");
         }
@@ -364,6 +371,11 @@ impl<C> Schedule<C> {
         let running = self.taking.iter_mut().flat_map(|taking| taking.calls.drain(..));
         running.chain(self.calls.drain(..)).collect()
     }
+}
+
+pub fn describe_idle_save<C>(cx: &Context<C>, idle_ticks: u64) -> String {
+    let seconds = cx.clock.milliseconds(idle_ticks) / 1000;
+    format!("the save of a snapshot has made no progress for {seconds} s")
 }
 
 /// The Unix time; 0 if it is unknown. It is early if ticks were missed.

@@ -24,9 +24,15 @@ pub struct Transfers {
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
     pauses: BTreeMap<RaftId, Pause>,
     stream_failures: Option<StreamFailures>,
-    /// The last report that the transfer to a member waits for this node, and when it came.
-    waits: BTreeMap<RaftId, (Error, Tick)>,
+    waits: BTreeMap<RaftId, Wait>,
     stall: Option<Stall>,
+}
+
+/// The last report that the transfer to a member waits for this node.
+struct Wait {
+    error: Error,
+    at: Tick,
+    is_failure: bool,
 }
 
 /// How often a waiting transfer has held up the group at one commit index, counted once for each
@@ -43,6 +49,7 @@ struct Pause {
     until: Tick,
     /// Its length, if it follows a failure; else 0.
     backoff_ticks: u64,
+    failures: u32,
     /// The member has asked for the state since, and was referred to another.
     is_referred: bool,
 }
@@ -82,13 +89,17 @@ impl Transfers {
 
     /// What a transfer is waiting for on this node, if it has done so for long.
     pub fn wait(&self, clock: &Clock) -> Option<&Error> {
-        self.waits.values().find(|(_, at)| !clock.has_lasted(*at)).map(|(error, _)| error)
+        self.waits.values().find(|wait| !clock.has_lasted(wait.at)).map(|wait| &wait.error)
     }
 
     /// Whether the transfer to a member waits for this node, and counts as failed.
     pub fn hangs(&self, clock: &Clock, member: RaftId) -> bool {
-        let waits = self.waits.get(&member).is_some_and(|(_, at)| !clock.has_lasted(*at));
-        waits && self.warning().is_some()
+        self.waits.get(&member).is_some_and(|wait| wait.is_failure && !clock.has_lasted(wait.at))
+    }
+
+    /// How many transfers to each member have failed in a row.
+    pub fn failures(&self) -> BTreeMap<RaftId, u32> {
+        self.pauses.iter().map(|(member, pause)| (*member, pause.failures)).collect()
     }
 
     /// `stall` is the commit index and the term, if this replica leads and commits nothing. A wait
@@ -98,7 +109,8 @@ impl Transfers {
         if counts || wait.is_late || self.warning().is_some() {
             self.on_stream_failed(clock, &wait.error, Failure::Wait);
         }
-        self.waits.insert(wait.to, (wait.error, clock.now()));
+        let is_failure = counts || wait.is_late || self.hangs(clock, wait.to);
+        self.waits.insert(wait.to, Wait { error: wait.error, at: clock.now(), is_failure });
     }
 
     fn exceeds_limit(&mut self, (commit_index, term): (Index, Term), multiple: u32) -> bool {
@@ -141,8 +153,8 @@ impl Transfers {
             let (ticks_min, ticks_max) =
                 (clock.heartbeat_ticks(), clock.elections(RETRY_ELECTIONS));
             let backoff_ticks = (2 * pause.backoff_ticks).clamp(ticks_min, ticks_max);
-            *pause =
-                Pause { until: clock.now() + backoff_ticks, backoff_ticks, is_referred: false };
+            let (until, failures) = (clock.now() + backoff_ticks, pause.failures.saturating_add(1));
+            *pause = Pause { until, backoff_ticks, failures, is_referred: false };
             return;
         }
         self.pauses.remove(&to);

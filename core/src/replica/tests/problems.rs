@@ -648,3 +648,16 @@ fn an_entry_that_does_not_fit_does_not_cause_a_snapshot_after_every_small_one() 
     }
     assert_eq!(world.node(1).store.len(), 2);
 }
+
+#[test]
+fn a_save_that_a_member_needs_is_reported_soon_if_nothing_commits() {
+    let mut world = running(2);
+    world.add(options(3, &[])).unwrap();
+    world.change(1, vec![learner(3)]);
+    live(&mut world, 70, &[], &[1, 2]);
+    assert!(!problems(&world, 1).contains("cannot send"), "{}", problems(&world, 1));
+    world.propose(1, "stalled");
+    live(&mut world, 30, &[2], &[1, 2]);
+    assert_says(&world, 1, "this node is still saving a snapshot that a member needs");
+    assert_says(&world, 1, "a member that needs it: the save of a snapshot has made no progress");
+}

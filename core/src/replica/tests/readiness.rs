@@ -81,6 +81,20 @@ fn a_voter_is_not_removed_while_most_of_the_others_lack_the_state() {
 }
 
 #[test]
+fn a_change_that_waits_for_a_saving_member_does_not_advise_to_remove_it() {
+    let mut world = World::formed(3);
+    run_without_machines(&mut world, 3, &[]);
+    world.crash(3);
+    let completion = world.call(2);
+    world.step(2, Event::TakeSnapshot { completion });
+    run_without_machines(&mut world, 15, &[2]);
+    let removed = world.change(1, vec![Change::remove(3)]);
+    run_without_machines(&mut world, 55, &[2]);
+    let message = &world.outcome(removed).as_ref().unwrap_err().message;
+    assert!(message.contains("node 2 is saving") && !message.contains("force"), "{message}");
+}
+
+#[test]
 fn a_refused_removal_ends_although_clients_write_and_never_happens() {
     let mut world = World::formed(3);
     world.crash(3);
@@ -121,6 +135,21 @@ fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other(
         }
         run_with(&mut world, 1, |world, node_id| while world.work(node_id) {});
     }
+    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
+}
+
+#[test]
+fn a_change_outlasts_one_long_transfer_that_fails_but_not_two() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    for _ in 0..2 {
+        run_with(&mut world, 80, |world, node_id| while world.work(node_id) {});
+        assert!(!world.is_done(added), "{:?}", world.outcome(added));
+        let send = world.node_mut(1).sends.pop().unwrap();
+        world.step(1, Event::SnapshotSent { to: send.to, succeeded: false });
+    }
+    run_with(&mut world, 1, |_, _| {});
     assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
 }
 

@@ -15,7 +15,7 @@ use super::groups::{HostedGroup, Stage};
 use super::EventLoop;
 use crate::machine::MachineKind;
 use crate::os::stream::Stream;
-use crate::replica::{Event, SendSnapshot, StreamWait};
+use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
@@ -24,9 +24,6 @@ use crate::types::message::PeerIdentity;
 /// A transfer is aborted when its peer has neither accepted data nor answered a heartbeat for this
 /// many election timeouts, after the first. It would hold one of the few threads until its timeout.
 const SILENT_ELECTIONS_MAX: u32 = 2;
-/// A transfer may wait this long for an on-disk state machine before the replica is told. A healthy
-/// database may need seconds before its first byte. A stored snapshot gets one election timeout.
-const SAVE_WAIT_ELECTIONS_MAX: u32 = 5;
 /// How often a state machine that writes slowly shows that it is alive. At a shorter interval, a
 /// receiver could not tell that a former leader supplies no data.
 const KEEPALIVE_ELECTIONS: u32 = 2;

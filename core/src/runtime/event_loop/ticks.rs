@@ -88,7 +88,10 @@ impl EventLoop {
                 late.push(*key);
             }
             let Stage::Running(replica) = &mut hosted.stage else { continue };
-            if replica.is_taking_snapshot() && hosted.queue.has_saved.swap(false, Ordering::Relaxed)
+            let queue = &hosted.queue;
+            if replica.is_taking_snapshot()
+                && (queue.has_saved.swap(false, Ordering::Relaxed)
+                    || queue.is_save_queued.load(Ordering::Relaxed))
             {
                 replica.step(Event::SaveProgressed);
             }

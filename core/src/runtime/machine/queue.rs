@@ -127,6 +127,8 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) restored_bytes: Arc<AtomicU64>,
     /// Set whenever it writes to a snapshot for the store, which shows the same of a save.
     pub(in crate::runtime) has_saved: Arc<AtomicBool>,
+    /// That save waits for a thread. If the work ahead of it hangs, its own group reports that.
+    pub(in crate::runtime) is_save_queued: AtomicBool,
     /// Consecutive restores whose snapshot could not be read.
     pub(in crate::runtime) failed_restores: AtomicU32,
     machine: Mutex<Option<Box<dyn RequestHandler>>>,
@@ -181,6 +183,7 @@ impl MachineQueue {
             cancellation: Cancellation::default(),
             restored_bytes: Arc::default(),
             has_saved: Arc::default(),
+            is_save_queued: AtomicBool::new(false),
             failed_restores: AtomicU32::new(0),
             machine: Mutex::new(Some(machine.handler)),
             state: Mutex::default(),

@@ -1,6 +1,7 @@
 //! Takes snapshots, with a method for each kind of state machine.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use super::super::calls::inbox::MachineAnswer;
@@ -38,7 +39,9 @@ impl MachineSnapshots {
             let queue = queue_of_reply;
             let writer = writer.take_back();
             queue.answered(Some(MachineAnswer::SnapshotPauseEnded));
+            queue.is_save_queued.store(true, Ordering::Relaxed);
             jobs.run(move || {
+                queue.is_save_queued.store(false, Ordering::Relaxed);
                 let saved =
                     saved.map(drop).map_err(|error| save_failed("save_snapshot", &queue, &error));
                 let result = writer.and_then(|writer| writer.finish(saved));
@@ -51,12 +54,16 @@ impl MachineSnapshots {
     /// The state machine returns a view of its state, which a background thread saves while it
     /// keeps applying entries.
     fn take_beside_apply(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
-        let store = self.store.clone();
+        let (store, queued) = (self.store.clone(), queue.clone());
         prepare(
             queue,
             &self.saves,
-            || Some(MachineAnswer::SnapshotPauseEnded),
+            move || {
+                queued.is_save_queued.store(true, Ordering::Relaxed);
+                Some(MachineAnswer::SnapshotPauseEnded)
+            },
             move |queue, prepared| {
+                queue.is_save_queued.store(false, Ordering::Relaxed);
                 let begin = || store.begin(point).map(|it| it.watched(queue.has_saved.clone()));
                 let result = prepared
                     .and_then(|prepared| save(begin()?, queue, prepared))

@@ -163,7 +163,8 @@ public final class GroupOptions {
     /**
      * How long a snapshot transfer to another member may make no progress. After that, the transfer
      * is retried, and resumes where it stopped. A transfer that makes progress has no time limit. A
-     * save that writes nothing for this long is reported as failed.
+     * snapshot into the node's own storage counts as failed while its save or {@code sync} has made
+     * no progress for this long.
      *
      * @param snapshotTransferTimeout By default 10 min; from 1 ms to 365 days.
      * @return this
