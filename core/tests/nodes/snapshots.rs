@@ -509,7 +509,7 @@ impl PreparedSnapshot for Paced {
 }
 
 #[test]
-fn a_save_fails_the_health_while_it_hangs_but_not_while_it_waits_for_a_thread() {
+fn saves_that_hang_fail_the_health_and_those_queued_behind_them_until_they_write_again() {
     let (folder, machine) = (Folder::new(), Paced(Arc::new(Mutex::new(Some(false)))));
     let node = Node::open(node_options(&folder, 1)).unwrap();
     let start = |group_id| {
@@ -527,10 +527,9 @@ fn a_save_fails_the_health_while_it_hangs_but_not_while_it_waits_for_a_thread() 
         .for_each(|group| assert_eq!(take_snapshot(group).unwrap_err().code, Code::Timeout));
     let (queued, (done, outcome)) = (start(5), callback());
     queued.take_snapshot().on_complete(done).unwrap();
-    for writes in [true, false, true] {
-        *machine.0.lock().unwrap() = Some(writes);
-        eventually("the health", || (node.health().unwrap().healthy == writes).then_some(()));
-    }
-    assert!(outcome.try_recv().is_err(), "it still waits");
+    assert_eq!(outcome.recv_timeout(TIMEOUT).unwrap().unwrap_err().code, Code::Timeout);
+    assert!(!node.health().unwrap().healthy);
+    *machine.0.lock().unwrap() = Some(true);
+    eventually("good health", || node.health().unwrap().healthy.then_some(()));
     *machine.0.lock().unwrap() = None;
 }

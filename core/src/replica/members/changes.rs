@@ -435,9 +435,6 @@ impl<C> ChangeHandler<'_, C> {
             let target = change.target(reports.membership()).filter(|_| waits);
             match target.as_ref().map(|next| change.readiness.measure(&reports, snapshots, next)) {
                 Some(Progress::Transferring) => change.deadline = change.deadline.saturating_add(1),
-                Some(Progress::Lost { ticks }) => {
-                    change.deadline = change.deadline.saturating_sub(ticks)
-                }
                 Some(Progress::Gained) => {
                     change.deadline = roster.clock.deadline(change.timeout_ticks)
                 }

@@ -6,8 +6,6 @@
 //! answered a heartbeat since the change was requested, its log has caught up, and its state
 //! machine has applied everything that the log held at that moment.
 
-use std::collections::BTreeMap;
-
 use super::roster::{Reports, Roster};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::membership::{Member, Membership};
@@ -23,12 +21,6 @@ pub struct Readiness {
     report_count: u64,
     /// The smallest backlog of the new voters so far, in entries.
     backlog_min: u64,
-    /// The failed transfers to the new voters at the last tick, and whether one was among them
-    /// since the change was requested.
-    failures: Option<u32>,
-    has_failed: bool,
-    /// For how long the current attempt has paused the timeout.
-    paused_ticks: u64,
 }
 
 /// What the new voters of a change have achieved in a tick.
@@ -37,10 +29,6 @@ pub enum Progress {
     None,
     /// One of them receives or restores a snapshot. That has timeouts of its own.
     Transferring,
-    /// A transfer has failed, and not the first. The time that it took counts after all.
-    Lost {
-        ticks: u64,
-    },
     /// They are closer to being ready than ever before.
     Gained,
 }
@@ -50,8 +38,6 @@ pub struct SnapshotActivity {
     /// It saves one that a member needs.
     pub is_saving: bool,
     pub recipients: Vec<RaftId>,
-    /// How many transfers to each member have failed in a row.
-    pub failures: BTreeMap<RaftId, u32>,
     /// Why it cannot save or send one.
     pub warning: Option<String>,
 }
@@ -60,8 +46,7 @@ impl Readiness {
     /// For a change that is requested now.
     pub fn new(roster: &Roster<'_>) -> Readiness {
         let (index, report_count) = (roster.consensus.last_index(), roster.peers().report_count());
-        let (failures, has_failed, paused_ticks) = (None, false, 0);
-        Readiness { index, report_count, backlog_min: u64::MAX, failures, has_failed, paused_ticks }
+        Readiness { index, report_count, backlog_min: u64::MAX }
     }
 
     /// Why the change to `next` may not begin yet. A change that keeps the voters always may.
@@ -82,7 +67,8 @@ impl Readiness {
             use Impairment::{Opening, Restoring, Saving};
             matches!(reports.impairment_of(voter.raft_id()), Some(Opening | Restoring | Saving))
         };
-        let advice = match next.voters().any(is_busy) {
+        let lasting = next.voters().filter(|voter| why_not(voter).is_some() && !is_busy(voter));
+        let advice = match voters - lasting.count() >= needed {
             true => "make the change again when that member has finished",
             false => "repair or remove such a member first, or force the change",
         };
@@ -152,13 +138,6 @@ impl Readiness {
             unapplied + if consensus.has_caught_up(id) { 0 } else { unreceived }
         };
         let backlog = new_voters().map(backlog_of).fold(0, u64::saturating_add);
-        let failures = new_voters().filter_map(|id| snapshots.failures.get(&id)).sum();
-        if self.failures.replace(failures).is_some_and(|before| failures > before) {
-            let ticks = std::mem::take(&mut self.paused_ticks);
-            if std::mem::replace(&mut self.has_failed, true) {
-                return Progress::Lost { ticks };
-            }
-        }
         let gets_state = |id| {
             let can_store = reports.impairment_of(id) != Some(Impairment::SnapshotNotStored);
             matched(id) == 0 && snapshots.is_saving && can_store
@@ -168,7 +147,6 @@ impl Readiness {
         if new_voters().any(|id| reports.answers(id) && gets_state(id)) {
             // The log grows meanwhile. Catching up with that will be progress.
             self.backlog_min = backlog;
-            self.paused_ticks += 1;
             return Progress::Transferring;
         }
         let before = self.backlog_min;

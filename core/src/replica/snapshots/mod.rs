@@ -122,7 +122,6 @@ impl<C> Snapshots<C> {
         SnapshotActivity {
             is_saving: self.schedule.is_saving_for_member(),
             recipients: recipients.collect(),
-            failures: self.transfers.failures(),
             warning: self.warning().map(|warning| warning.message.clone()),
         }
     }

@@ -49,7 +49,6 @@ struct Pause {
     until: Tick,
     /// Its length, if it follows a failure; else 0.
     backoff_ticks: u64,
-    failures: u32,
     /// The member has asked for the state since, and was referred to another.
     is_referred: bool,
 }
@@ -95,11 +94,6 @@ impl Transfers {
     /// Whether the transfer to a member waits for this node, and counts as failed.
     pub fn hangs(&self, clock: &Clock, member: RaftId) -> bool {
         self.waits.get(&member).is_some_and(|wait| wait.is_failure && !clock.has_lasted(wait.at))
-    }
-
-    /// How many transfers to each member have failed in a row.
-    pub fn failures(&self) -> BTreeMap<RaftId, u32> {
-        self.pauses.iter().map(|(member, pause)| (*member, pause.failures)).collect()
     }
 
     /// `stall` is the commit index and the term, if this replica leads and commits nothing. A wait
@@ -153,8 +147,8 @@ impl Transfers {
             let (ticks_min, ticks_max) =
                 (clock.heartbeat_ticks(), clock.elections(RETRY_ELECTIONS));
             let backoff_ticks = (2 * pause.backoff_ticks).clamp(ticks_min, ticks_max);
-            let (until, failures) = (clock.now() + backoff_ticks, pause.failures.saturating_add(1));
-            *pause = Pause { until, backoff_ticks, failures, is_referred: false };
+            *pause =
+                Pause { until: clock.now() + backoff_ticks, backoff_ticks, is_referred: false };
             return;
         }
         self.pauses.remove(&to);

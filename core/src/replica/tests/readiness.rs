@@ -139,21 +139,6 @@ fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other(
 }
 
 #[test]
-fn a_change_outlasts_one_long_transfer_that_fails_but_not_two() {
-    let mut world = World::formed(3);
-    world.add(options(4, &[])).unwrap();
-    let added = world.change(1, vec![add_voter(4)]);
-    for _ in 0..2 {
-        run_with(&mut world, 80, |world, node_id| while world.work(node_id) {});
-        assert!(!world.is_done(added), "{:?}", world.outcome(added));
-        let send = world.node_mut(1).sends.pop().unwrap();
-        world.step(1, Event::SnapshotSent { to: send.to, succeeded: false });
-    }
-    run_with(&mut world, 1, |_, _| {});
-    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
-}
-
-#[test]
 fn a_change_ends_if_the_save_for_its_new_voter_hangs() {
     let hanging = || {
         let mut world = World::default();

@@ -83,17 +83,19 @@ impl EventLoop {
         let mut effects = std::mem::take(&mut self.effects);
         let mut with_effects = Vec::new();
         let mut late = Vec::new();
+        let (mut queued_saves, mut has_any_saved) = (Vec::new(), false);
         for (key, hosted) in &mut self.groups {
             if hosted.is_late(now, self.ticks.count) {
                 late.push(*key);
             }
             let Stage::Running(replica) = &mut hosted.stage else { continue };
-            let queue = &hosted.queue;
-            if replica.is_taking_snapshot()
-                && (queue.has_saved.swap(false, Ordering::Relaxed)
-                    || queue.is_save_queued.load(Ordering::Relaxed))
-            {
-                replica.step(Event::SaveProgressed);
+            if replica.is_taking_snapshot() {
+                if hosted.queue.has_saved.swap(false, Ordering::Relaxed) {
+                    replica.step(Event::SaveProgressed);
+                    has_any_saved = true;
+                } else if hosted.queue.is_save_queued.load(Ordering::Relaxed) {
+                    queued_saves.push(*key);
+                }
             }
             replica.step(Event::Tick { jitter: self.random.next() });
             if hosted.dirty {
@@ -113,6 +115,10 @@ impl EventLoop {
         for (key, mut effects) in with_effects {
             self.execute(key, &mut effects);
             self.publish(key);
+        }
+        // A save that is queued behind others is as stuck as they are.
+        for key in queued_saves.into_iter().filter(|_| has_any_saved) {
+            self.step(key, Event::SaveProgressed);
         }
         for key in late {
             self.check_restore(key, now);

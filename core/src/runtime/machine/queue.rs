@@ -127,7 +127,7 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) restored_bytes: Arc<AtomicU64>,
     /// Set whenever it writes to a snapshot for the store, which shows the same of a save.
     pub(in crate::runtime) has_saved: Arc<AtomicBool>,
-    /// That save waits for a thread. If the work ahead of it hangs, its own group reports that.
+    /// That save waits for a thread.
     pub(in crate::runtime) is_save_queued: AtomicBool,
     /// Consecutive restores whose snapshot could not be read.
     pub(in crate::runtime) failed_restores: AtomicU32,
