@@ -213,13 +213,11 @@ impl Checks {
         match *observation {
             Observation::MachineOpened { place, group_id, applied, .. } => {
                 self.ended(place, group_id);
-                self.transfers.applied(place, group_id, applied);
                 self.machines.opened(place, self.histories.of(place, group_id), applied)
             }
             Observation::Applied { place, group_id, entry, result, hash } => {
                 let history = self.histories.of(place, group_id);
                 self.commits.prove(place, history, entry.index, &self.logs)?;
-                self.transfers.applied(place, group_id, entry.index);
                 let known = (&self.logs, &self.commits);
                 match self.machines.applied(place, history, entry, (result, hash), known)? {
                     true => self.calls.took_effect(history, entry, result),
@@ -311,6 +309,7 @@ impl Judge for Checks {
                 let history = self.histories.of(*place, *group_id);
                 self.histories.require_votes_retained(*place, history, status)?;
                 self.pauses.status(*place, status)?;
+                self.transfers.applied(*place, *group_id, status.applied_index);
                 self.commits.status(*place, history, status, voters, &self.logs)?;
                 self.elections.status(*place, history, status, &self.logs, &self.commits)
             }
