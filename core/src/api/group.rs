@@ -233,8 +233,8 @@ impl Group {
     /// backups of many groups. See [`crate::backup`].
     ///
     /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader; `Busy` if
-    /// its log ends before the newest backup; `SaveFailed`; those of the archive. A failed backup
-    /// does not harm the group, and the next one resumes from what the archive has.
+    /// its log ends before the newest backup; those of [`Group::take_snapshot`] and of the archive.
+    /// A failed backup does not harm the group, and the next one resumes from what the archive has.
     pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
         Pending::new(move |Callback { deliver, .. }| {
             let (node, handle) = (self.node.clone(), self.handle.clone());
