@@ -154,7 +154,14 @@ impl BuiltinStore {
     /// Opens the current generation again, as after a crash: the journal still has whatever was not
     /// synced. sled silently drops what it fails to read, so a tree that is in none of the states
     /// since the last sync is closed unconfirmed, and the error is temporary.
-    fn reopen(&self, space: &mut Space) -> Result<()> {
+    ///
+    /// Returns `false`, without starting, if a copy of its files exceeds `available_bytes`.
+    fn reopen(&self, space: &mut Space, available_bytes: u64) -> Result<bool> {
+        if self.tree().disk_bytes().is_ok_and(|bytes| bytes > available_bytes) {
+            return Ok(false);
+        }
+        // It may have references that the reopened tree lacks, to files that are then deleted.
+        self.delete_leftover(space)?;
         self.tree().close()?;
         let tree = self.folder.reopen(self.generation())?;
         if !space.digests.since_sync.contains(&digest_of(&*tree)?) {
@@ -164,6 +171,14 @@ impl BuiltinStore {
         space.recount(&*tree)?;
         tree.confirm()?;
         self.current.write().tree = tree;
+        Ok(true)
+    }
+
+    fn delete_leftover(&self, space: &mut Space) -> Result<()> {
+        if space.has_leftover {
+            self.folder.delete(self.generation() + 1)?;
+            space.has_leftover = false;
+        }
         Ok(())
     }
 
@@ -203,10 +218,7 @@ impl KeyValueStore for BuiltinStore {
 
     fn apply(&self, mut changes: Changes) -> Result<()> {
         let (tree, mut space) = (self.tree(), self.space.lock());
-        if space.has_leftover {
-            self.folder.delete(self.generation() + 1)?;
-            space.has_leftover = false;
-        }
+        self.delete_leftover(&mut space)?;
         let digest = space.digests.current(&*tree)?;
         // By key, because ranges may overlap, and a reference must be released only once.
         let mut replaced = BTreeMap::new();
@@ -327,15 +339,14 @@ impl KeyValueStore for BuiltinStore {
 
     fn renew(&self, available_bytes: u64) -> Result<bool> {
         let mut space = self.space.lock();
+        let has_failed = self.tree().needs_reopening();
         if space_for(space.tree_bytes, self.spare_bytes()) > available_bytes {
-            return Ok(false);
+            // Only a tree that works can free the space that its copy needs.
+            return Ok(has_failed && self.reopen(&mut space, available_bytes)?);
         }
-        if self.tree().needs_reopening() && digest_of(&*self.tree()).is_err() {
-            // Opening it needs room for a copy of its files.
-            if self.tree().disk_bytes().is_ok_and(|bytes| bytes > available_bytes) {
-                return Ok(false);
-            }
-            self.reopen(&mut space)?;
+        let is_unreadable = has_failed && digest_of(&*self.tree()).is_err();
+        if is_unreadable && !self.reopen(&mut space, available_bytes)? {
+            return Ok(false);
         }
         let old = self.current.read().clone();
         let number = old.number + 1;
@@ -351,6 +362,10 @@ impl KeyValueStore for BuiltinStore {
         space.recount(&*self.tree())?;
         space.values.delete_unreferenced();
         Ok(true)
+    }
+
+    fn retry_deletions(&self) {
+        self.space.lock().values.retry_deletions();
     }
 
     fn garbage_collection_bytes(&self) -> Option<u64> {

@@ -85,10 +85,15 @@ pub(super) trait KeyValueStore: Send + Sync {
     }
 
     /// Rebuilds the store, after an error or to free `excess_bytes`. Returns `false`, without
-    /// starting, if that needs more than `available_bytes` on the log's disk.
+    /// starting, if that needs more than `available_bytes` on the log's disk. One that
+    /// `needs_reopening` is only reopened if there is room for no more than that.
     fn renew(&self, _available_bytes: u64) -> Result<bool> {
         Ok(true)
     }
+
+    /// Deletes the unused files whose deletion has failed. A log that they keep full never writes
+    /// to the store again, so that cannot wait for the next `sync`.
+    fn retry_deletions(&self) {}
 
     /// The free bytes that `collect_garbage` needs on the log's disk. `None` if it is not due.
     fn garbage_collection_bytes(&self) -> Option<u64> {

@@ -40,10 +40,10 @@ pub(super) struct Maintenance {
     is_renewal_due: bool,
     /// As the last job found it. No job uses such a store, except the renewal: it would fail with
     /// the old error, or take a change that is not durable for one that is done.
-    pub has_store_failed: bool,
+    has_store_failed: bool,
     /// Space was freed for checkpointing the oldest segment, or for the renewal. Until that is
     /// done, no other job may use the space.
-    is_checkpoint_next: bool,
+    is_space_reserved: bool,
     /// The free bytes at the time an operation failed on a full disk. It is not retried until
     /// more are free.
     pub starved_at: Option<u64>,
@@ -83,7 +83,7 @@ impl Maintenance {
             is_oldest_dense: false,
             is_renewal_due: false,
             has_store_failed: false,
-            is_checkpoint_next: false,
+            is_space_reserved: false,
             starved_at: None,
             refusal: None,
             was_measured: false,
@@ -105,6 +105,10 @@ impl Maintenance {
         self.starved_at = None;
         self.is_oldest_dense = false;
         self.reclaim.resume();
+    }
+
+    pub fn has_store_failed(&self) -> bool {
+        self.has_store_failed
     }
 
     pub fn starve(&mut self) {
@@ -181,8 +185,8 @@ impl Log {
         self.maintenance.is_renewal_due |= self.maintenance.has_store_failed;
         let is_short = self.ready_bytes < self.ready_bytes_wanted();
         self.plan_if_due(is_short, idle);
-        if self.maintenance.is_checkpoint_next {
-            // The freed space is reserved for this checkpoint.
+        if self.maintenance.is_space_reserved {
+            // The freed space is reserved for one of these.
             if let Some(surplus) = self.surplus() {
                 return Some(surplus);
             }
@@ -333,7 +337,7 @@ impl Log {
                 // A successful renewal does not reset this: it does not repair a damaged segment.
                 (self.maintenance.failures, self.maintenance.temporary_failures) = (0, 0);
                 self.setback = None;
-                self.maintenance.is_checkpoint_next = false;
+                self.maintenance.is_space_reserved = false;
                 self.recycle(plan);
             }
             Done::Reclaimed(Ok((lsn, checkpointed))) => {
@@ -350,15 +354,15 @@ impl Log {
                 return self.retry_checkpoint(error);
             }
             Done::Renewed(Ok(checkpointed)) => {
-                self.maintenance.is_checkpoint_next = false;
+                self.maintenance.is_space_reserved = false;
                 self.maintenance.on_written(checkpointed);
             }
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
             Done::Renewed(Err(error)) => return self.retry_checkpoint(error),
             // Delete a prepared file to make room, then retry the checkpoint.
             Done::NoRoom => {
-                self.maintenance.is_checkpoint_next = self.release_one_segment();
-                if !self.maintenance.is_checkpoint_next {
+                self.maintenance.is_space_reserved = self.release_one_segment();
+                if !self.maintenance.is_space_reserved {
                     self.maintenance.starve();
                 }
             }
@@ -400,7 +404,7 @@ impl Log {
     /// not count as a failure.
     fn retry_checkpoint(&mut self, error: Error) -> Result<()> {
         // Otherwise a checkpoint that keeps failing would always go before the renewal.
-        self.maintenance.is_checkpoint_next = false;
+        self.maintenance.is_space_reserved = false;
         if error.code == Code::NoSpace {
             // sled keeps returning its first error, so only a new database works after the
             // disk was full.

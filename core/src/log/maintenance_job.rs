@@ -105,7 +105,10 @@ impl MaintenanceJob {
             Work::Probe { bytes } => {
                 Done::Probed(files.create(bytes, 0).and_then(|file| files.delete(&file)))
             }
-            Work::Measure => Done::Measured,
+            Work::Measure => {
+                checkpoint.retry_deletions();
+                Done::Measured
+            }
         };
         let has_store_failed = checkpoint.needs_reopening();
         FinishedMaintenance { done, available_bytes: files.available_bytes(), has_store_failed }

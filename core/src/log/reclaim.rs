@@ -84,7 +84,7 @@ impl Log {
         &mut self,
         other: impl FnOnce(&mut Log) -> Option<Work>,
     ) -> Option<Work> {
-        if self.maintenance.has_store_failed || !self.is_reclaim_due() {
+        if self.maintenance.has_store_failed() || !self.is_reclaim_due() {
             return other(self);
         }
         // The others go first, because a checkpoint that is already planned may add entries that

@@ -220,16 +220,34 @@ impl ValueFiles {
             self.undeleted.extend(self.files.remove(number).map(|it| (*number, it.disk_bytes)));
             self.active.take_if(|active| active == number);
         }
-        if !self.undeleted.is_empty() {
-            // The next call tries again. A file that a power cut brings back is found when the log
-            // is next opened.
-            self.undeleted.retain(|number, _| {
-                let deleted = self.disk.delete(&path_of(*number));
-                deleted.is_err_and(|error| error.kind() != io::ErrorKind::NotFound)
-            });
+        if let Err(error) = self.delete_undeleted() {
+            let folder = self.disk.display(Path::new(FOLDER));
+            if !unreferenced.is_empty() {
+                tracing::warn!(%error, "an unused file in {folder} was not deleted; that is retried");
+            }
+        }
+    }
+
+    pub fn retry_deletions(&mut self) {
+        // The first failure was logged.
+        let _ = self.delete_undeleted();
+    }
+
+    /// A file that a power cut brings back is found when the log is next opened.
+    fn delete_undeleted(&mut self) -> io::Result<()> {
+        let (count, mut result) = (self.undeleted.len(), Ok(()));
+        self.undeleted.retain(|number, _| match self.disk.delete(&path_of(*number)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                result = Err(error);
+                true
+            }
+            _ => false,
+        });
+        if self.undeleted.len() < count {
             // Some file systems count the space as free only once the deletion is durable.
             let _ = self.disk.sync_dir(Path::new(FOLDER));
         }
+        result
     }
 
     /// A small active file is kept, which saves frequent small checkpoints the creation of one.

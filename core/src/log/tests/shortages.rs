@@ -387,7 +387,7 @@ fn a_reopened_tree_with_an_earlier_row_is_not_accepted() {
 
 /// A tree that fails as sled does: after one failed write, every write fails with the same error.
 struct Sticky(Arc<dyn KeyValueStore>, Arc<Mutex<Option<Code>>>, Mutex<Option<Code>>);
-struct StickyFolder(FileCheckpoints, Arc<Mutex<Option<Code>>>);
+struct StickyFolder(FileCheckpoints, Arc<Mutex<Option<Code>>>, u64);
 
 impl Sticky {
     /// sled cannot read the pages that it has evicted. Here that depends on the error.
@@ -442,7 +442,7 @@ impl CheckpointFolder for StickyFolder {
         self.0.delete(generation)
     }
     fn spare_bytes(&self) -> u64 {
-        0
+        self.2
     }
     fn display(&self) -> String {
         self.0.display()
@@ -450,10 +450,11 @@ impl CheckpointFolder for StickyFolder {
 }
 
 /// The next write of the log's tree fails with the code that is put into the second value.
-fn sticky_log(disk: &MemoryDisk) -> (Log, Arc<Mutex<Option<Code>>>) {
+fn sticky_log(disk: &MemoryDisk, spare_bytes: u64) -> (Log, Arc<Mutex<Option<Code>>>) {
     let (mut log, fault) = (open(disk, 1).unwrap().0, Arc::new(Mutex::new(None)));
     let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let folder = Arc::new(StickyFolder(FileCheckpoints::new(disk.clone()), fault.clone()));
+    let folder =
+        Arc::new(StickyFolder(FileCheckpoints::new(disk.clone()), fault.clone(), spare_bytes));
     log.checkpoint =
         BuiltinStore::open(folder, disk, 64 << 10, CheckpointMark::default()).unwrap().0;
     (log, fault)
@@ -463,7 +464,9 @@ fn sticky_log(disk: &MemoryDisk) -> (Log, Arc<Mutex<Option<Code>>>) {
 /// Then all faults end, and the log must serve again. Kills and power cuts must lose nothing.
 fn run_with_sticky_failures(seed: u64) -> std::result::Result<(), String> {
     let (mut random, disk) = (Random(seed), MemoryDisk::new());
-    let ((mut log, fault), mut model) = (sticky_log(&disk), Model::default());
+    // With spare bytes, there is often room to reopen the tree, but not to renew it.
+    let spare_bytes = [0, 100_000][seed as usize / 2 % 2];
+    let ((mut log, fault), mut model) = (sticky_log(&disk, spare_bytes), Model::default());
     for group_id in 1..=3 {
         let log_id = log.create_group(group_id);
         model.groups.insert(log_id, ModelGroup { group_id, ..ModelGroup::default() });
@@ -551,7 +554,7 @@ fn the_log_serves_again_after_any_mix_of_a_full_disk_and_failed_writes_of_the_tr
 fn a_tree_that_is_refused_space_once_while_it_reclaims_is_renewed() {
     let disk = MemoryDisk::new();
     disk.set_capacity(Some(1 << 30));
-    let (mut log, fault) = sticky_log(&disk);
+    let (mut log, fault) = sticky_log(&disk, 0);
     let log_id = log.create_group(1);
     fill(&mut log, log_id, 1, 100);
     *fault.lock().unwrap() = Some(Code::NoSpace);
@@ -564,7 +567,7 @@ fn a_tree_that_is_refused_space_once_while_it_reclaims_is_renewed() {
 #[test]
 fn a_renewal_without_room_waits_for_it() {
     let disk = MemoryDisk::new();
-    let (mut log, fault) = sticky_log(&disk);
+    let (mut log, fault) = sticky_log(&disk, 0);
     let groups = Vec::from_iter((1..=3000).map(|group_id| log.create_group(group_id)));
     groups.iter().for_each(|log_id| append_each(&mut log, *log_id, 1..2, 150));
     let (before, mut index) = (log.maintenance.state.checkpointed_lsn, 2);
@@ -608,6 +611,51 @@ fn a_value_file_whose_deletion_fails_is_counted_and_deleted_later() {
     log.append(log_id, Record::Compact { index: 1600, term: 1 }, true);
     tick(&mut log, 5);
     assert!(disk.used_bytes() < before / 4, "{} of {before}", disk.used_bytes());
+}
+
+#[test]
+fn a_full_log_recovers_from_failed_deletions_of_value_files() {
+    let disk = MemoryDisk::new();
+    let short = Short::new(&disk);
+    let mut log = short.log();
+    let (log_id, last) = fill_disk(&mut log, &disk);
+    short.fail(|call, _| call == "delete");
+    log.append(log_id, Record::Compact { index: last, term: 1 }, true);
+    tick(&mut log, 10);
+    short.fail(|_, _| false);
+    tick(&mut log, 10);
+    assert!(log.admits(2000) && disk.used_bytes() < 1 << 20, "{}", disk.used_bytes());
+}
+
+#[test]
+fn a_full_log_recovers_from_a_failed_write_without_room_for_a_new_tree() {
+    const SPARE_BYTES: u64 = 800_000;
+    for code in [Code::Io, Code::NoSpace] {
+        let disk = MemoryDisk::new();
+        let (mut log, fault) = sticky_log(&disk, SPARE_BYTES);
+        let (log_id, last) = fill_disk(&mut log, &disk);
+        // That is enough to reclaim, and to reopen the tree.
+        disk.set_capacity(Some(disk.used_bytes() + SPARE_BYTES * 3 / 4));
+        *fault.lock().unwrap() = Some(code);
+        log.append(log_id, Record::Compact { index: last - 1, term: 1 }, true);
+        tick(&mut log, 50);
+        assert!(fault.lock().unwrap().is_none(), "no write has failed");
+        assert!(log.admits(2000) && disk.used_bytes() < 1 << 20, "{:?}", log.status());
+        let (log, groups) = open(&disk.crash(1), 2).unwrap();
+        assert_eq!(log.read_all(&groups[0]).unwrap().len(), 1);
+    }
+}
+
+/// Fills a small disk with the entries of a new group. Returns its log and last index.
+fn fill_disk(log: &mut Log, disk: &MemoryDisk) -> (LogId, u64) {
+    disk.set_capacity(Some(3 << 20));
+    let (log_id, mut last) = (log.create_group(1), 0);
+    while log.admits(2000) {
+        last += 1;
+        log.append(log_id, entries(last, 1, 1, 2000), true);
+        tick(log, 2);
+    }
+    (log_id, last)
 }
 
 /// Each entry has a term of its own, and so a row in the store.
