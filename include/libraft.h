@@ -3029,9 +3029,10 @@ void libraft_members_free(libraft_members *members);
  * The leader makes the change only when it is safe: the new voters must have caught up, and a
  * majority of the future voters must respond. The timeout is paused while a new voter makes
  * progress, and while a snapshot is on its way to it, unless that stalls for
- * `snapshot_transfer_timeout_ms`. After the group's `proposal_timeout_ms`, the call completes with
- * LIBRAFT_ERR_TIMEOUT, and the message says what is missing. Then, or if the leadership moves
- * meanwhile, nodes that were to become voters may be learners.
+ * `snapshot_transfer_timeout_ms`, or repeated attempts get no further. After the group's
+ * `proposal_timeout_ms`, the call completes with LIBRAFT_ERR_TIMEOUT, and the message says what is
+ * missing. Then, or if the leadership moves meanwhile, nodes that were to become voters may be
+ * learners.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the changes are copied. The call completes once, possibly before this function

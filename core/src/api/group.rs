@@ -162,7 +162,8 @@ impl Group {
     /// The leader makes the change only when it is safe: the new voters must have caught up, and a
     /// majority of the future voters must respond. The timeout is paused while a new voter makes
     /// progress, and while a snapshot is on its way to it, unless that stalls for
-    /// `snapshot_transfer_timeout_ms`. A new learner is not waited for: it gets the state later.
+    /// `snapshot_transfer_timeout_ms`, or repeated attempts get no further. A new learner is not
+    /// waited for: it gets the state later.
     ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`; `InitialMembersConflict` if a node is added
     /// and the leader was started with a list of only itself; `NotLeader` and `NoLeader`, also if

@@ -209,6 +209,16 @@ impl Jobs {
         begun_at.map_or(Duration::ZERO, |at| self.system.now().saturating_duration_since(at))
     }
 
+    /// How many jobs have left the queue.
+    pub(in crate::runtime) fn begun_count(&self) -> u64 {
+        let state = self.state.lock();
+        state.next_number - state.waiting.len() as u64
+    }
+
+    pub(in crate::runtime) fn thread_count(&self) -> usize {
+        self.state.lock().threads
+    }
+
     /// Whether none of its threads is running.
     pub(in crate::runtime) fn is_idle(&self) -> bool {
         self.state.lock().threads == 0

@@ -1,7 +1,6 @@
 //! Splits a state machine's output into blocks, which go to the store, a peer, or an archive.
 
 use std::io::{self, Write};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use super::block::{BlockSizes, Cutter};
@@ -31,7 +30,6 @@ pub struct BlockWriter<S> {
     sink: S,
     cutter: Cutter,
     failure: Option<Error>,
-    has_written: Option<Arc<AtomicBool>>,
 }
 
 /// Writes one snapshot. Blocks that the store already has are not written again. If the writer is
@@ -40,12 +38,7 @@ pub type StoreWriter = BlockWriter<SnapshotBuilder>;
 
 impl<S: BlockSink> BlockWriter<S> {
     pub(crate) fn new(sink: S, sizes: BlockSizes) -> BlockWriter<S> {
-        BlockWriter { sink, cutter: Cutter::new(sizes), failure: None, has_written: None }
-    }
-
-    /// Makes each write set this flag.
-    pub(crate) fn watched(self, has_written: Arc<AtomicBool>) -> BlockWriter<S> {
-        BlockWriter { has_written: Some(has_written), ..self }
+        BlockWriter { sink, cutter: Cutter::new(sizes), failure: None }
     }
 
     /// Passes the last blocks to the sink. `saved` is the result of the code that wrote the stream.
@@ -98,9 +91,6 @@ impl<S: BlockSink> Write for BlockWriter<S> {
             return Err(io_error(failure));
         }
         let taken = self.cutter.push(bytes);
-        if let Some(has_written) = &self.has_written {
-            has_written.store(true, Ordering::Relaxed);
-        }
         let passed = match self.cutter.is_full() {
             true => self.flush_blocks(false),
             false if taken > 0 => self.sink.on_buffered(),

@@ -19,7 +19,7 @@ use libraft::machine::{
     Opened, PreparedSnapshot, Reply, Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver,
     SnapshotWriter,
 };
-use libraft::{Code, GroupEvent, GroupOptions, InitialMember, Node};
+use libraft::{Code, Group, GroupEvent, GroupOptions, InitialMember, Node};
 
 const IN_MEMORY_KINDS: [MachineKind; 2] = [MachineKind::InMemory, MachineKind::Concurrent];
 
@@ -508,18 +508,39 @@ impl PreparedSnapshot for Paced {
     }
 }
 
+/// Starts a group of one with a short `snapshot_transfer_timeout_ms`.
+fn start_paced(node: &Node, machine: &Paced, group_id: u64, comparison_interval_ms: u64) -> Group {
+    let mut options = group_options(&members_of(std::slice::from_ref(node)));
+    (options.group_id, options.snapshot_transfer_timeout_ms) = (group_id, 1_000);
+    options.state_comparison_interval_ms = comparison_interval_ms;
+    let group = node.start_group(options, Machine::concurrent(machine.clone())).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    propose(&group, "saved").unwrap();
+    group
+}
+
+#[test]
+fn a_save_behind_comparisons_fails_the_health_only_while_they_hang() {
+    let (folder, machine) = (Folder::new(), Paced(Arc::new(Mutex::new(Some(false)))));
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let _groups = Vec::from_iter((1..=4).map(|id| start_paced(&node, &machine, id, 100)));
+    let queued = start_paced(&node, &Paced(Arc::default()), 5, 0);
+    let error = eventually("the comparisons to take all threads", || {
+        propose(&queued, "saved").unwrap();
+        take_snapshot(&queued).err()
+    });
+    assert!(error.message.contains("the state comparison of group 4"), "{error}");
+    assert!(!node.health().unwrap().healthy);
+    *machine.0.lock().unwrap() = Some(true);
+    eventually("good health", || node.health().unwrap().healthy.then_some(()));
+    *machine.0.lock().unwrap() = None;
+}
+
 #[test]
 fn saves_that_hang_fail_the_health_and_those_queued_behind_them_until_they_write_again() {
     let (folder, machine) = (Folder::new(), Paced(Arc::new(Mutex::new(Some(false)))));
     let node = Node::open(node_options(&folder, 1)).unwrap();
-    let start = |group_id| {
-        let mut options = group_options(&members_of(std::slice::from_ref(&node)));
-        (options.group_id, options.snapshot_transfer_timeout_ms) = (group_id, 1_000);
-        let group = node.start_group(options, Machine::concurrent(machine.clone())).unwrap();
-        group.wait_ready(TIMEOUT).wait().unwrap();
-        propose(&group, "saved").unwrap();
-        group
-    };
+    let start = |group_id| start_paced(&node, &machine, group_id, 0);
     // These take all threads.
     let groups = Vec::from_iter((1..=4).map(start));
     groups

@@ -116,6 +116,7 @@ impl<C> Replica<C> {
                 self.on_snapshot_received(peer, from, term, snapshot)?;
             }
             Event::SnapshotSent { to, succeeded } => {
+                self.changes.on_snapshot_sent(to, succeeded);
                 self.with_snapshots(|snapshots| snapshots.on_sent(to, succeeded));
             }
             Event::SnapshotDamaged { snapshot } => {
@@ -125,6 +126,8 @@ impl<C> Replica<C> {
                 self.snapshots.on_not_stored(index, &error)
             }
             Event::SaveProgressed => self.snapshots.on_save_progressed(&self.cx),
+            Event::SaveQueued(queue) => self.snapshots.on_save_queued(&self.cx, queue),
+            Event::SnapshotSending { to, bytes } => self.changes.on_snapshot_sending(to, bytes),
             Event::StreamWaits(wait) => self.on_stream_waits(wait),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,

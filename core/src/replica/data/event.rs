@@ -157,8 +157,16 @@ pub enum Event<C> {
     StreamFailed {
         error: Error,
     },
-    /// The snapshot that is being taken has grown since the last tick.
+    /// Since the last tick, the snapshot that is being taken has grown, or has got its thread.
     SaveProgressed,
+    /// That snapshot waits for a saving thread. Repeated at every tick while it does.
+    SaveQueued(SaveQueue),
+    /// The transfer to a member is running, and has passed this many bytes of the snapshot, sent or
+    /// not wanted. Repeated at every tick, except while it waits for a thread.
+    SnapshotSending {
+        to: RaftId,
+        bytes: u64,
+    },
     /// Repeated at every tick while the wait lasts.
     StreamWaits(StreamWait),
     /// The transfer that `Effects::send_snapshots` asked for has ended.
@@ -227,6 +235,15 @@ pub type DialFailures = Arc<[(NodeId, String)]>;
 /// A save may write nothing for this many election timeouts before that is a [`StreamWait`]. A
 /// healthy database may need seconds before its first byte.
 pub const SAVE_WAIT_ELECTIONS_MAX: u32 = 5;
+
+/// The state of a node's saving threads.
+#[derive(Clone, Debug)]
+pub struct SaveQueue {
+    /// One of them has written, or begun another job, since the last report.
+    pub has_moved: bool,
+    /// What they are working on, for messages.
+    pub holders: Arc<str>,
+}
 
 /// A transfer has waited long for this node's storage or state machine. That counts as a failure
 /// only if the group commits nothing meanwhile, or if it is late.

@@ -47,6 +47,8 @@ pub struct Handover<C> {
     relapses: BTreeMap<RaftId, Relapses>,
     /// The member that got the last offer.
     offered_to: Option<RaftId>,
+    /// The transfer that raft-rs is carrying out: when it began, and its description.
+    running: Option<(Tick, String)>,
     /// The term in which this leader has told the members that it gives up its vote.
     leaving_in: Term,
     /// A term without a leader. This replica campaigns as soon as it may, unless that term is over.
@@ -119,6 +121,7 @@ impl<C> Handover<C> {
             offers: BTreeMap::new(),
             relapses: BTreeMap::new(),
             offered_to: None,
+            running: None,
             leaving_in: 0,
             leaderless_term: None,
             deferred_offer: None,
@@ -127,6 +130,12 @@ impl<C> Handover<C> {
 
     pub fn is_stopping(&self) -> bool {
         self.is_stopping
+    }
+
+    /// The transfer for which this replica has just stepped down, if any. raft-rs gives one up
+    /// after an election timeout.
+    pub fn describe_transfer(&self, clock: &Clock) -> Option<&str> {
+        self.running.as_ref().filter(|(at, _)| !clock.has_lasted(*at)).map(|(_, text)| &text[..])
     }
 
     /// Whether the last offer is open. It is until this replica knows the new leader, or loses the
@@ -230,6 +239,10 @@ fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {
     roster.can_take_over(voter) && !turns.is_about_to_save(roster, voter)
 }
 
+fn describe_transfer(to: Option<NodeId>, why: &str) -> String {
+    format!("the leadership is being transferred to node {} ({why})", to.unwrap_or_default())
+}
+
 impl Offers {
     fn pause_elections(&self, reason: Reason) -> u64 {
         2u64.saturating_pow(self.count).min(match reason {
@@ -271,6 +284,7 @@ impl<C> HealthHandler<'_, C> {
             }
             consensus.abort_transfer();
         }
+        self.health.handover.running = None;
         let Some((reason, roster)) = self.reason().zip(self.diagnosis().roster()) else { return };
         let Some(successor) = self.health.handover.successor(&roster, &self.health.turns, reason)
         else {
@@ -279,8 +293,9 @@ impl<C> HealthHandler<'_, C> {
         if reason != Reason::Leaving && is_on(Bug::KeepASickLeader) {
             return;
         }
-        self.log_transfer(successor, reason);
+        let (node, why) = (self.members.node_of(successor), self.log_transfer(successor, reason));
         let handover = &mut self.health.handover;
+        handover.running = Some((self.cx.now(), describe_transfer(node, &why)));
         let offers = handover.offers.entry(successor).or_default();
         *offers = Offers { count: offers.count.saturating_add(1), last_at: self.cx.now() };
         handover.offered_to = Some(successor);
@@ -324,23 +339,27 @@ impl<C> HealthHandler<'_, C> {
         }
     }
 
-    fn log_transfer(&self, successor: RaftId, reason: Reason) {
-        let (group, node) = (self.cx.group_id(), self.members.node_of(successor));
-        let what = "leadership is being transferred to another node";
-        match (reason, self.diagnosis().failure().or_else(|| self.diagnosis().warning())) {
-            (Reason::Leaving, _) => {}
-            (Reason::Pause(_), _) => {
-                tracing::info!(group, node, "{what}: this node is about to save a snapshot");
-            }
+    /// Returns the reason in words.
+    fn log_transfer(&self, successor: RaftId, reason: Reason) -> String {
+        let problem = self.diagnosis().failure().or_else(|| self.diagnosis().warning());
+        let (why, is_trouble) = match (reason, problem) {
+            (Reason::Leaving, _) => return "this node stops, or leaves the group".to_string(),
+            (Reason::Pause(_), _) => ("this node is about to save a snapshot".to_string(), false),
             (Reason::Shortage, _) => {
-                let why = Impairment::Shortage.description();
-                tracing::warn!(group, node, "{what}: this node {why}");
+                (format!("this node {}", Impairment::Shortage.description()), true)
             }
             (Reason::Outranked { .. }, _) | (_, None) => {
-                tracing::info!(group, node, "{what}: it has a higher priority");
+                ("it has a higher priority".to_string(), false)
             }
-            (_, Some(why)) => tracing::warn!(group, node, "{what}: {why}"),
+            (_, Some(problem)) => (problem.to_string(), true),
+        };
+        let (group, node) = (self.cx.group_id(), self.members.node_of(successor));
+        let what = "leadership is being transferred to another node";
+        match is_trouble {
+            true => tracing::warn!(group, node, "{what}: {why}"),
+            false => tracing::info!(group, node, "{what}: {why}"),
         }
+        why
     }
 
     /// The leader of `term` offers its place. Returns whether this replica takes it now. After a
@@ -412,6 +431,8 @@ impl<C> HealthHandler<'_, C> {
             consensus.ping();
         }
         if let Some(target) = target {
+            let text = describe_transfer(self.members.node_of(target), "that was requested");
+            handover.running = Some((self.cx.now(), text));
             consensus.transfer_to(target);
         }
     }

@@ -445,9 +445,8 @@ impl<C> Diagnosis<'_, C> {
         let voters =
             members.filter(|member| member.role() == ConfiguredRole::Voter || member.outgoing);
         let mut causes: Vec<String> = voters.filter_map(cause).collect();
-        if self.snapshots.is_saving_for_member() && !causes.is_empty() {
-            causes.push("this node is still saving a snapshot that a member needs".to_string());
-        }
+        let save = self.snapshots.describe_save_for_member().filter(|_| !causes.is_empty());
+        causes.extend(save.map(str::to_string));
         let wait = self.snapshots.transfer_wait(self.cx).filter(|_| !causes.is_empty());
         causes.extend(wait.map(|wait| format!("this node is slow to send: {}", wait.message)));
         causes.extend(overload(self.cx, self.machine).map(|overload| overload.message));

@@ -16,7 +16,7 @@ use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::replica::data::report::MemberReport;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome, Result};
-use crate::types::ids::{Index, NodeId, Term};
+use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::Completion;
 
 /// The timeout of an automatic change, in election timeouts.
@@ -97,7 +97,17 @@ impl<C> PendingChange<C> {
             return Error::unknown(Code::Timeout, message);
         }
         if !self.is_unproposed() {
-            let message = "the change did not come into force in time; it still may";
+            let voters = reports
+                .membership()
+                .members
+                .iter()
+                .filter(|member| member.outgoing || member.role() == ConfiguredRole::Voter);
+            let silent =
+                voters.filter(|voter| reports.leads() && !reports.answers(voter.raft_id()));
+            let causes: String =
+                silent.map(|voter| format!("; {}", reports.describe_silence(voter))).collect();
+            let message =
+                format!("the change did not come into force in time, but still may{causes}");
             return Error::unknown(Code::Timeout, message);
         }
         let is_learner = |node: &NodeId| {
@@ -105,7 +115,15 @@ impl<C> PendingChange<C> {
         };
         let new_voters = self.steps.iter().filter(|step| step.kind == ChangeKind::AddVoter);
         let added: Vec<NodeId> = new_voters.map(|step| step.node_id).filter(is_learner).collect();
-        let why = self.describe_wait(reports, target);
+        let mut why = self.describe_wait(reports, target);
+        let futile =
+            |next| self.readiness.futile_recipient(reports.membership(), next, self.timeout_ticks);
+        if let Some(node) = target.and_then(futile).map(|voter| voter.node_id) {
+            why = format!(
+                "{why}, and the repeated attempts to give node {node} its state get no further (the \
+                 logs of that node and the leader have their errors)"
+            );
+        }
         let message = match added.is_empty() {
             true => format!("the membership did not change: {why}"),
             false => format!(
@@ -179,6 +197,14 @@ impl<C> Changes<C> {
             return Err(Error::rejected(Code::MembershipBusy, message));
         }
         Ok(())
+    }
+
+    pub fn on_snapshot_sending(&mut self, to: RaftId, bytes: u64) {
+        self.pending.iter_mut().for_each(|it| it.readiness.attempts_of(to).on_sending(bytes));
+    }
+
+    pub fn on_snapshot_sent(&mut self, to: RaftId, succeeded: bool) {
+        self.pending.iter_mut().for_each(|it| it.readiness.attempts_of(to).on_sent(succeeded));
     }
 
     /// The configuration entry at `index` is in force.
@@ -269,7 +295,7 @@ impl<C> Changes<C> {
                 let rest = if change.adds_voters() { ", and new ones remain learners" } else { "" };
                 error.message = format!(
                     "the leader stepped down while the change waited, so the voters did not \
-                     change{rest}. Make it again; {}",
+                     change{rest}: {}. Make the change again",
                     deposed.message
                 );
             }
@@ -433,11 +459,11 @@ impl<C> ChangeHandler<'_, C> {
             let change = &mut self.changes.pending[position];
             let waits = change.stage == Stage::Waiting;
             let target = change.target(reports.membership()).filter(|_| waits);
-            match target.as_ref().map(|next| change.readiness.measure(&reports, snapshots, next)) {
+            let timeout_ticks = change.timeout_ticks;
+            let measure = |next| change.readiness.measure(&reports, snapshots, next, timeout_ticks);
+            match target.as_ref().map(measure) {
                 Some(Progress::Transferring) => change.deadline = change.deadline.saturating_add(1),
-                Some(Progress::Gained) => {
-                    change.deadline = roster.clock.deadline(change.timeout_ticks)
-                }
+                Some(Progress::Gained) => change.deadline = roster.clock.deadline(timeout_ticks),
                 Some(Progress::None) | None => {}
             }
             if change.deadline <= self.cx.now() {

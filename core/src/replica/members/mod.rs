@@ -4,6 +4,7 @@
 //! [`Reports`] answer questions about them. [`Phase`] tracks this replica's own membership, and
 //! [`Changes`] holds the membership changes that it makes as the leader.
 
+mod attempts;
 mod changes;
 pub mod formation;
 pub mod initial_members;

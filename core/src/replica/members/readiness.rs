@@ -6,6 +6,9 @@
 //! answered a heartbeat since the change was requested, its log has caught up, and its state
 //! machine has applied everything that the log held at that moment.
 
+use std::collections::BTreeMap;
+
+use super::attempts::Attempts;
 use super::roster::{Reports, Roster};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::membership::{Member, Membership};
@@ -13,7 +16,7 @@ use crate::replica::data::report::Impairment;
 use crate::types::ids::{Index, RaftId};
 
 /// What the members must have reached for one change.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub struct Readiness {
     /// The end of the log when the change was requested.
     index: Index,
@@ -21,13 +24,15 @@ pub struct Readiness {
     report_count: u64,
     /// The smallest backlog of the new voters so far, in entries.
     backlog_min: u64,
+    /// Of each member that has been sent a snapshot since the change was requested.
+    attempts: BTreeMap<RaftId, Attempts>,
 }
 
 /// What the new voters of a change have achieved in a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     None,
-    /// One of them receives or restores a snapshot. That has timeouts of its own.
+    /// One of them receives or restores a snapshot, and not in vain: see `attempts.rs`.
     Transferring,
     /// They are closer to being ready than ever before.
     Gained,
@@ -46,7 +51,25 @@ impl Readiness {
     /// For a change that is requested now.
     pub fn new(roster: &Roster<'_>) -> Readiness {
         let (index, report_count) = (roster.consensus.last_index(), roster.peers().report_count());
-        Readiness { index, report_count, backlog_min: u64::MAX }
+        Readiness { index, report_count, backlog_min: u64::MAX, attempts: BTreeMap::new() }
+    }
+
+    pub fn attempts_of(&mut self, member: RaftId) -> &mut Attempts {
+        self.attempts.entry(member).or_default()
+    }
+
+    /// A new voter whose wasted attempts have taken `timeout_ticks`.
+    pub fn futile_recipient<'a>(
+        &self,
+        now: &'a Membership,
+        next: &'a Membership,
+        timeout_ticks: u64,
+    ) -> Option<&'a Member> {
+        new_voters(now, next).find(|voter| self.is_futile(voter.raft_id(), timeout_ticks))
+    }
+
+    fn is_futile(&self, member: RaftId, timeout_ticks: u64) -> bool {
+        self.attempts.get(&member).is_some_and(|it| it.wasted_ticks() >= timeout_ticks)
     }
 
     /// Why the change to `next` may not begin yet. A change that keeps the voters always may.
@@ -69,7 +92,7 @@ impl Readiness {
         };
         let lasting = next.voters().filter(|voter| why_not(voter).is_some() && !is_busy(voter));
         let advice = match voters - lasting.count() >= needed {
-            true => "make the change again when that member has finished",
+            true => "wait until that member has finished",
             false => "repair or remove such a member first, or force the change",
         };
         (voters - unready.len() < needed).then(|| {
@@ -128,6 +151,7 @@ impl Readiness {
         reports: &Reports<'_>,
         snapshots: &SnapshotActivity,
         next: &Membership,
+        timeout_ticks: u64,
     ) -> Progress {
         let new_voters = || new_voters(reports.membership(), next).map(|voter| voter.raft_id());
         let consensus = reports.consensus;
@@ -144,7 +168,15 @@ impl Readiness {
                 || snapshots.recipients.contains(&id)
                 || reports.impairment_of(id) == Some(Impairment::Restoring)
         };
-        if new_voters().any(|id| reports.answers(id) && gets_state(id)) {
+        let mut is_transferring = false;
+        for id in new_voters().filter(|id| reports.answers(*id) && gets_state(*id)) {
+            // A transfer counts its own ticks, without those in which it waits for a thread.
+            if !snapshots.recipients.contains(&id) {
+                self.attempts_of(id).count_tick();
+            }
+            is_transferring |= !self.is_futile(id, timeout_ticks);
+        }
+        if is_transferring {
             // The log grows meanwhile. Catching up with that will be progress.
             self.backlog_min = backlog;
             return Progress::Transferring;

@@ -8,6 +8,7 @@ mod compaction;
 mod handler;
 mod log_size;
 mod pause;
+mod save_progress;
 mod schedule;
 mod transfers;
 
@@ -17,12 +18,12 @@ use self::compaction::Compaction;
 pub use self::handler::SnapshotHandler;
 use self::log_size::LogSize;
 use self::pause::Pause;
-use self::schedule::{describe_idle_save, Schedule};
+use self::schedule::Schedule;
 pub use self::schedule::{Need, Taken};
 use self::transfers::{Failure, Transfers};
 use super::consensus::ReplicaStorage;
 use super::context::Context;
-use super::data::event::{StreamWait, SAVE_WAIT_ELECTIONS_MAX};
+use super::data::event::{SaveQueue, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
@@ -129,14 +130,23 @@ impl<C> Snapshots<C> {
     /// A save that a member waits for is the first part of its transfer, and waits like one.
     pub fn save_wait(&self, cx: &Context<C>) -> Option<StreamWait> {
         let limit_ticks = cx.clock.elections(SAVE_WAIT_ELECTIONS_MAX.into());
-        let idle_ticks = self.schedule.idle_ticks(cx).filter(|_| self.is_saving_for_member());
-        let idle_ticks = idle_ticks.filter(|ticks| *ticks >= limit_ticks)?;
-        let error = Error::rejected(Code::Timeout, describe_idle_save(cx, idle_ticks));
+        let progress = self.schedule.progress().filter(|_| self.is_saving_for_member())?;
+        let idle_ticks = Some(progress.idle_ticks(&cx.clock)).filter(|it| *it >= limit_ticks)?;
+        let error = Error::rejected(Code::Timeout, progress.describe_wait(&cx.clock));
         let multiple = u32::try_from(idle_ticks / limit_ticks).unwrap_or(u32::MAX);
         Some(StreamWait { to: RaftId::NONE, error, multiple, is_late: false })
     }
 
-    pub fn is_saving_for_member(&self) -> bool {
+    /// How the snapshot that a member needs is getting on, if one is being taken.
+    pub fn describe_save_for_member(&self) -> Option<&'static str> {
+        let progress = self.schedule.progress().filter(|_| self.is_saving_for_member())?;
+        Some(match progress.is_queued() {
+            true => "a snapshot that a member needs waits for one of this node's saving threads",
+            false => "this node is still saving a snapshot that a member needs",
+        })
+    }
+
+    fn is_saving_for_member(&self) -> bool {
         self.schedule.is_saving_for_member()
     }
 
@@ -146,6 +156,10 @@ impl<C> Snapshots<C> {
 
     pub fn on_save_progressed(&mut self, cx: &Context<C>) {
         self.schedule.on_progress(cx.now());
+    }
+
+    pub fn on_save_queued(&mut self, cx: &Context<C>, queue: SaveQueue) {
+        self.schedule.on_queued(cx.now(), queue);
     }
 
     pub fn is_sending(&self) -> bool {

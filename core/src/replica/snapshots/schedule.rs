@@ -5,12 +5,14 @@
 use std::ops::Range;
 
 use super::log_size::LogSize;
+use super::save_progress::SaveProgress;
 use super::RETRY_ELECTIONS;
 use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::effect::MachineWork;
+use crate::replica::data::event::SaveQueue;
 use crate::replica::data::meta::snapshot_id;
 use crate::replica::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use crate::types::error::{Code, Error, Result};
@@ -66,8 +68,8 @@ struct Taking<C> {
     meta: SnapshotMeta,
     calls: Vec<C>,
     begun_at: Tick,
-    progressed_at: Tick,
-    /// It has made no progress for `snapshot_transfer_timeout_ms`.
+    progress: SaveProgress,
+    /// It has been stuck for `snapshot_transfer_timeout_ms`.
     warning: Option<Error>,
     /// It was due, and not only requested.
     was_due: bool,
@@ -148,14 +150,20 @@ impl<C> Schedule<C> {
         })
     }
 
-    /// For how long the snapshot that is being taken has made no progress.
-    pub fn idle_ticks(&self, cx: &Context<C>) -> Option<u64> {
-        self.taking.as_ref().map(|taking| cx.clock.since(taking.progressed_at))
+    /// Of the snapshot that is being taken.
+    pub fn progress(&self) -> Option<&SaveProgress> {
+        self.taking.as_ref().map(|taking| &taking.progress)
     }
 
     pub fn on_progress(&mut self, now: Tick) {
         if let Some(taking) = &mut self.taking {
-            (taking.progressed_at, taking.warning) = (now, None);
+            taking.progress = SaveProgress::at(now);
+        }
+    }
+
+    pub fn on_queued(&mut self, now: Tick, queue: SaveQueue) {
+        if let Some(taking) = &mut self.taking {
+            taking.progress.on_queued(now, queue);
         }
     }
 
@@ -163,11 +171,12 @@ impl<C> Schedule<C> {
     /// Called at every tick.
     pub fn check_progress(&mut self, cx: &mut Context<C>, applied: Index) {
         let Some(taking) = &mut self.taking else { return };
-        let idle_ticks = cx.clock.since(taking.progressed_at);
-        if cx.clock.milliseconds(idle_ticks) < cx.options.group.snapshot_transfer_timeout_ms {
+        let stuck_ms = cx.clock.milliseconds(taking.progress.stuck_ticks(&cx.clock));
+        if stuck_ms < cx.options.group.snapshot_transfer_timeout_ms {
+            taking.warning = None;
             return;
         }
-        let mut message = describe_idle_save(cx, idle_ticks);
+        let mut message = taking.progress.describe_wait(&cx.clock);
         if applied < taking.meta.index {
             message.push_str(", because earlier entries are not applied yet");
         }
@@ -304,7 +313,7 @@ impl<C> Schedule<C> {
             meta,
             calls,
             begun_at: cx.now(),
-            progressed_at: cx.now(),
+            progress: SaveProgress::at(cx.now()),
             warning: None,
             was_due,
             wanted,
@@ -371,11 +380,6 @@ impl<C> Schedule<C> {
         let running = self.taking.iter_mut().flat_map(|taking| taking.calls.drain(..));
         running.chain(self.calls.drain(..)).collect()
     }
-}
-
-pub fn describe_idle_save<C>(cx: &Context<C>, idle_ticks: u64) -> String {
-    let seconds = cx.clock.milliseconds(idle_ticks) / 1000;
-    format!("the save of a snapshot has made no progress for {seconds} s")
 }
 
 /// The Unix time; 0 if it is unknown. It is early if ticks were missed.

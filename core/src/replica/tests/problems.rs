@@ -3,7 +3,7 @@
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};
 use crate::log::Admission;
-use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, StreamWait};
+use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, SaveQueue, StreamWait};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{NodeId, Uuid};
@@ -635,6 +635,36 @@ fn a_save_is_reported_only_while_it_makes_no_progress() {
     assert_eq!(problems(&world, 1), "");
 }
 
+fn save_queued(has_moved: bool) -> Event<u64> {
+    Event::SaveQueued(SaveQueue { has_moved, holders: "the snapshot of group 9".into() })
+}
+
+#[test]
+fn a_queued_save_is_reported_only_while_the_work_ahead_of_it_makes_no_progress() {
+    let mut world = World::default();
+    world.add(options_with(1, &[1], |group| group.snapshot_transfer_timeout_ms = 3_000)).unwrap();
+    live(&mut world, 30, &[], &[]);
+    world.propose(1, "saved");
+    live(&mut world, 2, &[], &[]);
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    let wait = |world: &mut World, ticks, has_moved| {
+        for _ in 0..ticks {
+            world.step(1, save_queued(has_moved));
+            live(world, 1, &[], &[1]);
+        }
+    };
+    wait(&mut world, 100, true);
+    assert!(!world.is_done(completion));
+    wait(&mut world, 35, false);
+    let cause = "waited 13 s for a saving thread, behind the snapshot of group 9; that work has \
+                 made no progress for 3 s";
+    assert_says(&world, 1, cause);
+    assert_eq!(world.code(completion), (Code::Timeout, Outcome::Unknown));
+    wait(&mut world, 2, true);
+    assert!(!problems(&world, 1).contains("saving thread"), "{}", problems(&world, 1));
+}
+
 #[test]
 fn an_entry_that_does_not_fit_does_not_cause_a_snapshot_after_every_small_one() {
     let mut world = World::default();
@@ -660,4 +690,23 @@ fn a_save_that_a_member_needs_is_reported_soon_if_nothing_commits() {
     live(&mut world, 30, &[2], &[1, 2]);
     assert_says(&world, 1, "this node is still saving a snapshot that a member needs");
     assert_says(&world, 1, "a member that needs it: the save of a snapshot has made no progress");
+}
+
+#[test]
+fn a_save_that_a_member_needs_is_reported_behind_steady_ones_if_nothing_commits() {
+    let mut world = running(2);
+    world.add(options(3, &[])).unwrap();
+    world.change(1, vec![learner(3)]);
+    let wait = |world: &mut World, ticks, disks: &[NodeId]| {
+        for _ in 0..ticks {
+            world.step(1, save_queued(true));
+            live(world, 1, disks, &[1, 2]);
+        }
+    };
+    wait(&mut world, 70, &[]);
+    assert!(!problems(&world, 1).contains("cannot send"), "{}", problems(&world, 1));
+    world.propose(1, "stalled");
+    wait(&mut world, 30, &[2]);
+    assert_says(&world, 1, "a member needs waits for one of this node's saving threads");
+    assert_says(&world, 1, "a member that needs it: a snapshot has waited");
 }

@@ -138,6 +138,55 @@ fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other(
     assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
 }
 
+/// Adds node 4. Each transfer to it takes longer than the timeout of the call, and fails after the
+/// next number of `bytes`. Returns the call.
+fn add_with_failing_transfers(world: &mut World, bytes: &[u64]) -> u64 {
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    let tick = |world: &mut World| run_with(world, 1, |world, id| while world.work(id) {});
+    for bytes in bytes.iter().copied() {
+        while world.node(1).sends.is_empty() {
+            tick(world);
+        }
+        let to = std::mem::take(&mut world.node_mut(1).sends)[0].to;
+        for part in 1..=70 {
+            world.step(1, Event::SnapshotSending { to, bytes: bytes * part / 70 });
+            tick(world);
+        }
+        world.step(1, Event::SnapshotSent { to, succeeded: false });
+    }
+    added
+}
+
+#[test]
+fn a_change_outlasts_interrupted_transfers_while_they_get_further() {
+    let mut world = World::formed(3);
+    let added = add_with_failing_transfers(&mut world, &[100, 200, 150, 9_000]);
+    run_without_machines(&mut world, 30, &[]);
+    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+}
+
+#[test]
+fn a_change_ends_if_its_transfers_get_no_further() {
+    let mut world = World::formed(3);
+    let added = add_with_failing_transfers(&mut world, &[100, 100, 100]);
+    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
+    let message = &world.outcome(added).as_ref().unwrap_err().message;
+    assert!(message.contains("attempts to give node 4 its state get no further"), "{message}");
+}
+
+#[test]
+fn a_waiting_change_names_the_transfer_of_leadership_that_ends_it() {
+    let mut world = World::formed(3);
+    let added = world.change(1, vec![add_voter(4)]);
+    world.run(&[&[1, 2, 3]], 5);
+    let completion = world.call(1);
+    world.step(1, Event::TransferLeadership { to: 2, completion, timeout_ticks: 50 });
+    world.run(&[&[1, 2, 3]], 5);
+    let message = &world.outcome(added).as_ref().unwrap_err().message;
+    assert!(message.contains("is being transferred to node 2 (that was requested)"), "{message}");
+}
+
 #[test]
 fn a_change_ends_if_the_save_for_its_new_voter_hangs() {
     let hanging = || {

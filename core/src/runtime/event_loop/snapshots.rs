@@ -53,8 +53,8 @@ impl EventLoop {
                 matches!(self.groups.get(&key).map(|hosted| &hosted.stage),
                     Some(Stage::Running(replica)) if replica.has_lost_state())
             };
-            let is_over = || match progress.group_and_lateness() {
-                Some((key, is_late)) => is_late && (is_crowded || !has_lost_state(key)),
+            let is_over = || match progress.group_and_staleness() {
+                Some((key, is_stale)) => is_stale && (is_crowded || !has_lost_state(key)),
                 None => now >= since + (1 + SILENT_ELECTIONS_MAX) * election,
             };
             if wait == Wait::Peer && now >= since + election && is_over() {
@@ -79,8 +79,8 @@ impl EventLoop {
             let Some(progress) = sending.progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
             // A former leader cannot tell whether the peer is silent, and others need the thread.
-            let is_late = || progress.group_and_lateness().is_some_and(|(_, is_late)| is_late);
-            let is_useless = is_crowded && matches!(wait, Wait::Peer | Wait::Local) && is_late();
+            let is_stale = || progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);
+            let is_useless = is_crowded && matches!(wait, Wait::Peer | Wait::Local) && is_stale();
             let waited = now.saturating_duration_since(since);
             let is_idle = match wait {
                 // The peer may be back before the next block, unless others need the thread.
@@ -92,6 +92,10 @@ impl EventLoop {
             let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
             if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
                 progress.abort();
+            }
+            if wait != Wait::Thread {
+                let (to, bytes) = (sending.to, progress.bytes());
+                self.step(sending.key, Event::SnapshotSending { to, bytes });
             }
             let local_since = match wait {
                 // A transfer that is queued behind others is as stuck as they are.

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use super::super::machine::save_activity::Activity;
 use super::groups::Stage;
 use super::EventLoop;
 use crate::replica::{ConditionKey, Event};
@@ -83,18 +84,21 @@ impl EventLoop {
         let mut effects = std::mem::take(&mut self.effects);
         let mut with_effects = Vec::new();
         let mut late = Vec::new();
-        let (mut queued_saves, mut has_any_saved) = (Vec::new(), false);
+        let mut save_queue = None;
         for (key, hosted) in &mut self.groups {
             if hosted.is_late(now, self.ticks.count) {
                 late.push(*key);
             }
             let Stage::Running(replica) = &mut hosted.stage else { continue };
             if replica.is_taking_snapshot() {
-                if hosted.queue.has_saved.swap(false, Ordering::Relaxed) {
-                    replica.step(Event::SaveProgressed);
-                    has_any_saved = true;
-                } else if hosted.queue.is_save_queued.load(Ordering::Relaxed) {
-                    queued_saves.push(*key);
+                match hosted.queue.save_activity.poll() {
+                    Activity::Idle => {}
+                    Activity::Progressed => replica.step(Event::SaveProgressed),
+                    Activity::Queued => {
+                        let poll = || self.node.machine_snapshots.poll_saves();
+                        replica
+                            .step(Event::SaveQueued(save_queue.get_or_insert_with(poll).clone()));
+                    }
                 }
             }
             replica.step(Event::Tick { jitter: self.random.next() });
@@ -115,10 +119,6 @@ impl EventLoop {
         for (key, mut effects) in with_effects {
             self.execute(key, &mut effects);
             self.publish(key);
-        }
-        // A save that is queued behind others is as stuck as they are.
-        for key in queued_saves.into_iter().filter(|_| has_any_saved) {
-            self.step(key, Event::SaveProgressed);
         }
         for key in late {
             self.check_restore(key, now);

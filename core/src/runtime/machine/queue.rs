@@ -15,6 +15,7 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
 use super::super::calls::GroupKey;
 use super::super::system::System;
+use super::save_activity::SaveActivity;
 use super::threads::MachineThreads;
 use super::unanswered::{self, StateId};
 use crate::diagnostics::metrics::GroupMetrics;
@@ -125,10 +126,7 @@ pub(in crate::runtime) struct MachineQueue {
     /// How many snapshot bytes the state machine has read, which shows that a restore is making
     /// progress.
     pub(in crate::runtime) restored_bytes: Arc<AtomicU64>,
-    /// Set whenever it writes to a snapshot for the store, which shows the same of a save.
-    pub(in crate::runtime) has_saved: Arc<AtomicBool>,
-    /// That save waits for a thread.
-    pub(in crate::runtime) is_save_queued: AtomicBool,
+    pub(in crate::runtime) save_activity: SaveActivity,
     /// Consecutive restores whose snapshot could not be read.
     pub(in crate::runtime) failed_restores: AtomicU32,
     machine: Mutex<Option<Box<dyn RequestHandler>>>,
@@ -182,8 +180,7 @@ impl MachineQueue {
             quick: machine.quick,
             cancellation: Cancellation::default(),
             restored_bytes: Arc::default(),
-            has_saved: Arc::default(),
-            is_save_queued: AtomicBool::new(false),
+            save_activity: SaveActivity::default(),
             failed_restores: AtomicU32::new(0),
             machine: Mutex::new(Some(machine.handler)),
             state: Mutex::default(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::MachineQueue;
-use super::take::save;
+use super::saves::Purpose;
 use super::{prepare, save_failed, MachineSnapshots};
 use crate::machine::lent::Lent;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved, SnapshotWriter};
@@ -47,13 +47,16 @@ impl MachineSnapshots {
     }
 
     fn hash_beside_apply(&self, queue: &Arc<MachineQueue>) {
+        let saves = self.saves.clone();
         prepare(
             queue,
-            &self.saves,
+            &self.saves.jobs,
             || None,
-            |queue, prepared| {
+            move |queue, prepared| {
                 let result = prepared
-                    .and_then(|prepared| save(StateHasher::default(), queue, prepared))
+                    .and_then(|prepared| {
+                        saves.save(Purpose::Comparison, StateHasher::default(), queue, prepared)
+                    })
                     .and_then(|(hasher, saved)| saved.map(|()| hasher.finish()));
                 queue.notify_event_loop(MachineAnswer::StateHashed(result));
             },

@@ -13,9 +13,11 @@ use super::machine::queue::{describe, MachineQueue};
 use super::system::{Signal, System};
 use crate::machine::{MachineError, MachineResult, Reply, Request, SnapshotSaver};
 use crate::os::lock::Mutex;
+use crate::replica::SaveQueue;
 use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
 use opening::Opening;
+use saves::Saves;
 
 pub(super) mod back_up;
 pub(super) mod fetch;
@@ -27,6 +29,7 @@ pub(crate) mod rate_limit;
 pub(super) mod receive;
 pub(super) mod restore;
 mod reuse;
+mod saves;
 pub(super) mod send;
 mod take;
 pub(super) mod transfers;
@@ -35,7 +38,7 @@ pub(super) mod watched_storage;
 /// The snapshot facilities that the state machines of a node share.
 pub(super) struct MachineSnapshots {
     store: Arc<SnapshotStore>,
-    saves: Arc<Jobs>,
+    saves: Arc<Saves>,
     sends: Arc<Jobs>,
     system: Arc<dyn System>,
     is_storage_of_program: bool,
@@ -66,7 +69,14 @@ impl MachineSnapshots {
         let for_store = system.clone();
         store.wait_with(move |signal, most| for_store.wait(signal, most));
         let (opening, opened) = Default::default();
+        let saves = Arc::new(Saves::new(saves));
         MachineSnapshots { store, saves, sends, system, is_storage_of_program, opening, opened }
+    }
+
+    /// What the saving threads have done since the last call. Called at every tick while a snapshot
+    /// waits for one.
+    pub(super) fn poll_saves(&self) -> SaveQueue {
+        self.saves.poll()
     }
 }
 

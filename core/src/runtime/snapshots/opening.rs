@@ -58,7 +58,7 @@ impl MachineSnapshots {
         opening.begun.get_or_insert(now);
         drop(opening);
         let snapshots = self.clone();
-        self.saves.run(move || snapshots.read_storage());
+        self.saves.jobs.run(move || snapshots.read_storage());
     }
 
     /// Waits briefly for the storage to list its snapshots.
@@ -137,7 +137,7 @@ impl MachineSnapshots {
         drop(opening);
         if !self.store.is_clean() && !is_on(Bug::LeaveWhatCouldNotBeDeleted) {
             let store = self.store.clone();
-            self.saves.run(move || store.collect_quietly());
+            self.saves.jobs.run(move || store.collect_quietly());
         }
     }
 

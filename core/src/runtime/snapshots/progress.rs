@@ -97,9 +97,14 @@ impl Progress {
         }
     }
 
-    /// Its group, and whether that has reached a later term than the sender had. `None` until the
-    /// snapshot is identified.
-    pub(in crate::runtime) fn group_and_lateness(&self) -> Option<(GroupKey, bool)> {
+    /// How many bytes of the snapshot the receiver has.
+    pub(in crate::runtime) fn bytes(&self) -> u64 {
+        self.transfer.lock().as_ref().map_or(0, |transfer| transfer.moved.bytes)
+    }
+
+    /// Its group, and whether the transfer is *stale*: the group has reached a later term than the
+    /// sender had. `None` until the snapshot is identified.
+    pub(in crate::runtime) fn group_and_staleness(&self) -> Option<(GroupKey, bool)> {
         let transfer = self.transfer.lock();
         transfer.as_ref().map(|it| (it.group.key, it.term < it.group.status().term))
     }

@@ -8,7 +8,7 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::Command;
 use super::super::calls::saving_state::SavingState;
 use super::super::machine::queue::MachineQueue;
-use super::take::save;
+use super::saves::Purpose;
 use super::transfers::Transfers;
 use super::{prepare, MachineSnapshots};
 use crate::snapshot::SnapshotPoint;
@@ -47,14 +47,16 @@ impl MachineSnapshots {
         saving: SavingState,
         point: SnapshotPoint,
     ) {
-        let store = self.store.clone();
+        let (store, saves) = (self.store.clone(), self.saves.clone());
         prepare(
             queue,
-            &self.saves,
+            &self.saves.jobs,
             || None,
             move |queue, prepared| {
                 let result = prepared
-                    .and_then(|prepared| save(store.begin(point)?, queue, prepared))
+                    .and_then(|prepared| {
+                        saves.save(Purpose::OldState, store.begin(point)?, queue, prepared)
+                    })
                     .and_then(|(writer, saved)| writer.finish(saved));
                 if let Err(error) = result {
                     let group = queue.group_id;

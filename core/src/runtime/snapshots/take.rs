@@ -1,16 +1,14 @@
 //! Takes snapshots, with a method for each kind of state machine.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue};
+use super::super::machine::save_activity::Activity;
+use super::saves::{Purpose, Watched};
 use super::{prepare, save_failed, MachineSnapshots};
-use crate::machine::lent::{save_to, Lent};
-use crate::machine::{
-    MachineError, MachineKind, MachineResult, Reply, Request, Saved, SnapshotSaver, SnapshotWriter,
-};
+use crate::machine::lent::Lent;
+use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved};
 use crate::replica::SnapshotTaken;
 use crate::snapshot::{Manifest, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
@@ -28,23 +26,23 @@ impl MachineSnapshots {
     /// The state machine writes its state itself, and applies nothing meanwhile.
     fn take_exclusively(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         let writer = match self.store.begin(point) {
-            Ok(writer) => Lent::new(writer.watched(queue.has_saved.clone())),
+            Ok(writer) => Lent::new(watched(writer, queue)),
             Err(error) => {
                 return queue.answered(Some(MachineAnswer::SnapshotTaken(Err(error))));
             }
         };
         let for_program = writer.share();
-        let (jobs, queue_of_reply) = (self.saves.clone(), queue.clone());
+        let (jobs, queue_of_reply) = (self.saves.jobs.clone(), queue.clone());
         let reply = Reply::new(move |saved: MachineResult<Saved>| {
             let queue = queue_of_reply;
             let writer = writer.take_back();
             queue.answered(Some(MachineAnswer::SnapshotPauseEnded));
-            queue.is_save_queued.store(true, Ordering::Relaxed);
+            queue.save_activity.set(Activity::Queued);
             jobs.run(move || {
-                queue.is_save_queued.store(false, Ordering::Relaxed);
+                queue.save_activity.set(Activity::Progressed);
                 let saved =
                     saved.map(drop).map_err(|error| save_failed("save_snapshot", &queue, &error));
-                let result = writer.and_then(|writer| writer.finish(saved));
+                let result = writer.and_then(|writer| writer.into_inner().finish(saved));
                 queue.notify_event_loop(taken(result));
             });
         });
@@ -54,20 +52,20 @@ impl MachineSnapshots {
     /// The state machine returns a view of its state, which a background thread saves while it
     /// keeps applying entries.
     fn take_beside_apply(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
-        let (store, queued) = (self.store.clone(), queue.clone());
+        let (store, saves, queued) = (self.store.clone(), self.saves.clone(), queue.clone());
         prepare(
             queue,
-            &self.saves,
+            &self.saves.jobs,
             move || {
-                queued.is_save_queued.store(true, Ordering::Relaxed);
+                queued.save_activity.set(Activity::Queued);
                 Some(MachineAnswer::SnapshotPauseEnded)
             },
             move |queue, prepared| {
-                queue.is_save_queued.store(false, Ordering::Relaxed);
-                let begin = || store.begin(point).map(|it| it.watched(queue.has_saved.clone()));
+                queue.save_activity.set(Activity::Progressed);
+                let begin = || store.begin(point).map(|it| watched(it, queue));
                 let result = prepared
-                    .and_then(|prepared| save(begin()?, queue, prepared))
-                    .and_then(|(writer, saved)| writer.finish(saved));
+                    .and_then(|prepared| saves.save(Purpose::Snapshot, begin()?, queue, prepared))
+                    .and_then(|(writer, saved)| writer.into_inner().finish(saved));
                 queue.notify_event_loop(taken(result));
             },
         );
@@ -76,7 +74,8 @@ impl MachineSnapshots {
     /// The state machine makes its own state durable, so nothing is stored here. The log records
     /// the synced index, and is compacted.
     fn take_metadata(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
-        let (store, jobs, queue_of_reply) = (self.store.clone(), self.saves.clone(), queue.clone());
+        let (store, jobs, queue_of_reply) =
+            (self.store.clone(), self.saves.jobs.clone(), queue.clone());
         let reply = Reply::new(move |synced: MachineResult<()>| {
             let queue = queue_of_reply;
             if let Err(error) = synced {
@@ -96,17 +95,9 @@ impl MachineSnapshots {
     }
 }
 
-/// Saves a prepared snapshot to `writer`. Returns the writer and the result of the save.
-pub(super) fn save<W: SnapshotWriter + 'static>(
-    writer: W,
-    queue: &MachineQueue,
-    prepared: Box<dyn SnapshotSaver>,
-) -> Result<(W, Result<()>)> {
-    let failed = |error: MachineError| save_failed("save_snapshot", queue, &error);
-    let saved = catch_unwind(AssertUnwindSafe(|| save_to(writer, prepared)));
-    let saved = saved.map_err(|_| failed(MachineError::new("the callback panicked")))?;
-    let (writer, saved) = saved?;
-    Ok((writer, saved.map_err(failed)))
+fn watched<W>(writer: W, queue: &Arc<MachineQueue>) -> Watched<W> {
+    let queue = queue.clone();
+    Watched::new(writer, move || queue.save_activity.set(Activity::Progressed))
 }
 
 fn taken(result: Result<Arc<Manifest>>) -> MachineAnswer {
