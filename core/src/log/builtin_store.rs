@@ -157,19 +157,19 @@ impl BuiltinStore {
     ///
     /// Returns `false`, without starting, if a copy of its files exceeds `available_bytes`.
     fn reopen(&self, space: &mut Space, available_bytes: u64) -> Result<bool> {
+        // It may have references that the reopened tree lacks, to files that are then deleted.
+        self.delete_leftover(space)?;
         if self.tree().disk_bytes().is_ok_and(|bytes| bytes > available_bytes) {
             return Ok(false);
         }
-        // It may have references that the reopened tree lacks, to files that are then deleted.
-        self.delete_leftover(space)?;
         self.tree().close()?;
         let tree = self.folder.reopen(self.generation())?;
         if !space.digests.since_sync.contains(&digest_of(&*tree)?) {
             let message = format!("{} could not be read completely", tree.display());
             return tree.close().and(Err(Error::rejected(Code::Io, message)));
         }
-        space.recount(&*tree)?;
         tree.confirm()?;
+        space.recount(&*tree)?;
         self.current.write().tree = tree;
         Ok(true)
     }

@@ -171,6 +171,14 @@ impl Log {
         let was_measured = std::mem::take(&mut self.maintenance.was_measured);
         let measure = || (!was_measured).then_some(Work::Measure);
         let is_waiting = self.setback.as_ref().is_some_and(|setback| setback.is_waiting);
+        // If the disk has refused a write of the store, more space may never come: only a renewed
+        // store can free it. The renewal checks for room itself.
+        let is_renewal_untried = self.maintenance.has_store_failed
+            && self.maintenance.refusal.is_some()
+            && self.refusal_despite_space().is_none();
+        if is_renewal_untried && !is_waiting {
+            self.maintenance.starved_at = None;
+        }
         if self.maintenance.is_starved() {
             return match !is_waiting && self.refusal_despite_space().is_some() {
                 true => Some(Work::Probe { bytes: self.options.first_bytes() }),
@@ -321,7 +329,8 @@ impl Log {
     /// permanent. After a temporary error the job becomes due again: see [`Log::retry`].
     pub fn finish_maintenance(&mut self, finished: FinishedMaintenance) -> Result<()> {
         self.maintenance.is_under_way = false;
-        self.maintenance.has_store_failed = finished.has_store_failed;
+        let had_store_failed =
+            std::mem::replace(&mut self.maintenance.has_store_failed, finished.has_store_failed);
         // If the free space cannot be measured, the last measurement is the best estimate.
         if let Ok(bytes) = finished.available_bytes {
             self.maintenance.available_bytes = bytes;
@@ -354,13 +363,18 @@ impl Log {
                 return self.retry_checkpoint(error);
             }
             Done::Renewed(Ok(checkpointed)) => {
+                self.setback.take_if(|_| had_store_failed);
                 self.maintenance.is_space_reserved = false;
                 self.maintenance.on_written(checkpointed);
             }
             Done::Checkpointed(_, Err(error)) => return self.retry_checkpoint(error),
             Done::Renewed(Err(error)) => return self.retry_checkpoint(error),
-            // Delete a prepared file to make room, then retry the checkpoint.
-            Done::NoRoom => {
+            // A store that works can do without, and a checkpoint needs less room.
+            Done::NoRoomToRenew if !finished.has_store_failed => {
+                self.maintenance.is_renewal_due = false;
+            }
+            // Delete a prepared file to make room, then retry the job.
+            Done::NoRoom | Done::NoRoomToRenew => {
                 self.maintenance.is_space_reserved = self.release_one_segment();
                 if !self.maintenance.is_space_reserved {
                     self.maintenance.starve();

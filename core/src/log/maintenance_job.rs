@@ -52,6 +52,7 @@ pub(super) enum Done {
     Renewed(Result<Checkpointed>),
     /// The disk has no room for the job, so it was not started.
     NoRoom,
+    NoRoomToRenew,
     /// The files that are left, and why.
     Deleted(Vec<SegmentFile>, Result<()>),
     Probed(Result<()>),
@@ -94,7 +95,7 @@ impl MaintenanceJob {
                     .and_then(|(lsn, state)| Ok((lsn, checkpointed(&*checkpoint, state)?))),
             ),
             Work::Renew => match renew(&*checkpoint, &files).transpose() {
-                None => Done::NoRoom,
+                None => Done::NoRoomToRenew,
                 Some(renewed) => Done::Renewed(renewed),
             },
             Work::Delete(mut surplus) => {

@@ -633,6 +633,7 @@ fn a_full_log_recovers_from_a_failed_write_without_room_for_a_new_tree() {
     for code in [Code::Io, Code::NoSpace] {
         let disk = MemoryDisk::new();
         let (mut log, fault) = sticky_log(&disk, SPARE_BYTES);
+        log.options.free_bytes_min = SPARE_BYTES;
         let (log_id, last) = fill_disk(&mut log, &disk);
         // That is enough to reclaim, and to reopen the tree.
         disk.set_capacity(Some(disk.used_bytes() + SPARE_BYTES * 3 / 4));
@@ -643,6 +644,26 @@ fn a_full_log_recovers_from_a_failed_write_without_room_for_a_new_tree() {
         assert!(log.admits(2000) && disk.used_bytes() < 1 << 20, "{:?}", log.status());
         let (log, groups) = open(&disk.crash(1), 2).unwrap();
         assert_eq!(log.read_all(&groups[0]).unwrap().len(), 1);
+    }
+}
+
+#[test]
+fn a_renewal_without_room_does_not_hold_up_a_tree_that_works() {
+    let disk = MemoryDisk::new();
+    let (mut log, _) = sticky_log(&disk, 800_000);
+    log.options.free_bytes_min = 800_000;
+    let log_id = log.create_group(1);
+    fill(&mut log, log_id, 1, 100);
+    log.append(log_id, Record::Compact { index: 800, term: 1 }, true);
+    tick(&mut log, 10);
+    // That is enough for a checkpoint without entries.
+    disk.set_capacity(Some(disk.used_bytes() + 420_000));
+    log.maintenance.renew();
+    for index in 801..1200 {
+        tick(&mut log, 2);
+        assert!(log.admits(2000), "{index}: {:?}", log.status());
+        log.append(log_id, entries(index, 1, 1, 2000), true);
+        log.append(log_id, Record::Compact { index, term: 1 }, true);
     }
 }
 
