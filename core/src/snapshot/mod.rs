@@ -36,7 +36,7 @@ pub use directory_storage::DirectoryStorage;
 pub use exchange::Begin;
 pub use manifest::{Manifest, SnapshotPoint};
 pub use receiver::receive_snapshot;
-pub use sender::{send_snapshot, Source};
+pub use sender::{send_snapshot, Sent, Source};
 pub use store::{SnapshotPin, SnapshotStore};
 
 /// Converts an error for `Read` and `Write`, preserving its message.

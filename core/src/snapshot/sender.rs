@@ -24,11 +24,20 @@ pub enum Source {
     Live { saver: Box<dyn SnapshotSaver>, sizes: BlockSizes, keepalive: Duration },
 }
 
+/// How far a transfer has got.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sent {
+    /// The bytes of the stream that the peer has or that are in flight. The sockets may buffer tens
+    /// of MiB.
+    pub bytes: u64,
+    /// Of these, the bytes that the peer had before, for example from an earlier transfer.
+    pub held_bytes: u64,
+}
+
 /// Sends a snapshot over a connection whose handshake is done. On success, the peer has the whole
 /// snapshot, verified and durable. Only the blocks that the peer lacks are sent.
 ///
-/// `progress` is called after each block with the number of stream bytes that the peer has or that
-/// are in flight. To abort a transfer, shut the connection down.
+/// `progress` is called after each block. To abort a transfer, shut the connection down.
 ///
 /// **Threads**: blocks for as long as the transfer makes progress, and aborts when the peer accepts
 /// no data for `stall_max`. The writes of a live source fail from then on, but the state machine
@@ -41,7 +50,7 @@ pub fn send_snapshot(
     begin: &Begin,
     source: Source,
     stall_max: Duration,
-    progress: impl FnMut(u64) + Send + 'static,
+    progress: impl FnMut(Sent) + Send + 'static,
 ) -> Result<()> {
     if let Source::Stored(reader) = &source {
         check_stored(begin, reader)?;
@@ -58,7 +67,7 @@ pub fn send_snapshot(
         wants_all: false,
         done: false,
         blocks: 0,
-        stream_bytes: 0,
+        sent: Sent::default(),
         digest: BlocksDigest::default(),
     };
     sender.send_message(&Message::Begin(begin.clone()))?;
@@ -107,13 +116,13 @@ struct Sender<P> {
     /// The peer already has the snapshot from an earlier transfer.
     done: bool,
     blocks: usize,
-    stream_bytes: u64,
+    sent: Sent,
     digest: BlocksDigest,
     chunk_bytes: u32,
     keepalive: Duration,
 }
 
-impl<P: FnMut(u64) + Send> Sender<P> {
+impl<P: FnMut(Sent) + Send> Sender<P> {
     fn send_stored(&mut self, mut reader: BlockReader) -> Result<()> {
         let manifest = reader.manifest().clone();
         for offer in manifest.blocks.chunks(OFFER_BLOCKS_MAX) {
@@ -141,7 +150,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
                 } else {
                     reader.skip_block();
                 }
-                self.moved(block);
+                self.moved(block, want.includes(position));
             }
         }
         Ok(())
@@ -199,9 +208,10 @@ impl<P: FnMut(u64) + Send> Sender<P> {
     }
 
     /// Counts a block as done: it was sent, or the peer did not want it.
-    fn moved(&mut self, block: &Block) {
-        self.stream_bytes += u64::from(block.bytes);
-        (self.progress)(self.stream_bytes);
+    fn moved(&mut self, block: &Block, was_wanted: bool) {
+        self.sent.bytes += u64::from(block.bytes);
+        self.sent.held_bytes += if was_wanted { 0 } else { u64::from(block.bytes) };
+        (self.progress)(self.sent);
     }
 
     fn end(&mut self) -> Result<()> {
@@ -209,7 +219,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
             return Ok(());
         }
         let digest = self.digest.finish();
-        self.send_message(&Message::End { stream_bytes: self.stream_bytes, digest })?;
+        self.send_message(&Message::End { stream_bytes: self.sent.bytes, digest })?;
         match self.answer()? {
             Message::Done => Ok(()),
             _ => Err(broken("the peer did not acknowledge the snapshot")),
@@ -247,7 +257,7 @@ impl<P: FnMut(u64) + Send> Sender<P> {
 }
 
 /// Sends each block of a live state machine as soon as its boundary is known.
-impl<P: FnMut(u64) + Send> BlockSink for Sender<P> {
+impl<P: FnMut(Sent) + Send> BlockSink for Sender<P> {
     fn take(&mut self, content: &[u8]) -> Result<()> {
         // If the peer already has the snapshot, send nothing more. The state machine cannot be
         // interrupted, so its output is discarded.
@@ -264,7 +274,7 @@ impl<P: FnMut(u64) + Send> BlockSink for Sender<P> {
         } else if want.includes(0) {
             self.data(number, content)?;
         }
-        self.moved(&block);
+        self.moved(&block, want.includes(0));
         Ok(())
     }
 

@@ -127,7 +127,9 @@ impl<C> Replica<C> {
             }
             Event::SaveProgressed => self.snapshots.on_save_progressed(&self.cx),
             Event::SaveQueued(queue) => self.snapshots.on_save_queued(&self.cx, queue),
-            Event::SnapshotSending { to, bytes } => self.changes.on_snapshot_sending(to, bytes),
+            Event::SnapshotSending { to, bytes, held_bytes } => {
+                self.changes.on_snapshot_sending(to, bytes, held_bytes);
+            }
             Event::StreamWaits(wait) => self.on_stream_waits(wait),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,
@@ -652,12 +654,12 @@ impl<C> Replica<C> {
             self.accept_offered_state();
         } else if is_named {
             consensus.offer_snapshot(from, term, &snapshot);
-        } else if consensus.log().last_log_index() == 0
-            && membership.next_raft_id() <= self.cx.raft_id()
-        {
-            self.snapshots.set_first(snapshot);
-        } else {
+        } else if membership.next_raft_id() > self.cx.raft_id() {
             return Err("a snapshot's membership is not this replica's");
+        } else if consensus.log().last_log_index() == 0 {
+            // It is from before this replica was added. A leader that has missed the end of the
+            // transfer sends it again, which is then ignored.
+            self.snapshots.set_first(snapshot);
         }
         Ok(())
     }

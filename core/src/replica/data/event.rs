@@ -166,6 +166,8 @@ pub enum Event<C> {
     SnapshotSending {
         to: RaftId,
         bytes: u64,
+        /// Of these, the bytes that the member had before.
+        held_bytes: u64,
     },
     /// Repeated at every tick while the wait lasts.
     StreamWaits(StreamWait),

@@ -239,8 +239,10 @@ fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {
     roster.can_take_over(voter) && !turns.is_about_to_save(roster, voter)
 }
 
-fn describe_transfer(to: Option<NodeId>, why: &str) -> String {
-    format!("the leadership is being transferred to node {} ({why})", to.unwrap_or_default())
+/// The text may be read on another node.
+fn describe_transfer(from: NodeId, to: Option<NodeId>, why: &str) -> String {
+    let to = to.unwrap_or_default();
+    format!("node {from} is transferring the leadership to node {to}, and says: \"{why}\"")
 }
 
 impl Offers {
@@ -295,7 +297,8 @@ impl<C> HealthHandler<'_, C> {
         }
         let (node, why) = (self.members.node_of(successor), self.log_transfer(successor, reason));
         let handover = &mut self.health.handover;
-        handover.running = Some((self.cx.now(), describe_transfer(node, &why)));
+        handover.running =
+            Some((self.cx.now(), describe_transfer(self.cx.options.node.node_id, node, &why)));
         let offers = handover.offers.entry(successor).or_default();
         *offers = Offers { count: offers.count.saturating_add(1), last_at: self.cx.now() };
         handover.offered_to = Some(successor);
@@ -349,7 +352,7 @@ impl<C> HealthHandler<'_, C> {
                 (format!("this node {}", Impairment::Shortage.description()), true)
             }
             (Reason::Outranked { .. }, _) | (_, None) => {
-                ("it has a higher priority".to_string(), false)
+                ("that node has a higher priority".to_string(), false)
             }
             (_, Some(problem)) => (problem.to_string(), true),
         };
@@ -431,7 +434,8 @@ impl<C> HealthHandler<'_, C> {
             consensus.ping();
         }
         if let Some(target) = target {
-            let text = describe_transfer(self.members.node_of(target), "that was requested");
+            let (from, to) = (self.cx.options.node.node_id, self.members.node_of(target));
+            let text = describe_transfer(from, to, "that was requested");
             handover.running = Some((self.cx.now(), text));
             consensus.transfer_to(target);
         }

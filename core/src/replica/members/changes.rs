@@ -102,8 +102,9 @@ impl<C> PendingChange<C> {
                 .members
                 .iter()
                 .filter(|member| member.outgoing || member.role() == ConfiguredRole::Voter);
-            let silent =
-                voters.filter(|voter| reports.leads() && !reports.answers(voter.raft_id()));
+            // A follower hears only from its leader.
+            let hears_all = reports.leads() || reports.consensus.leader() == RaftId::NONE;
+            let silent = voters.filter(|voter| hears_all && !reports.answers(voter.raft_id()));
             let causes: String =
                 silent.map(|voter| format!("; {}", reports.describe_silence(voter))).collect();
             let message =
@@ -125,7 +126,9 @@ impl<C> PendingChange<C> {
             );
         }
         let message = match added.is_empty() {
-            true => format!("the membership did not change: {why}"),
+            true => {
+                format!("the membership did not change: {why}. The change is not pending any more")
+            }
             false => format!(
                 "the nodes {added:?} are learners now, but not yet voters: {why}; make the change \
                  again"
@@ -199,8 +202,10 @@ impl<C> Changes<C> {
         Ok(())
     }
 
-    pub fn on_snapshot_sending(&mut self, to: RaftId, bytes: u64) {
-        self.pending.iter_mut().for_each(|it| it.readiness.attempts_of(to).on_sending(bytes));
+    pub fn on_snapshot_sending(&mut self, to: RaftId, bytes: u64, held_bytes: u64) {
+        for change in &mut self.pending {
+            change.readiness.attempts_of(to).on_sending(bytes, held_bytes);
+        }
     }
 
     pub fn on_snapshot_sent(&mut self, to: RaftId, succeeded: bool) {
@@ -291,14 +296,13 @@ impl<C> Changes<C> {
     pub fn give_up(&mut self, cx: &mut Context<C>, deposed: &Error) {
         for change in self.take(PendingChange::is_unproposed) {
             let mut error = deposed.clone();
-            if change.stage == Stage::Waiting {
-                let rest = if change.adds_voters() { ", and new ones remain learners" } else { "" };
-                error.message = format!(
-                    "the leader stepped down while the change waited, so the voters did not \
-                     change{rest}: {}. Make the change again",
-                    deposed.message
-                );
-            }
+            let has_learners = change.stage == Stage::Waiting && change.adds_voters();
+            let rest = if has_learners { ", and new ones remain learners" } else { "" };
+            error.message = format!(
+                "the leader stepped down while the change waited, so the voters did not \
+                 change{rest}: {}. Make the change again",
+                deposed.message
+            );
             change.fail(cx, error);
         }
     }

@@ -168,18 +168,22 @@ impl Readiness {
                 || snapshots.recipients.contains(&id)
                 || reports.impairment_of(id) == Some(Impairment::Restoring)
         };
-        let mut is_transferring = false;
+        for (id, report) in new_voters().filter_map(|id| Some((id, reports.report_of_peer(id)?))) {
+            self.attempts_of(id).on_report(report.impairment == Some(Impairment::Restoring));
+        }
+        let (mut is_transferring, mut has_gained) = (false, false);
         for id in new_voters().filter(|id| reports.answers(*id) && gets_state(*id)) {
             // A transfer counts its own ticks, without those in which it waits for a thread.
             if !snapshots.recipients.contains(&id) {
                 self.attempts_of(id).count_tick();
             }
+            has_gained |= self.attempts_of(id).take_gain();
             is_transferring |= !self.is_futile(id, timeout_ticks);
         }
-        if is_transferring {
+        if is_transferring || has_gained {
             // The log grows meanwhile. Catching up with that will be progress.
             self.backlog_min = backlog;
-            return Progress::Transferring;
+            return if has_gained { Progress::Gained } else { Progress::Transferring };
         }
         let before = self.backlog_min;
         self.backlog_min = before.min(backlog);

@@ -139,18 +139,19 @@ fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other(
 }
 
 /// Adds node 4. Each transfer to it takes longer than the timeout of the call, and fails after the
-/// next number of `bytes`. Returns the call.
-fn add_with_failing_transfers(world: &mut World, bytes: &[u64]) -> u64 {
+/// next number of `bytes`, of which the receiver had the second. Returns the call.
+fn add_with_failing_transfers(world: &mut World, bytes: &[(u64, u64)]) -> u64 {
     world.add(options(4, &[])).unwrap();
     let added = world.change(1, vec![add_voter(4)]);
     let tick = |world: &mut World| run_with(world, 1, |world, id| while world.work(id) {});
-    for bytes in bytes.iter().copied() {
+    for (bytes, held_bytes) in bytes.iter().copied() {
         while world.node(1).sends.is_empty() {
             tick(world);
         }
         let to = std::mem::take(&mut world.node_mut(1).sends)[0].to;
         for part in 1..=70 {
-            world.step(1, Event::SnapshotSending { to, bytes: bytes * part / 70 });
+            let bytes = held_bytes.max(bytes * part / 70);
+            world.step(1, Event::SnapshotSending { to, bytes, held_bytes });
             tick(world);
         }
         world.step(1, Event::SnapshotSent { to, succeeded: false });
@@ -160,16 +161,21 @@ fn add_with_failing_transfers(world: &mut World, bytes: &[u64]) -> u64 {
 
 #[test]
 fn a_change_outlasts_interrupted_transfers_while_they_get_further() {
-    let mut world = World::formed(3);
-    let added = add_with_failing_transfers(&mut world, &[100, 200, 150, 9_000]);
-    run_without_machines(&mut world, 30, &[]);
-    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+    let interrupted = [(100, 0), (200, 0), (150, 0), (9_000, 0)];
+    // The pauses between these take longer than the timeout.
+    let buffered = Vec::from_iter((0..6).map(|attempt| (100, 10 * attempt)));
+    for transfers in [&interrupted[..], &buffered] {
+        let mut world = World::formed(3);
+        let added = add_with_failing_transfers(&mut world, transfers);
+        run_without_machines(&mut world, 60, &[]);
+        assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+    }
 }
 
 #[test]
 fn a_change_ends_if_its_transfers_get_no_further() {
     let mut world = World::formed(3);
-    let added = add_with_failing_transfers(&mut world, &[100, 100, 100]);
+    let added = add_with_failing_transfers(&mut world, &[(100, 20); 3]);
     assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
     let message = &world.outcome(added).as_ref().unwrap_err().message;
     assert!(message.contains("attempts to give node 4 its state get no further"), "{message}");
@@ -184,7 +190,7 @@ fn a_waiting_change_names_the_transfer_of_leadership_that_ends_it() {
     world.step(1, Event::TransferLeadership { to: 2, completion, timeout_ticks: 50 });
     world.run(&[&[1, 2, 3]], 5);
     let message = &world.outcome(added).as_ref().unwrap_err().message;
-    assert!(message.contains("is being transferred to node 2 (that was requested)"), "{message}");
+    assert!(message.contains("node 1 is transferring the leadership to node 2"), "{message}");
 }
 
 #[test]

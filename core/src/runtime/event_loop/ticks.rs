@@ -95,7 +95,8 @@ impl EventLoop {
                     Activity::Idle => {}
                     Activity::Progressed => replica.step(Event::SaveProgressed),
                     Activity::Queued => {
-                        let poll = || self.node.machine_snapshots.poll_saves();
+                        let poll =
+                            || self.node.machine_snapshots.poll_saves(&self.node.storage_calls);
                         replica
                             .step(Event::SaveQueued(save_queue.get_or_insert_with(poll).clone()));
                     }

@@ -18,6 +18,7 @@ use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
 use opening::Opening;
 use saves::Saves;
+use watched_storage::StorageCalls;
 
 pub(super) mod back_up;
 pub(super) mod fetch;
@@ -75,8 +76,8 @@ impl MachineSnapshots {
 
     /// What the saving threads have done since the last call. Called at every tick while a snapshot
     /// waits for one.
-    pub(super) fn poll_saves(&self) -> SaveQueue {
-        self.saves.poll()
+    pub(super) fn poll_saves(&self, storage: &StorageCalls) -> SaveQueue {
+        self.saves.poll(storage)
     }
 }
 

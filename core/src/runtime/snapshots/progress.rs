@@ -11,7 +11,7 @@ use super::super::calls::inbox::{Command, Inbox};
 use super::super::calls::GroupKey;
 use crate::os::lock::Mutex;
 use crate::replica::Event;
-use crate::snapshot::Begin;
+use crate::snapshot::{Begin, Sent};
 use crate::types::error::{Code, Error};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
@@ -47,6 +47,8 @@ pub(in crate::runtime) struct Progress {
     transfer: Mutex<Option<Transfer>>,
     /// What it waits for, and since when.
     wait: Mutex<(Wait, Instant)>,
+    /// Of an outgoing transfer.
+    sent: Mutex<Sent>,
     is_aborted: AtomicBool,
 }
 
@@ -69,7 +71,8 @@ impl Progress {
         now: Instant,
     ) -> Progress {
         let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
-        Progress { events, inbox, peer, direction, transfer, wait, is_aborted: false.into() }
+        let (sent, is_aborted) = Default::default();
+        Progress { events, inbox, peer, direction, transfer, wait, sent, is_aborted }
     }
 
     pub(in crate::runtime) fn wait(&self) -> (Wait, Instant) {
@@ -97,9 +100,13 @@ impl Progress {
         }
     }
 
-    /// How many bytes of the snapshot the receiver has.
-    pub(in crate::runtime) fn bytes(&self) -> u64 {
-        self.transfer.lock().as_ref().map_or(0, |transfer| transfer.moved.bytes)
+    pub(in crate::runtime) fn sent(&self) -> Sent {
+        *self.sent.lock()
+    }
+
+    pub(super) fn on_sent(&self, sent: Sent) {
+        *self.sent.lock() = sent;
+        self.moved(sent.bytes);
     }
 
     /// Its group, and whether the transfer is *stale*: the group has reached a later term than the

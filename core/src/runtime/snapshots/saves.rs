@@ -12,6 +12,7 @@ use std::sync::Arc;
 use super::super::background::Jobs;
 use super::super::machine::queue::MachineQueue;
 use super::save_failed;
+use super::watched_storage::StorageCalls;
 use crate::machine::lent::save_to;
 use crate::machine::{MachineError, SnapshotSaver, SnapshotWriter};
 use crate::os::lock::Mutex;
@@ -25,8 +26,9 @@ pub(super) struct Saves {
     running: Mutex<Vec<(GroupId, Purpose)>>,
     /// One of them has written since the last poll.
     has_written: Arc<AtomicBool>,
-    /// How many jobs had begun at the last poll.
+    /// How many jobs had begun at the last poll, and how many storage calls had succeeded.
     begun_count: AtomicU64,
+    storage_call_count: AtomicU64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,8 +41,8 @@ pub(super) enum Purpose {
 
 impl Saves {
     pub(super) fn new(jobs: Arc<Jobs>) -> Saves {
-        let (running, has_written, begun_count) = Default::default();
-        Saves { jobs, running, has_written, begun_count }
+        let (running, has_written, begun_count, storage_call_count) = Default::default();
+        Saves { jobs, running, has_written, begun_count, storage_call_count }
     }
 
     /// Saves a prepared snapshot to `writer`, on a saving thread. Returns the writer and the result
@@ -68,10 +70,11 @@ impl Saves {
     }
 
     /// What the threads have done since the last call.
-    pub(super) fn poll(&self) -> SaveQueue {
-        let begun_count = self.jobs.begun_count();
-        let has_begun = self.begun_count.swap(begun_count, Ordering::Relaxed) != begun_count;
-        let has_moved = self.has_written.swap(false, Ordering::Relaxed) || has_begun;
+    pub(super) fn poll(&self, storage: &StorageCalls) -> SaveQueue {
+        let has_grown = |last: &AtomicU64, count| last.swap(count, Ordering::Relaxed) != count;
+        let has_begun = has_grown(&self.begun_count, self.jobs.begun_count());
+        let has_stored = has_grown(&self.storage_call_count, storage.success_count());
+        let mut has_moved = self.has_written.swap(false, Ordering::Relaxed) || has_begun;
         let describe = |(group_id, purpose): &(GroupId, Purpose)| match purpose {
             Purpose::Snapshot => format!("the snapshot of group {group_id}"),
             Purpose::Comparison => format!("the state comparison of group {group_id}"),
@@ -79,13 +82,15 @@ impl Saves {
         };
         let mut holders: Vec<String> = self.running.lock().iter().map(describe).collect();
         if holders.len() < self.jobs.thread_count() {
+            // The other jobs store the last blocks of snapshots, and delete old ones.
             holders.push("calls of the snapshot storage".to_string());
+            has_moved |= has_stored;
         }
         SaveQueue { has_moved, holders: holders.join(", ").into() }
     }
 }
 
-/// A writer that reports each write.
+/// A writer that reports each write that succeeds.
 pub(super) struct Watched<W> {
     writer: W,
     on_write: Box<dyn Fn() + Send>,
@@ -103,8 +108,7 @@ impl<W> Watched<W> {
 
 impl<W: Write> Write for Watched<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        (self.on_write)();
-        self.writer.write(bytes)
+        self.writer.write(bytes).inspect(|_| (self.on_write)())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -115,5 +119,29 @@ impl<W: Write> Write for Watched<W> {
 impl<W: SnapshotWriter> SnapshotWriter for Watched<W> {
     fn is_comparison(&self) -> bool {
         self.writer.is_comparison()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_that_fails_is_no_progress() {
+        struct Fails(bool);
+        impl Write for Fails {
+            fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+                self.0.then_some(()).map_or(Ok(bytes.len()), |()| Err(io::Error::other("refused")))
+            }
+            fn flush(&mut self) -> io::Result<()> {
+                Ok(())
+            }
+        }
+        for fails in [false, true] {
+            let (sender, writes) = std::sync::mpsc::channel();
+            let mut writer = Watched::new(Fails(fails), move || sender.send(()).unwrap());
+            assert_eq!(writer.write(b"state").is_err(), fails);
+            assert_eq!(writes.try_recv().is_err(), fails);
+        }
     }
 }

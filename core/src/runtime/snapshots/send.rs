@@ -124,7 +124,7 @@ impl SnapshotTransfer {
         let progress = self.progress.clone();
         // The source may be one of the program's callbacks.
         catch_panic("sending a snapshot", || {
-            let moved = move |bytes| progress.moved(bytes);
+            let moved = move |sent| progress.on_sent(sent);
             send_snapshot(Box::new(stream) as Box<dyn Stream>, begin, source, self.stall_max, moved)
         })
     }

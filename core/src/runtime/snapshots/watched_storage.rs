@@ -1,6 +1,7 @@
 //! Tracks running snapshot storage calls, so that the node's health can report one that hangs.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,14 +10,21 @@ use crate::os::lock::Mutex;
 use crate::types::error::Result;
 use crate::types::storage::Storage;
 
-/// The calls that are running, oldest first: the method of each, and when it began.
 #[derive(Default)]
-pub(in crate::runtime) struct StorageCalls(Mutex<BTreeMap<u64, (&'static str, Instant)>>);
+pub(in crate::runtime) struct StorageCalls {
+    /// Oldest first: the method of each, and when it began.
+    running: Mutex<BTreeMap<u64, (&'static str, Instant)>>,
+    success_count: AtomicU64,
+}
 
 impl StorageCalls {
+    pub(super) fn success_count(&self) -> u64 {
+        self.success_count.load(Ordering::Relaxed)
+    }
+
     /// The method that has been running longest, and for how long.
     pub(in crate::runtime) fn oldest(&self, now: Instant) -> Option<(&'static str, Duration)> {
-        let (method, since) = *self.0.lock().values().next()?;
+        let (method, since) = *self.running.lock().values().next()?;
         Some((method, now.saturating_duration_since(since)))
     }
 }
@@ -26,7 +34,7 @@ struct Running<'a>(&'a StorageCalls, u64);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        self.0 .0.lock().remove(&self.1);
+        self.0.running.lock().remove(&self.1);
     }
 }
 
@@ -37,39 +45,38 @@ pub(in crate::runtime) struct WatchedStorage {
 }
 
 impl WatchedStorage {
-    fn begin(&self, method: &'static str) -> Running<'_> {
+    fn watch<T>(&self, method: &'static str, call: impl FnOnce() -> Result<T>) -> Result<T> {
         let now = self.system.now();
-        let mut calls = self.calls.0.lock();
+        let mut calls = self.calls.running.lock();
         let number = calls.keys().next_back().map_or(0, |last| last + 1);
         calls.insert(number, (method, now));
-        Running(&self.calls, number)
+        drop(calls);
+        let _running = Running(&self.calls, number);
+        let result = call();
+        self.calls.success_count.fetch_add(result.is_ok().into(), Ordering::Relaxed);
+        result
     }
 }
 
 impl Storage for WatchedStorage {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
-        let _running = self.begin("put");
-        self.storage.put(name, content)
+        self.watch("put", || self.storage.put(name, content))
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
-        let _running = self.begin("get");
-        self.storage.get(name, content)
+        self.watch("get", || self.storage.get(name, content))
     }
 
     fn remove(&self, name: &str) -> Result<()> {
-        let _running = self.begin("remove");
-        self.storage.remove(name)
+        self.watch("remove", || self.storage.remove(name))
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
-        let _running = self.begin("list");
-        self.storage.list(prefix)
+        self.watch("list", || self.storage.list(prefix))
     }
 
     fn sync(&self) -> Result<()> {
-        let _running = self.begin("sync");
-        self.storage.sync()
+        self.watch("sync", || self.storage.sync())
     }
 
     fn display(&self, name: &str) -> String {
