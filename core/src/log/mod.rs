@@ -609,15 +609,6 @@ impl Log {
         self.options.free_bytes_min
     }
 
-    /// How much of `free_bytes_min` the snapshots must leave free. They may use half of it, since
-    /// they make room. But the store must remain able to give that room back, even after it was
-    /// reopened: sled then grows by a quarter of its spare bytes, and needs half of them to delete
-    /// entries. Another sixteenth is the margin.
-    pub fn free_bytes_min_of_snapshots(&self, configured_bytes: u64) -> u64 {
-        let bytes = self.options.free_bytes_min.min(configured_bytes);
-        (bytes / 2).max(bytes.min(self.checkpoint.spare_bytes() / 16 * 13))
-    }
-
     fn check(&self) -> Result<Lsn> {
         match &self.failed {
             Some(error) => Err(error.clone()),

@@ -91,7 +91,9 @@ impl Storage {
                 SnapshotStore::open_later(watched(storage), &recovered, block_sizes)
             }
             None => {
-                let free_bytes_min = log.free_bytes_min_of_snapshots(options.free_bytes_min);
+                // Snapshots free space in the log, so they may use some of the space that the log
+                // leaves free.
+                let free_bytes_min = log.free_bytes_min().min(options.free_bytes_min) / 2;
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?;
                 SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
             }

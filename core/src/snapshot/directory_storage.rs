@@ -130,8 +130,8 @@ impl DirectoryStorage {
             return Ok(());
         }
         let message = format!(
-            "a snapshot does not fit into {}: {available} bytes are free, and {min} must stay \
-             free; free space there",
+            "a snapshot does not fit into {}: {available} bytes are free, its next part needs \
+             {bytes}, and {min} must stay free; free space there",
             self.disk.display(root)
         );
         Err(Error::rejected(Code::NoSpace, message))
