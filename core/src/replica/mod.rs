@@ -118,7 +118,8 @@ pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
 pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{
-    DialFailures, Event, SaveQueue, StateHash, StreamWait, Wanted, SAVE_WAIT_ELECTIONS_MAX,
+    DialFailures, Event, Position, SaveQueue, StateHash, StreamWait, Wanted,
+    SAVE_WAIT_ELECTIONS_MAX,
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub(crate) use self::data::meta::restored_snapshot_id;

@@ -32,12 +32,15 @@ pub struct Sent {
     pub bytes: u64,
     /// Of these, the bytes that the peer had before, for example from an earlier transfer.
     pub held_bytes: u64,
+    /// `bytes` is the length of the stream.
+    pub is_at_end: bool,
 }
 
 /// Sends a snapshot over a connection whose handshake is done. On success, the peer has the whole
 /// snapshot, verified and durable. Only the blocks that the peer lacks are sent.
 ///
-/// `progress` is called after each block. To abort a transfer, shut the connection down.
+/// `progress` is called after each block, and at the end. To abort a transfer, shut the connection
+/// down.
 ///
 /// **Threads**: blocks for as long as the transfer makes progress, and aborts when the peer accepts
 /// no data for `stall_max`. The writes of a live source fail from then on, but the state machine
@@ -218,6 +221,7 @@ impl<P: FnMut(Sent) + Send> Sender<P> {
         if self.done {
             return Ok(());
         }
+        (self.progress)(Sent { is_at_end: true, ..self.sent });
         let digest = self.digest.finish();
         self.send_message(&Message::End { stream_bytes: self.sent.bytes, digest })?;
         match self.answer()? {

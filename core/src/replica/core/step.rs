@@ -127,8 +127,8 @@ impl<C> Replica<C> {
             }
             Event::SaveProgressed => self.snapshots.on_save_progressed(&self.cx),
             Event::SaveQueued(queue) => self.snapshots.on_save_queued(&self.cx, queue),
-            Event::SnapshotSending { to, bytes, held_bytes } => {
-                self.changes.on_snapshot_sending(to, bytes, held_bytes);
+            Event::SnapshotSending { to, position } => {
+                self.changes.on_snapshot_sending(to, position);
             }
             Event::StreamWaits(wait) => self.on_stream_waits(wait),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),

@@ -161,13 +161,11 @@ pub enum Event<C> {
     SaveProgressed,
     /// That snapshot waits for a saving thread. Repeated at every tick while it does.
     SaveQueued(SaveQueue),
-    /// The transfer to a member is running, and has passed this many bytes of the snapshot, sent or
-    /// not wanted. Repeated at every tick, except while it waits for a thread.
+    /// The transfer to a member is running. Repeated at every tick, except while it waits for a
+    /// thread, and before it is reported as failed.
     SnapshotSending {
         to: RaftId,
-        bytes: u64,
-        /// Of these, the bytes that the member had before.
-        held_bytes: u64,
+        position: Position,
     },
     /// Repeated at every tick while the wait lasts.
     StreamWaits(StreamWait),
@@ -237,6 +235,17 @@ pub type DialFailures = Arc<[(NodeId, String)]>;
 /// A save may write nothing for this many election timeouts before that is a [`StreamWait`]. A
 /// healthy database may need seconds before its first byte.
 pub const SAVE_WAIT_ELECTIONS_MAX: u32 = 5;
+
+/// How far the transfer of a snapshot has got.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Position {
+    /// The bytes that were sent, or that the receiver did not want.
+    pub bytes: u64,
+    /// The latter.
+    pub held_bytes: u64,
+    /// `bytes` is the length of the snapshot.
+    pub is_at_end: bool,
+}
 
 /// The state of a node's saving threads.
 #[derive(Clone, Debug)]

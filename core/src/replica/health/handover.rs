@@ -239,10 +239,10 @@ fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {
     roster.can_take_over(voter) && !turns.is_about_to_save(roster, voter)
 }
 
-/// The text may be read on another node.
-fn describe_transfer(from: NodeId, to: Option<NodeId>, why: &str) -> String {
-    let to = to.unwrap_or_default();
-    format!("node {from} is transferring the leadership to node {to}, and says: \"{why}\"")
+/// The text may be read on another node. `why` is `None` for a requested transfer.
+fn describe_transfer(from: NodeId, to: Option<NodeId>, why: Option<&str>) -> String {
+    let why = why.map_or(" on request".to_string(), |why| format!(", and says: \"{why}\""));
+    format!("node {from} is transferring the leadership to node {}{why}", to.unwrap_or_default())
 }
 
 impl Offers {
@@ -297,8 +297,10 @@ impl<C> HealthHandler<'_, C> {
         }
         let (node, why) = (self.members.node_of(successor), self.log_transfer(successor, reason));
         let handover = &mut self.health.handover;
-        handover.running =
-            Some((self.cx.now(), describe_transfer(self.cx.options.node.node_id, node, &why)));
+        handover.running = Some((
+            self.cx.now(),
+            describe_transfer(self.cx.options.node.node_id, node, Some(&why)),
+        ));
         let offers = handover.offers.entry(successor).or_default();
         *offers = Offers { count: offers.count.saturating_add(1), last_at: self.cx.now() };
         handover.offered_to = Some(successor);
@@ -435,7 +437,7 @@ impl<C> HealthHandler<'_, C> {
         }
         if let Some(target) = target {
             let (from, to) = (self.cx.options.node.node_id, self.members.node_of(target));
-            let text = describe_transfer(from, to, "that was requested");
+            let text = describe_transfer(from, to, None);
             handover.running = Some((self.cx.now(), text));
             consensus.transfer_to(target);
         }

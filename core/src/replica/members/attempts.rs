@@ -10,9 +10,7 @@
 //! the sockets buffer. Otherwise the attempt is *wasted*. That is known only when it is over, since
 //! an on-disk state machine begins each transfer at its first byte.
 
-/// A gain is at least this fraction of what the receiver held before. Otherwise a state that grows
-/// would gain for ever, although each of its transfers fails at the end.
-const GAIN_DIVISOR: u64 = 64;
+use crate::replica::data::event::Position;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Attempts {
@@ -24,8 +22,9 @@ pub struct Attempts {
     current_ticks: Option<u64>,
     /// The length of the wasted attempts since the last that got further.
     wasted_ticks: u64,
-    /// What the receiver held at the last gain, and whether that is yet to be taken.
-    gained_bytes: u64,
+    /// The length of the first snapshot that was sent to its end. Bytes beyond that do not count: a
+    /// state that grows would get further for ever, although each of its transfers fails.
+    end_bytes: Option<u64>,
     has_gained: bool,
 }
 
@@ -45,12 +44,13 @@ impl Attempts {
     }
 
     /// Called at every tick while a transfer runs.
-    pub fn on_sending(&mut self, bytes: u64, held_bytes: u64) {
-        self.reach(bytes, held_bytes);
+    pub fn on_sending(&mut self, position: Position) {
+        self.end_bytes = self.end_bytes.or(position.is_at_end.then_some(position.bytes));
+        let end_bytes = self.end_bytes.unwrap_or(u64::MAX);
+        let held_bytes = position.held_bytes.min(end_bytes);
+        self.has_gained |= held_bytes > self.held_bytes_max;
+        self.reach(position.bytes.min(end_bytes), held_bytes);
         self.count_tick();
-        if held_bytes.saturating_sub(self.gained_bytes) > self.gained_bytes / GAIN_DIVISOR {
-            (self.gained_bytes, self.has_gained) = (held_bytes, true);
-        }
     }
 
     /// Whether the receiver has kept more of the snapshot since the last call. The pauses between
@@ -116,10 +116,21 @@ mod tests {
     }
 
     #[test]
+    fn a_growing_snapshot_whose_transfers_fail_at_the_end_gets_no_further() {
+        let (mut attempts, mut seen) = (Attempts::default(), Vec::new());
+        for (held_bytes, bytes) in [(0, 100), (100, 200), (200, 400), (400, 800)] {
+            attempts.on_sending(Position { bytes, held_bytes, is_at_end: true });
+            attempts.on_sent(false);
+            seen.push((attempts.take_gain(), attempts.wasted_ticks()));
+        }
+        assert_eq!(seen, [(false, 0), (true, 0), (false, 0), (false, 1)]);
+    }
+
+    #[test]
     fn a_growing_snapshot_that_is_never_restored_gets_no_further() {
         let (mut attempts, mut wasted) = (Attempts::default(), Vec::new());
         for bytes in [100, 110, 120, 130] {
-            attempts.on_sending(bytes, bytes - 10);
+            attempts.on_sending(Position { bytes, held_bytes: bytes - 10, is_at_end: false });
             attempts.on_sent(true);
             // The restore.
             (0..9).for_each(|_| attempts.count_tick());

@@ -12,6 +12,7 @@ use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::{name_members, plan, ConfChange, Plan};
+use crate::replica::data::event::Position;
 use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::replica::data::report::MemberReport;
 use crate::types::change::{Change, ChangeKind};
@@ -102,9 +103,7 @@ impl<C> PendingChange<C> {
                 .members
                 .iter()
                 .filter(|member| member.outgoing || member.role() == ConfiguredRole::Voter);
-            // A follower hears only from its leader.
-            let hears_all = reports.leads() || reports.consensus.leader() == RaftId::NONE;
-            let silent = voters.filter(|voter| hears_all && !reports.answers(voter.raft_id()));
+            let silent = voters.filter(|voter| reports.is_missed(voter.raft_id()));
             let causes: String =
                 silent.map(|voter| format!("; {}", reports.describe_silence(voter))).collect();
             let message =
@@ -202,9 +201,9 @@ impl<C> Changes<C> {
         Ok(())
     }
 
-    pub fn on_snapshot_sending(&mut self, to: RaftId, bytes: u64, held_bytes: u64) {
+    pub fn on_snapshot_sending(&mut self, to: RaftId, position: Position) {
         for change in &mut self.pending {
-            change.readiness.attempts_of(to).on_sending(bytes, held_bytes);
+            change.readiness.attempts_of(to).on_sending(position);
         }
     }
 

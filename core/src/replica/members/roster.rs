@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use super::peers::Peers;
+use super::peers::{Peer, Peers};
 use super::removal::Removal;
 use super::Members;
 use crate::deliberate::{is_on, Bug};
@@ -73,6 +73,17 @@ impl<'a> Roster<'a> {
     pub fn answers(&self, raft_id: RaftId) -> bool {
         raft_id == self.own_id
             || self.peers().get(raft_id).is_some_and(|peer| self.clock.is_recent(peer.heard_at))
+    }
+
+    /// Whether a voter is silent although this replica should have heard from it. A follower hears
+    /// only its leader, and a replica without one hears the others only when somebody campaigns.
+    pub fn is_missed(&self, raft_id: RaftId) -> bool {
+        let is_long_silent =
+            |peer: &Peer| self.clock.since(peer.heard_at) > self.clock.elections(3);
+        let is_leaderless = self.consensus.leader() == RaftId::NONE;
+        !self.answers(raft_id)
+            && (self.leads()
+                || is_leaderless && self.peers().get(raft_id).is_none_or(is_long_silent))
     }
 
     /// Whether a member answers and has all but the newest entries.

@@ -2,7 +2,7 @@
 
 use super::problems::stream_waits;
 use super::world::{learner, options, options_with, World};
-use crate::replica::Event;
+use crate::replica::{Event, Position};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::NodeId;
@@ -151,7 +151,8 @@ fn add_with_failing_transfers(world: &mut World, bytes: &[(u64, u64)]) -> u64 {
         let to = std::mem::take(&mut world.node_mut(1).sends)[0].to;
         for part in 1..=70 {
             let bytes = held_bytes.max(bytes * part / 70);
-            world.step(1, Event::SnapshotSending { to, bytes, held_bytes });
+            let position = Position { bytes, held_bytes, is_at_end: false };
+            world.step(1, Event::SnapshotSending { to, position });
             tick(world);
         }
         world.step(1, Event::SnapshotSent { to, succeeded: false });
@@ -179,6 +180,20 @@ fn a_change_ends_if_its_transfers_get_no_further() {
     assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
     let message = &world.outcome(added).as_ref().unwrap_err().message;
     assert!(message.contains("attempts to give node 4 its state get no further"), "{message}");
+}
+
+#[test]
+fn a_change_that_loses_its_majority_names_only_the_members_that_are_away() {
+    // Its timeout falls anywhere between two campaigns.
+    for ticks in 0..6 {
+        let mut world = World::formed(5);
+        world.run(&[&[1, 2, 3, 4, 5]], 2);
+        world.run(&[&[1, 2]], ticks);
+        let added = world.change(1, vec![learner(6)]);
+        world.run(&[&[1, 2]], 55);
+        let message = &world.outcome(added).as_ref().unwrap_err().message;
+        assert!(message.contains("node 3 at") && !message.contains("node 2 at"), "{message}");
+    }
 }
 
 #[test]

@@ -16,7 +16,7 @@ use super::EventLoop;
 use crate::machine::MachineKind;
 use crate::os::stream::Stream;
 use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
-use crate::snapshot::{Sent, SnapshotPoint};
+use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::PeerIdentity;
@@ -94,8 +94,7 @@ impl EventLoop {
                 progress.abort();
             }
             if wait != Wait::Thread {
-                let (to, Sent { bytes, held_bytes }) = (sending.to, progress.sent());
-                self.step(sending.key, Event::SnapshotSending { to, bytes, held_bytes });
+                self.step(sending.key, progress.event(sending.to));
             }
             let local_since = match wait {
                 // A transfer that is queued behind others is as stuck as they are.

@@ -10,11 +10,11 @@ use super::super::calls::group_handle::{GroupHandle, Moved};
 use super::super::calls::inbox::{Command, Inbox};
 use super::super::calls::GroupKey;
 use crate::os::lock::Mutex;
-use crate::replica::Event;
+use crate::replica::{Event, Position};
 use crate::snapshot::{Begin, Sent};
 use crate::types::error::{Code, Error};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId, Term};
+use crate::types::ids::{Index, NodeId, RaftId, Term};
 
 /// An event is emitted each time this many bytes have been transferred.
 const EVENT_EVERY_BYTES: u64 = 16 << 20;
@@ -100,13 +100,17 @@ impl Progress {
         }
     }
 
-    pub(in crate::runtime) fn sent(&self) -> Sent {
-        *self.sent.lock()
+    /// Tells the replica how far the transfer to a member has got.
+    pub(in crate::runtime) fn event<C>(&self, to: RaftId) -> Event<C> {
+        let Sent { bytes, held_bytes, is_at_end } = *self.sent.lock();
+        Event::SnapshotSending { to, position: Position { bytes, held_bytes, is_at_end } }
     }
 
     pub(super) fn on_sent(&self, sent: Sent) {
         *self.sent.lock() = sent;
-        self.moved(sent.bytes);
+        if !sent.is_at_end {
+            self.moved(sent.bytes);
+        }
     }
 
     /// Its group, and whether the transfer is *stale*: the group has reached a later term than the

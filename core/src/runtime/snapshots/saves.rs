@@ -26,9 +26,9 @@ pub(super) struct Saves {
     running: Mutex<Vec<(GroupId, Purpose)>>,
     /// One of them has written since the last poll.
     has_written: Arc<AtomicBool>,
-    /// How many jobs had begun at the last poll, and how many storage calls had succeeded.
+    /// How many jobs had begun at the last poll, and how many objects had been deleted.
     begun_count: AtomicU64,
-    storage_call_count: AtomicU64,
+    removal_count: AtomicU64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,8 +41,8 @@ pub(super) enum Purpose {
 
 impl Saves {
     pub(super) fn new(jobs: Arc<Jobs>) -> Saves {
-        let (running, has_written, begun_count, storage_call_count) = Default::default();
-        Saves { jobs, running, has_written, begun_count, storage_call_count }
+        let (running, has_written, begun_count, removal_count) = Default::default();
+        Saves { jobs, running, has_written, begun_count, removal_count }
     }
 
     /// Saves a prepared snapshot to `writer`, on a saving thread. Returns the writer and the result
@@ -73,7 +73,7 @@ impl Saves {
     pub(super) fn poll(&self, storage: &StorageCalls) -> SaveQueue {
         let has_grown = |last: &AtomicU64, count| last.swap(count, Ordering::Relaxed) != count;
         let has_begun = has_grown(&self.begun_count, self.jobs.begun_count());
-        let has_stored = has_grown(&self.storage_call_count, storage.success_count());
+        let has_removed = has_grown(&self.removal_count, storage.removal_count());
         let mut has_moved = self.has_written.swap(false, Ordering::Relaxed) || has_begun;
         let describe = |(group_id, purpose): &(GroupId, Purpose)| match purpose {
             Purpose::Snapshot => format!("the snapshot of group {group_id}"),
@@ -82,9 +82,9 @@ impl Saves {
         };
         let mut holders: Vec<String> = self.running.lock().iter().map(describe).collect();
         if holders.len() < self.jobs.thread_count() {
-            // The other jobs store the last blocks of snapshots, and delete old ones.
+            // Of the other jobs, only the deletion of old snapshots makes many calls.
             holders.push("calls of the snapshot storage".to_string());
-            has_moved |= has_stored;
+            has_moved |= has_removed;
         }
         SaveQueue { has_moved, holders: holders.join(", ").into() }
     }

@@ -156,6 +156,9 @@ impl SnapshotTransfer {
             Err(error) => {
                 tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent");
                 self.transfers.note_failure(Direction::Out, error);
+                // It may have got further since the last tick.
+                let event = self.progress.event(to);
+                let _ = self.transfers.inbox.command(Command::Event { key: self.key, event });
                 // A failure of the connection or the receiver is not blamed on this replica.
                 if matches!(error.code, Code::SaveFailed | Code::Panicked | Code::ResourceExhausted)
                 {

@@ -14,12 +14,12 @@ use crate::types::storage::Storage;
 pub(in crate::runtime) struct StorageCalls {
     /// Oldest first: the method of each, and when it began.
     running: Mutex<BTreeMap<u64, (&'static str, Instant)>>,
-    success_count: AtomicU64,
+    removal_count: AtomicU64,
 }
 
 impl StorageCalls {
-    pub(super) fn success_count(&self) -> u64 {
-        self.success_count.load(Ordering::Relaxed)
+    pub(super) fn removal_count(&self) -> u64 {
+        self.removal_count.load(Ordering::Relaxed)
     }
 
     /// The method that has been running longest, and for how long.
@@ -52,9 +52,7 @@ impl WatchedStorage {
         calls.insert(number, (method, now));
         drop(calls);
         let _running = Running(&self.calls, number);
-        let result = call();
-        self.calls.success_count.fetch_add(result.is_ok().into(), Ordering::Relaxed);
-        result
+        call()
     }
 }
 
@@ -68,7 +66,9 @@ impl Storage for WatchedStorage {
     }
 
     fn remove(&self, name: &str) -> Result<()> {
-        self.watch("remove", || self.storage.remove(name))
+        self.watch("remove", || self.storage.remove(name))?;
+        self.calls.removal_count.fetch_add(1, Ordering::Relaxed);
+        Ok(())
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {

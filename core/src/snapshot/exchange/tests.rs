@@ -446,7 +446,8 @@ fn only_what_the_receiver_does_not_have_is_sent() {
         let (sender, reports) = mpsc::channel();
         let progress = move |sent| sender.send(sent).unwrap();
         send_snapshot(counter, &begin(), source, STALL_MAX, progress).unwrap();
-        let Sent { bytes, held_bytes } = reports.iter().last().unwrap();
+        let Sent { bytes, held_bytes, is_at_end } = reports.iter().last().unwrap();
+        assert!(is_at_end);
         assert!((bytes * 9 / 10..bytes).contains(&held_bytes), "{held_bytes} of {bytes}");
         receiver.join().unwrap().unwrap();
         assert!(read(&to) == changed);
