@@ -78,12 +78,12 @@ impl<'a> Roster<'a> {
     /// Whether a voter is silent although this replica should have heard from it. A follower hears
     /// only its leader, and a replica without one hears the others only when somebody campaigns.
     pub fn is_missed(&self, raft_id: RaftId) -> bool {
-        let is_long_silent =
-            |peer: &Peer| self.clock.since(peer.heard_at) > self.clock.elections(3);
+        let is_away = |peer: &Peer| {
+            peer.is_disconnected || self.clock.since(peer.heard_at) > self.clock.elections(3)
+        };
         let is_leaderless = self.consensus.leader() == RaftId::NONE;
         !self.answers(raft_id)
-            && (self.leads()
-                || is_leaderless && self.peers().get(raft_id).is_none_or(is_long_silent))
+            && (self.leads() || is_leaderless && self.peers().get(raft_id).is_none_or(is_away))
     }
 
     /// Whether a member answers and has all but the newest entries.

@@ -197,6 +197,19 @@ fn a_change_that_loses_its_majority_names_only_the_members_that_are_away() {
 }
 
 #[test]
+fn a_change_with_a_short_timeout_names_the_members_that_are_disconnected() {
+    let mut world = World::formed(3);
+    world.run(&[&[1, 2, 3]], 2);
+    let completion = world.call(1);
+    let change = vec![learner(4)];
+    world.step(1, Event::ChangeMembership { change, completion, timeout_ticks: 26 });
+    [2, 3].into_iter().for_each(|node_id| world.step(1, Event::ConnectionLost { node_id }));
+    world.run(&[&[1]], 27);
+    let message = &world.outcome(completion).as_ref().unwrap_err().message;
+    assert!(message.contains("node 2 at") && message.contains("node 3 at"), "{message}");
+}
+
+#[test]
 fn a_waiting_change_names_the_transfer_of_leadership_that_ends_it() {
     let mut world = World::formed(3);
     let added = world.change(1, vec![add_voter(4)]);
