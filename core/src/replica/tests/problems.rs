@@ -614,8 +614,8 @@ fn one_outage_of_a_follower_is_no_relapse() {
     assert!(waits.iter().all(|wait| *wait < 10), "election timeouts without commits: {waits:?}");
 }
 
-#[test]
-fn a_save_is_reported_only_while_it_makes_no_progress() {
+/// A single voter is asked for a snapshot, whose save has a limit of 3 s. Returns that call too.
+fn begin_save() -> (World, u64) {
     let mut world = World::default();
     world.add(options_with(1, &[1], |group| group.snapshot_transfer_timeout_ms = 3_000)).unwrap();
     live(&mut world, 30, &[], &[]);
@@ -623,6 +623,12 @@ fn a_save_is_reported_only_while_it_makes_no_progress() {
     live(&mut world, 2, &[], &[]);
     let completion = world.call(1);
     world.step(1, Event::TakeSnapshot { completion });
+    (world, completion)
+}
+
+#[test]
+fn a_save_is_reported_only_while_it_makes_no_progress() {
+    let (mut world, completion) = begin_save();
     for _ in 0..5 {
         live(&mut world, 20, &[], &[1]);
         world.step(1, Event::SaveProgressed);
@@ -641,13 +647,7 @@ fn save_queued(has_moved: bool) -> Event<u64> {
 
 #[test]
 fn a_queued_save_is_reported_only_while_the_work_ahead_of_it_makes_no_progress() {
-    let mut world = World::default();
-    world.add(options_with(1, &[1], |group| group.snapshot_transfer_timeout_ms = 3_000)).unwrap();
-    live(&mut world, 30, &[], &[]);
-    world.propose(1, "saved");
-    live(&mut world, 2, &[], &[]);
-    let completion = world.call(1);
-    world.step(1, Event::TakeSnapshot { completion });
+    let (mut world, completion) = begin_save();
     let wait = |world: &mut World, ticks, has_moved| {
         for _ in 0..ticks {
             world.step(1, save_queued(has_moved));
