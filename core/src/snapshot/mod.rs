@@ -36,8 +36,9 @@ pub use directory_storage::DirectoryStorage;
 pub use exchange::Begin;
 pub use manifest::{Manifest, SnapshotPoint};
 pub use receiver::receive_snapshot;
-pub use sender::{send_snapshot, Sent, Source};
+pub use sender::{send_snapshot, Source};
 pub use store::{SnapshotPin, SnapshotStore};
+pub(crate) use writer::StoreWriter;
 
 /// Converts an error for `Read` and `Write`, preserving its message.
 pub(crate) fn io_error(error: &Error) -> io::Error {

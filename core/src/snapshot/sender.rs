@@ -12,6 +12,7 @@ use super::writer::{BlockSink, BlockWriter};
 use crate::machine::lent::save_to;
 use crate::machine::SnapshotSaver;
 use crate::os::stream::Stream;
+use crate::replica::Position;
 use crate::types::error::{Code, Error, Result};
 
 /// The source of the snapshot to send.
@@ -22,18 +23,6 @@ pub enum Source {
     /// this node's disk. A slow one may need minutes for a block. As long as it writes, an empty
     /// offer is sent after each `keepalive`, so that neither end takes it for one that hangs.
     Live { saver: Box<dyn SnapshotSaver>, sizes: BlockSizes, keepalive: Duration },
-}
-
-/// How far a transfer has got.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Sent {
-    /// The bytes of the stream that the peer has or that are in flight. The sockets may buffer tens
-    /// of MiB.
-    pub bytes: u64,
-    /// Of these, the bytes that the peer had before, for example from an earlier transfer.
-    pub held_bytes: u64,
-    /// `bytes` is the length of the stream.
-    pub is_at_end: bool,
 }
 
 /// Sends a snapshot over a connection whose handshake is done. On success, the peer has the whole
@@ -53,7 +42,7 @@ pub fn send_snapshot(
     begin: &Begin,
     source: Source,
     stall_max: Duration,
-    progress: impl FnMut(Sent) + Send + 'static,
+    progress: impl FnMut(Position) + Send + 'static,
 ) -> Result<()> {
     if let Source::Stored(reader) = &source {
         check_stored(begin, reader)?;
@@ -70,7 +59,7 @@ pub fn send_snapshot(
         wants_all: false,
         done: false,
         blocks: 0,
-        sent: Sent::default(),
+        sent: Position::default(),
         digest: BlocksDigest::default(),
     };
     sender.send_message(&Message::Begin(begin.clone()))?;
@@ -119,13 +108,13 @@ struct Sender<P> {
     /// The peer already has the snapshot from an earlier transfer.
     done: bool,
     blocks: usize,
-    sent: Sent,
+    sent: Position,
     digest: BlocksDigest,
     chunk_bytes: u32,
     keepalive: Duration,
 }
 
-impl<P: FnMut(Sent) + Send> Sender<P> {
+impl<P: FnMut(Position) + Send> Sender<P> {
     fn send_stored(&mut self, mut reader: BlockReader) -> Result<()> {
         let manifest = reader.manifest().clone();
         for offer in manifest.blocks.chunks(OFFER_BLOCKS_MAX) {
@@ -221,7 +210,7 @@ impl<P: FnMut(Sent) + Send> Sender<P> {
         if self.done {
             return Ok(());
         }
-        (self.progress)(Sent { is_at_end: true, ..self.sent });
+        (self.progress)(Position { is_at_end: true, ..self.sent });
         let digest = self.digest.finish();
         self.send_message(&Message::End { stream_bytes: self.sent.bytes, digest })?;
         match self.answer()? {
@@ -261,7 +250,7 @@ impl<P: FnMut(Sent) + Send> Sender<P> {
 }
 
 /// Sends each block of a live state machine as soon as its boundary is known.
-impl<P: FnMut(Sent) + Send> BlockSink for Sender<P> {
+impl<P: FnMut(Position) + Send> BlockSink for Sender<P> {
     fn take(&mut self, content: &[u8]) -> Result<()> {
         // If the peer already has the snapshot, send nothing more. The state machine cannot be
         // interrupted, so its output is discarded.

@@ -30,6 +30,7 @@ pub struct BlockWriter<S> {
     sink: S,
     cutter: Cutter,
     failure: Option<Error>,
+    on_block: Box<dyn Fn() + Send>,
 }
 
 /// Writes one snapshot. Blocks that the store already has are not written again. If the writer is
@@ -38,7 +39,12 @@ pub type StoreWriter = BlockWriter<SnapshotBuilder>;
 
 impl<S: BlockSink> BlockWriter<S> {
     pub(crate) fn new(sink: S, sizes: BlockSizes) -> BlockWriter<S> {
-        BlockWriter { sink, cutter: Cutter::new(sizes), failure: None }
+        BlockWriter { sink, cutter: Cutter::new(sizes), failure: None, on_block: Box::new(|| {}) }
+    }
+
+    /// Calls `on_block` whenever the sink has taken a block. One write may complete several.
+    pub(crate) fn reporting(self, on_block: impl Fn() + Send + 'static) -> BlockWriter<S> {
+        BlockWriter { on_block: Box::new(on_block), ..self }
     }
 
     /// Passes the last blocks to the sink. `saved` is the result of the code that wrote the stream.
@@ -58,6 +64,7 @@ impl<S: BlockSink> BlockWriter<S> {
     fn flush_blocks(&mut self, is_end: bool) -> Result<()> {
         while let Some(content) = self.cutter.next(is_end) {
             self.sink.take(content)?;
+            (self.on_block)();
         }
         Ok(())
     }

@@ -239,9 +239,10 @@ pub const SAVE_WAIT_ELECTIONS_MAX: u32 = 5;
 /// How far the transfer of a snapshot has got.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Position {
-    /// The bytes that were sent, or that the receiver did not want.
+    /// The bytes of the stream that the receiver has or that are in flight. The sockets may buffer
+    /// tens of MiB.
     pub bytes: u64,
-    /// The latter.
+    /// Of these, the bytes that it had before, for example from an earlier transfer.
     pub held_bytes: u64,
     /// `bytes` is the length of the snapshot.
     pub is_at_end: bool,

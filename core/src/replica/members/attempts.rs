@@ -3,35 +3,63 @@
 //! A transfer may take hours, so it pauses the timeout of a membership change. But one that always
 //! fails at the same place, or whose snapshot can never be restored, must not do so for ever.
 //!
-//! An *attempt* is a transfer and the restore that follows it, or the repetition of a restore.
-//!
-//! It *gets further* if it passes more of the snapshot than any earlier one, or finds more of it at
-//! the receiver. The first alone would miss the gains of a slow receiver, which is behind by what
-//! the sockets buffer. Otherwise the attempt is *wasted*. That is known only when it is over, since
-//! an on-disk state machine begins each transfer at its first byte.
+//! An *attempt* is a transfer and the restore that follows it, or the repetition of a restore. It
+//! either *gets further* than all earlier ones, or is *wasted*. That is known only when its transfer
+//! is over, since an on-disk state machine begins each transfer at its first byte.
 
 use crate::replica::data::event::Position;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Attempts {
-    /// Both are `u64::MAX` once a transfer has succeeded.
-    bytes_max: u64,
-    held_bytes_max: u64,
+    best: Best,
     stage: Stage,
     /// The length of the current attempt, unless it has got further.
     current_ticks: Option<u64>,
     /// The length of the wasted attempts since the last that got further.
     wasted_ticks: u64,
-    /// The length of the first snapshot that was sent to its end. Bytes beyond that do not count: a
-    /// state that grows would get further for ever, although each of its transfers fails.
-    end_bytes: Option<u64>,
     has_gained: bool,
 }
 
+/// What the transfers that are over have reached.
+#[derive(Clone, Copy, Debug, Default)]
+struct Best {
+    bytes: u64,
+    held_bytes: u64,
+    /// The least that the receiver lacked, among the transfers that failed after their last byte.
+    lacking_bytes: Option<u64>,
+    has_succeeded: bool,
+}
+
+impl Best {
+    /// The held bytes show the gains of a slow receiver, which is behind by what the sockets
+    /// buffer. At the end of the snapshot only the lacking bytes count: the other two grow with the
+    /// state, even if the receiver refuses each snapshot.
+    fn is_passed_by(&self, position: Position) -> bool {
+        !self.has_succeeded
+            && match position.is_at_end {
+                true => self.lacking_bytes.is_none_or(|bytes| lacking_bytes(position) < bytes),
+                false => position.bytes > self.bytes || position.held_bytes > self.held_bytes,
+            }
+    }
+
+    fn add(&mut self, position: Position) {
+        if self.is_passed_by(position) {
+            // A transfer that got further without reaching the end had a longer snapshot.
+            self.lacking_bytes = position.is_at_end.then(|| lacking_bytes(position));
+        }
+        self.bytes = self.bytes.max(position.bytes);
+        self.held_bytes = self.held_bytes.max(position.held_bytes);
+    }
+}
+
+fn lacking_bytes(position: Position) -> u64 {
+    position.bytes.saturating_sub(position.held_bytes)
+}
+
 /// Of the current attempt.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default)]
 enum Stage {
-    Sending,
+    Sending(Position),
     #[default]
     Sent,
     Restoring,
@@ -39,17 +67,18 @@ enum Stage {
 }
 
 impl Attempts {
+    /// 0 while the running transfer is ahead of all earlier ones.
     pub fn wasted_ticks(&self) -> u64 {
-        self.wasted_ticks
+        match self.stage {
+            Stage::Sending(position) if self.best.is_passed_by(position) => 0,
+            _ => self.wasted_ticks,
+        }
     }
 
     /// Called at every tick while a transfer runs.
     pub fn on_sending(&mut self, position: Position) {
-        self.end_bytes = self.end_bytes.or(position.is_at_end.then_some(position.bytes));
-        let end_bytes = self.end_bytes.unwrap_or(u64::MAX);
-        let held_bytes = position.held_bytes.min(end_bytes);
-        self.has_gained |= held_bytes > self.held_bytes_max;
-        self.reach(position.bytes.min(end_bytes), held_bytes);
+        self.begin_transfer();
+        self.stage = Stage::Sending(position);
         self.count_tick();
     }
 
@@ -60,8 +89,13 @@ impl Attempts {
     }
 
     pub fn on_sent(&mut self, succeeded: bool) {
-        let bytes = if succeeded { u64::MAX } else { 0 };
-        self.reach(bytes, bytes);
+        let position = self.begin_transfer();
+        if succeeded && !self.best.has_succeeded || self.best.is_passed_by(position) {
+            (self.current_ticks, self.wasted_ticks) = (None, 0);
+            self.has_gained |= position.held_bytes > self.best.held_bytes;
+        }
+        self.best.add(position);
+        self.best.has_succeeded |= succeeded;
         self.stage = Stage::Sent;
     }
 
@@ -84,15 +118,13 @@ impl Attempts {
         self.wasted_ticks += self.current_ticks.replace(0).unwrap_or(0);
     }
 
-    fn reach(&mut self, bytes: u64, held_bytes: u64) {
-        if self.stage != Stage::Sending {
-            self.begin(Stage::Sending);
+    /// Begins an attempt, unless a transfer is running. Returns the position of the transfer.
+    fn begin_transfer(&mut self) -> Position {
+        if let Stage::Sending(position) = self.stage {
+            return position;
         }
-        if bytes > self.bytes_max || held_bytes > self.held_bytes_max {
-            self.bytes_max = self.bytes_max.max(bytes);
-            self.held_bytes_max = self.held_bytes_max.max(held_bytes);
-            (self.current_ticks, self.wasted_ticks) = (None, 0);
-        }
+        self.begin(Stage::Sending(Position::default()));
+        Position::default()
     }
 }
 
@@ -115,15 +147,39 @@ mod tests {
         assert_eq!(wasted, [0, 0, 10, 20]);
     }
 
-    #[test]
-    fn a_growing_snapshot_whose_transfers_fail_at_the_end_gets_no_further() {
-        let (mut attempts, mut seen) = (Attempts::default(), Vec::new());
-        for (held_bytes, bytes) in [(0, 100), (100, 200), (200, 400), (400, 800)] {
-            attempts.on_sending(Position { bytes, held_bytes, is_at_end: true });
+    /// The wasted ticks after each of these failed transfers, which take two ticks each.
+    fn wasted_after(
+        attempts: &mut Attempts,
+        transfers: &[(u64, u64)],
+        is_at_end: bool,
+    ) -> Vec<u64> {
+        let fail = |&(held_bytes, bytes)| {
+            attempts.on_sending(Position { bytes, held_bytes, is_at_end: false });
+            attempts.on_sending(Position { bytes, held_bytes, is_at_end });
             attempts.on_sent(false);
-            seen.push((attempts.take_gain(), attempts.wasted_ticks()));
-        }
-        assert_eq!(seen, [(false, 0), (true, 0), (false, 0), (false, 1)]);
+            attempts.wasted_ticks()
+        };
+        transfers.iter().map(fail).collect()
+    }
+
+    #[test]
+    fn a_growing_snapshot_that_is_refused_at_its_end_gets_no_further() {
+        let mut attempts = Attempts::default();
+        assert_eq!(wasted_after(&mut attempts, &[(0, 100), (100, 110)], true), [0, 0]);
+        assert!(attempts.take_gain());
+        let growing = [(110, 130), (130, 145), (145, 170)];
+        assert_eq!(wasted_after(&mut attempts, &growing, true), [0, 2, 4]);
+        assert!(!attempts.take_gain());
+    }
+
+    #[test]
+    fn a_snapshot_that_has_grown_since_it_failed_at_its_end_can_get_further() {
+        let mut attempts = Attempts::default();
+        wasted_after(&mut attempts, &[(0, 10), (10, 10)], true);
+        let interrupted = [(10, 200), (200, 400), (400, 600)];
+        assert_eq!(wasted_after(&mut attempts, &interrupted, false), [0; 3]);
+        let buffered = [(600, 900), (700, 900), (800, 900)];
+        assert_eq!(wasted_after(&mut attempts, &buffered, true), [0; 3]);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::super::calls::inbox::{Command, Inbox};
 use super::super::calls::GroupKey;
 use crate::os::lock::Mutex;
 use crate::replica::{Event, Position};
-use crate::snapshot::{Begin, Sent};
+use crate::snapshot::Begin;
 use crate::types::error::{Code, Error};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term};
@@ -48,7 +48,7 @@ pub(in crate::runtime) struct Progress {
     /// What it waits for, and since when.
     wait: Mutex<(Wait, Instant)>,
     /// Of an outgoing transfer.
-    sent: Mutex<Sent>,
+    sent: Mutex<Position>,
     is_aborted: AtomicBool,
 }
 
@@ -102,11 +102,10 @@ impl Progress {
 
     /// Tells the replica how far the transfer to a member has got.
     pub(in crate::runtime) fn event<C>(&self, to: RaftId) -> Event<C> {
-        let Sent { bytes, held_bytes, is_at_end } = *self.sent.lock();
-        Event::SnapshotSending { to, position: Position { bytes, held_bytes, is_at_end } }
+        Event::SnapshotSending { to, position: *self.sent.lock() }
     }
 
-    pub(super) fn on_sent(&self, sent: Sent) {
+    pub(super) fn on_sent(&self, sent: Position) {
         *self.sent.lock() = sent;
         if !sent.is_at_end {
             self.moved(sent.bytes);

@@ -55,7 +55,8 @@ impl MachineSnapshots {
             move |queue, prepared| {
                 let result = prepared
                     .and_then(|prepared| {
-                        saves.save(Purpose::OldState, store.begin(point)?, queue, prepared)
+                        let writer = store.begin(point)?.reporting(saves.reporter());
+                        saves.save(Purpose::OldState, writer, queue, prepared)
                     })
                     .and_then(|(writer, saved)| writer.finish(saved));
                 if let Err(error) = result {

@@ -45,6 +45,12 @@ impl Saves {
         Saves { jobs, running, has_written, begun_count, removal_count }
     }
 
+    /// Returns the call that reports progress of work on a saving thread.
+    pub(super) fn reporter(&self) -> impl Fn() + Send + 'static {
+        let has_written = self.has_written.clone();
+        move || has_written.store(true, Ordering::Relaxed)
+    }
+
     /// Saves a prepared snapshot to `writer`, on a saving thread. Returns the writer and the result
     /// of the save.
     pub(super) fn save<W: SnapshotWriter + 'static>(
@@ -54,8 +60,7 @@ impl Saves {
         queue: &MachineQueue,
         prepared: Box<dyn SnapshotSaver>,
     ) -> Result<(W, Result<()>)> {
-        let (entry, has_written) = ((queue.group_id, purpose), self.has_written.clone());
-        let writer = Watched::new(writer, move || has_written.store(true, Ordering::Relaxed));
+        let (entry, writer) = ((queue.group_id, purpose), Watched::new(writer, self.reporter()));
         self.running.lock().push(entry);
         let saved = catch_unwind(AssertUnwindSafe(|| save_to(writer, prepared)));
         let mut running = self.running.lock();

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue};
 use super::super::machine::save_activity::Activity;
-use super::saves::{Purpose, Watched};
+use super::saves::{Purpose, Saves, Watched};
 use super::{prepare, save_failed, MachineSnapshots};
 use crate::machine::lent::Lent;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved};
 use crate::replica::SnapshotTaken;
-use crate::snapshot::{Manifest, SnapshotPoint};
+use crate::snapshot::{Manifest, SnapshotPoint, StoreWriter};
 use crate::types::error::{Code, Error, Result};
 
 impl MachineSnapshots {
@@ -26,7 +26,7 @@ impl MachineSnapshots {
     /// The state machine writes its state itself, and applies nothing meanwhile.
     fn take_exclusively(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
         let writer = match self.store.begin(point) {
-            Ok(writer) => Lent::new(watched(writer, queue)),
+            Ok(writer) => Lent::new(watched(writer, queue, &self.saves)),
             Err(error) => {
                 return queue.answered(Some(MachineAnswer::SnapshotTaken(Err(error))));
             }
@@ -62,7 +62,7 @@ impl MachineSnapshots {
             },
             move |queue, prepared| {
                 queue.save_activity.set(Activity::Progressed);
-                let begin = || store.begin(point).map(|it| watched(it, queue));
+                let begin = || store.begin(point).map(|it| watched(it, queue, &saves));
                 let result = prepared
                     .and_then(|prepared| saves.save(Purpose::Snapshot, begin()?, queue, prepared))
                     .and_then(|(writer, saved)| writer.into_inner().finish(saved));
@@ -95,9 +95,15 @@ impl MachineSnapshots {
     }
 }
 
-fn watched<W>(writer: W, queue: &Arc<MachineQueue>) -> Watched<W> {
-    let queue = queue.clone();
-    Watched::new(writer, move || queue.save_activity.set(Activity::Progressed))
+fn watched(writer: StoreWriter, queue: &Arc<MachineQueue>, saves: &Saves) -> Watched<StoreWriter> {
+    let (queue, report) = (queue.clone(), saves.reporter());
+    let on_write = move || queue.save_activity.set(Activity::Progressed);
+    let on_block = on_write.clone();
+    let writer = writer.reporting(move || {
+        on_block();
+        report();
+    });
+    Watched::new(writer, on_write)
 }
 
 fn taken(result: Result<Arc<Manifest>>) -> MachineAnswer {

@@ -14,8 +14,8 @@ use super::*;
 use crate::disk::{Disk, MemoryDisk};
 use crate::machine::{MachineError, MachineResult, PreparedSnapshot, SnapshotWriter};
 use crate::os::stream::Stream;
+use crate::replica::Position;
 use crate::snapshot::framed_stream::FramedStream;
-use crate::snapshot::Sent;
 use crate::snapshot::{
     receive_snapshot, send_snapshot, BlockSizes, DirectoryStorage, Manifest, SnapshotStore, Source,
 };
@@ -221,7 +221,7 @@ fn both_ends_see_progress_up_to_the_whole() {
         seen
     });
     let (sender, seen) = mpsc::channel();
-    let progress = move |sent: Sent| sender.send(sent.bytes).unwrap();
+    let progress = move |sent: Position| sender.send(sent.bytes).unwrap();
     send_snapshot(ours, &begin(), stored(&from), STALL_MAX, progress).unwrap();
     for seen in [seen.iter().collect::<Vec<u64>>(), receiver.join().unwrap()] {
         assert!(seen.len() > 3 && seen.is_sorted(), "{seen:?}");
@@ -271,7 +271,7 @@ fn a_full_disk_at_the_receiver_breaks_off_and_the_sender_stops_and_learns_why() 
     let source = live(&content(total), false);
     let (sent, received) = against_receiver(&to, |stream| {
         let (sender, moved) = mpsc::channel();
-        let progress = move |sent: Sent| sender.send(sent.bytes).unwrap();
+        let progress = move |sent: Position| sender.send(sent.bytes).unwrap();
         let result = send_snapshot(stream, &begin(), source, STALL_MAX, progress);
         (result, moved.iter().last().unwrap_or(0))
     });
@@ -446,7 +446,7 @@ fn only_what_the_receiver_does_not_have_is_sent() {
         let (sender, reports) = mpsc::channel();
         let progress = move |sent| sender.send(sent).unwrap();
         send_snapshot(counter, &begin(), source, STALL_MAX, progress).unwrap();
-        let Sent { bytes, held_bytes, is_at_end } = reports.iter().last().unwrap();
+        let Position { bytes, held_bytes, is_at_end } = reports.iter().last().unwrap();
         assert!(is_at_end);
         assert!((bytes * 9 / 10..bytes).contains(&held_bytes), "{held_bytes} of {bytes}");
         receiver.join().unwrap().unwrap();

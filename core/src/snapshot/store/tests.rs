@@ -131,6 +131,15 @@ fn a_snapshot_of_any_length_comes_back_as_it_was_written() {
 }
 
 #[test]
+fn each_block_is_reported_even_if_one_write_has_them_all() {
+    let (store, (sender, reports)) = (open(&MemoryDisk::new()), std::sync::mpsc::channel());
+    let mut writer = store.begin(point(1, 10)).unwrap().reporting(move || sender.send(()).unwrap());
+    writer.write_all(&content(10_000)).unwrap();
+    let blocks = writer.finish(Ok(())).unwrap().blocks.len();
+    assert!(blocks > 2 && reports.try_iter().count() == blocks, "{blocks}");
+}
+
+#[test]
 fn a_new_snapshot_writes_only_what_the_last_one_has_not() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
