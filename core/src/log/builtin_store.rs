@@ -340,7 +340,7 @@ impl KeyValueStore for BuiltinStore {
     fn renew(&self, available_bytes: u64) -> Result<bool> {
         let mut space = self.space.lock();
         let has_failed = self.tree().needs_reopening();
-        if space_for(space.tree_bytes, self.spare_bytes()) > available_bytes {
+        if self.folder.space_for_copy(space.tree_bytes) > available_bytes {
             // Only a tree that works can free the space that its copy needs.
             return Ok(has_failed && self.reopen(&mut space, available_bytes)?);
         }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::checkpoint::{damaged, Changes, CheckpointState, KeyValueStore, STATE_KEY};
+use super::checkpoint::{damaged, space_for, Changes, CheckpointState, KeyValueStore, STATE_KEY};
 use super::segment::CheckpointMark;
 use super::Lsn;
 use crate::types::error::{Code, Error, Result};
@@ -26,6 +26,10 @@ pub(super) trait CheckpointFolder: Send + Sync {
     fn delete(&self, generation: u64) -> Result<()>;
     /// See [`KeyValueStore::spare_bytes`].
     fn spare_bytes(&self) -> u64;
+    /// The free space that a new generation needs for this many bytes of keys and rows.
+    fn space_for_copy(&self, bytes: u64) -> u64 {
+        space_for(bytes, self.spare_bytes())
+    }
     /// For messages.
     fn display(&self) -> String;
 }

@@ -16,8 +16,8 @@ use crate::types::error::{Code, Error, Result};
 /// A segment is *sparse* if the entries that are still needed take no more than its size divided by
 /// this. Recycling it then costs less than a new file.
 const SPARSE_DIVISOR: u64 = 16;
-/// The checkpoint is renewed when its excess bytes exceed this.
-const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
+/// The checkpoint is renewed when its excess bytes exceed this, or earlier if space is short.
+const EXCESS_BYTES_MAX: u64 = 64 << 20;
 
 /// The maintenance state of a log's files.
 pub(super) struct Maintenance {
@@ -54,8 +54,8 @@ pub(super) struct Maintenance {
     was_measured: bool,
     /// The free space is to be measured, even if no other job is due.
     is_measure_due: bool,
-    /// The checkpoint's allowance of excess bytes.
-    disk_bytes_min: u64,
+    /// What a renewal would free. 0 once that has made one due.
+    excess_bytes: u64,
     /// Checkpoints and renewals since the last successful checkpoint that have found damage, and
     /// those in which a system call has failed.
     failures: u32,
@@ -67,8 +67,8 @@ impl Maintenance {
         state: CheckpointState,
         generation: u64,
         disk_bytes: u64,
+        excess_bytes: u64,
         surplus: Vec<SegmentFile>,
-        capacity_bytes: u64,
     ) -> Maintenance {
         Maintenance {
             state,
@@ -88,7 +88,7 @@ impl Maintenance {
             refusal: None,
             was_measured: false,
             is_measure_due: false,
-            disk_bytes_min: CHECKPOINT_BYTES_MIN.min(capacity_bytes / 2),
+            excess_bytes,
             failures: 0,
             temporary_failures: 0,
         }
@@ -128,7 +128,7 @@ impl Maintenance {
         self.reclaim.on_written(self.state.checkpointed_lsn, &checkpointed);
         self.disk_bytes = checkpointed.disk_bytes;
         self.generation = checkpointed.generation;
-        self.is_renewal_due = checkpointed.excess_bytes > self.disk_bytes_min;
+        self.excess_bytes = checkpointed.excess_bytes;
     }
 }
 
@@ -179,6 +179,11 @@ impl Log {
         if is_renewal_untried && !is_waiting {
             self.maintenance.starved_at = None;
         }
+        if self.maintenance.excess_bytes > self.excess_bytes_max() && !is_waiting {
+            self.maintenance.excess_bytes = 0;
+            self.maintenance.is_renewal_due = true;
+            self.maintenance.starved_at = None;
+        }
         if self.maintenance.is_starved() {
             return match !is_waiting && self.refusal_despite_space().is_some() {
                 true => Some(Work::Probe { bytes: self.options.first_bytes() }),
@@ -192,6 +197,7 @@ impl Log {
         self.is_deferred = false;
         self.maintenance.is_renewal_due |= self.maintenance.has_store_failed;
         let is_short = self.ready_bytes < self.ready_bytes_wanted();
+        self.leave_only_segment();
         self.plan_if_due(is_short, idle);
         if self.maintenance.is_space_reserved {
             // The freed space is reserved for one of these.
@@ -237,6 +243,29 @@ impl Log {
             measure()
         } else {
             None
+        }
+    }
+
+    /// The excess must not take the room that the renewal needs. On a full disk the limit is half a
+    /// segment of sled, which fills a whole one when it is opened.
+    fn excess_bytes_max(&self) -> u64 {
+        let bytes_min = self.checkpoint.spare_bytes() / 8;
+        (self.allocatable_bytes() / 2).max(bytes_min).min(EXCESS_BYTES_MAX)
+    }
+
+    /// Continues in the spare segment if the only other one is nearly full, and the disk has no room
+    /// for a third. Entries may not use the spare space, and the last segment cannot be
+    /// checkpointed, so the log would otherwise stay full however few entries it needs.
+    fn leave_only_segment(&mut self) {
+        let is_stuck = self.live.len() == 1
+            && self.allocatable_bytes() == 0
+            && (1..=self.spare_bytes()).contains(&self.ready_bytes)
+            && self.room < self.spare_bytes() / 4;
+        if let Some(writer) = self.writer.as_mut().filter(|_| is_stuck) {
+            (writer.active, self.room) = (None, 0);
+            if !self.pending.must_sync {
+                self.put_seal();
+            }
         }
     }
 
@@ -347,16 +376,14 @@ impl Log {
                 (self.maintenance.failures, self.maintenance.temporary_failures) = (0, 0);
                 self.setback = None;
                 self.maintenance.is_space_reserved = false;
+                self.maintenance.is_renewal_due = false;
                 self.recycle(plan);
             }
             Done::Reclaimed(Ok((lsn, checkpointed))) => {
                 if !finished.has_store_failed {
                     self.maintenance.reclaim.forget_up_to(lsn);
                 }
-                // A renewal that is due after an error stays due.
-                let is_renewal_due = self.maintenance.is_renewal_due;
                 self.maintenance.on_written(checkpointed);
-                self.maintenance.is_renewal_due |= is_renewal_due;
             }
             Done::Reclaimed(Err(error)) => {
                 self.maintenance.reclaim.suspend();
@@ -364,6 +391,7 @@ impl Log {
             }
             Done::Renewed(Ok(checkpointed)) => {
                 self.setback.take_if(|_| had_store_failed);
+                self.maintenance.is_renewal_due = false;
                 self.maintenance.is_space_reserved = false;
                 self.maintenance.on_written(checkpointed);
             }

@@ -277,7 +277,7 @@ impl Log {
             return Err(too_small(&files, all_bytes));
         }
         let options = options.fitted(all_bytes, recovered.store.spare_bytes());
-        let capacity_bytes = all_bytes.saturating_sub(disk_bytes + options.free_bytes_min);
+        let capacity_bytes = all_bytes.saturating_sub(options.free_bytes_min);
         let first_bytes = options.first_bytes();
         let usable = |file: &SegmentFile| options.suits(file);
         let (ready, surplus): (Vec<_>, Vec<_>) = recovered.free.into_iter().partition(usable);
@@ -294,8 +294,8 @@ impl Log {
             recovered.state,
             recovered.store.generation(),
             disk_bytes,
+            recovered.store.excess_bytes()?,
             surplus,
-            capacity_bytes,
         );
         let mut writer = Writer {
             files: Arc::clone(&files),

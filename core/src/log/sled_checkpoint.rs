@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
-use super::checkpoint::{Changes, CheckpointState, KeyValueStore, Visit, STATE_KEY};
+use super::checkpoint::{space_for, Changes, CheckpointState, KeyValueStore, Visit, STATE_KEY};
 use super::generation::CheckpointFolder;
 use super::Lsn;
 use crate::disk::{is_missing, Disk, FileSystem, OpenMode};
@@ -27,6 +27,8 @@ const SEGMENT_BYTES: usize = 8 << 20;
 const CACHE_BYTES: u64 = 4 << 20;
 /// sled's threads normally release its lock almost immediately. Exceeding this timeout is an error.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+/// A new database takes up to this multiple of its keys and rows. 8 was measured with the shortest.
+const COPY_AMPLIFICATION_MAX: u64 = 10;
 const STAT_FAILURES_MAX: usize = 4;
 const WATCHDOG_POLL: Duration = Duration::from_millis(50);
 const UNLOCK_POLL: Duration = Duration::from_millis(1);
@@ -111,15 +113,20 @@ impl SledCheckpoints {
                 if is_required {
                     return Err(error);
                 }
-                // An unreadable block then fails this call, and sled's reads hit the page cache.
-                io::copy(&mut File::open(self.folder.join(&database))?, &mut io::sink())?;
-                return Ok(false);
+                return self.read_through(name).map(|()| false);
             }
             result => result?,
         }
         self.disk.rename(partial, before)?;
         self.disk.sync_dir(Path::new(""))?;
         Ok(true)
+    }
+
+    /// Stands in for a copy: an unreadable block fails this call, and sled's reads then hit the page
+    /// cache.
+    fn read_through(&self, name: &Path) -> io::Result<()> {
+        let mut file = File::open(self.folder.join(name).join(DATABASE))?;
+        io::copy(&mut file, &mut io::sink()).map(drop)
     }
 
     /// Replaces a database with its copy, if there is one.
@@ -154,6 +161,11 @@ impl SledCheckpoints {
             return Err(Error::rejected(Code::Corrupted, message));
         }
         let mut opened = SledCheckpoint::open(&folder);
+        if is_kept && !is_required && opened.as_ref().is_err_and(|it| it.code == Code::NoSpace) {
+            // The copy may have taken the room that sled needs to fill its last segment.
+            self.restore(&name).and_then(|()| self.read_through(Path::new(&name))).map_err(fail)?;
+            (is_kept, opened) = (false, SledCheckpoint::open(&folder));
+        }
         if is_kept && !has_reached(&opened, synced_lsn)? {
             drop(opened);
             is_kept = self.keep(&name, true).map_err(fail)?;
@@ -251,6 +263,11 @@ impl CheckpointFolder for SledCheckpoints {
 
     fn spare_bytes(&self) -> u64 {
         4 * SEGMENT_BYTES as u64
+    }
+
+    /// A new database takes only what is written to it, so a small one needs no spare segments.
+    fn space_for_copy(&self, bytes: u64) -> u64 {
+        space_for(bytes, self.spare_bytes()).min(COPY_AMPLIFICATION_MAX * bytes + (1 << 20))
     }
 
     fn display(&self) -> String {

@@ -93,7 +93,7 @@ impl Storage {
             None => {
                 // Snapshots free space in the log, so they may use some of the space that the log
                 // leaves free.
-                let free_bytes_min = log.free_bytes_min().min(options.free_bytes_min) / 2;
+                let free_bytes_min = log.free_bytes_min() / 2;
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?;
                 SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
             }

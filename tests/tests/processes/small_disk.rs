@@ -44,6 +44,36 @@ fn a_disk_of_64_mib_is_never_full_for_good() {
 }
 
 #[test]
+fn a_node_starts_if_there_is_room_for_sled_but_not_for_its_copy_too() {
+    let name = "small_disk::a_node_starts_if_there_is_room_for_sled_but_not_for_its_copy_too";
+    in_own_namespace(name, || {
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "no-copy").join("member");
+        let disk = Tmpfs::mount(&directory, 64 * MIB);
+        let node = Node::open(node_options(&directory)).unwrap();
+        for group_id in 2..200 {
+            let group = node.start_group(GroupOptions { group_id, ..alone() }, Counter::default());
+            group.unwrap().wait_ready(TIMEOUT).wait().unwrap();
+        }
+        let group = node.start_group(alone(), Counter::default()).unwrap();
+        let mut sum = 0;
+        while bytes_below(&directory.join("log/sled")) < 32 << 10 {
+            sum += group.propose(&[1; 64 << 10]).wait().map_or(0, |_| 64 << 10);
+        }
+        node.close().wait().unwrap();
+        // sled fills its segment of 8 MiB when it is opened, and writes a small file.
+        let sled_bytes = bytes_below(&directory.join("log/sled"));
+        assert!(sled_bytes < MIB, "{sled_bytes}");
+        let gap = directory.join("gap");
+        fs::write(&gap, vec![1; (8 * MIB - sled_bytes / 2) as usize]).unwrap();
+        disk.fill();
+        fs::remove_file(gap).unwrap();
+        Node::open(node_options(&directory)).unwrap().close().wait().unwrap();
+        disk.clear();
+        assert_eq!(count(&directory, 1, 1, 1), sum + 1);
+    });
+}
+
+#[test]
 fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
     in_own_namespace("small_disk::a_group_that_is_started_while_the_disk_is_full_knows_it", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "late-group").join("member");

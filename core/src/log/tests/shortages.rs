@@ -734,3 +734,57 @@ fn a_write_of_sled_that_fails_in_an_idle_checkpoint_is_repaired() {
     tick(&mut log, 50);
     assert!(log.temporary_failure().is_none() && log.maintenance.generation > generation);
 }
+
+/// A log with the real sled, on a disk that both share.
+#[cfg(target_os = "linux")]
+struct SharedDisk {
+    folder: Folder,
+    disk: MemoryDisk,
+    bytes: u64,
+}
+
+#[cfg(target_os = "linux")]
+impl SharedDisk {
+    fn open(&self) -> Log {
+        let checkpoint = CheckpointPlace::Sled(self.folder.0.join("sled"));
+        let options = LogOptions { checkpoint, segment_bytes: 1 << 20, segments_max: 4, ..small() };
+        Log::open(Arc::new(self.disk.clone()), options).unwrap().0
+    }
+
+    /// Runs the work that is due. Returns the size of sled.
+    fn tick(&self, log: &mut Log) -> u64 {
+        let mut sled_bytes = 0;
+        for _ in 0..4 {
+            let generations = std::fs::read_dir(self.folder.0.join("sled")).unwrap();
+            let files = generations.map(|it| it.unwrap().path().join("db").metadata().unwrap());
+            sled_bytes = files.map(|file| file.len()).sum();
+            self.disk.set_capacity(Some(self.bytes - sled_bytes));
+            log.measure_free_space();
+            tick(log, 1);
+        }
+        sled_bytes
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn sled_does_not_outgrow_a_disk_whose_snapshots_have_taken_all_that_they_may() {
+    let mut shared =
+        SharedDisk { folder: Folder::new("outgrow"), disk: MemoryDisk::new(), bytes: 64 << 20 };
+    let mut log = shared.open();
+    let groups = Vec::from_iter((1..=300).map(|group_id| log.create_group(group_id)));
+    shared.tick(&mut log);
+    shared.bytes = shared.disk.used_bytes() + log.free_bytes_min() / 2 + (6 << 20);
+    for round in 1..=150 {
+        for log_id in &groups {
+            log.append(*log_id, Record::Meta(vec![round; 600].into()), true);
+        }
+        let sled_bytes = shared.tick(&mut log);
+        assert!(log.admits(2000) && sled_bytes < 6 << 20, "{round}: {:?}", log.status());
+        // sled takes 8 MiB when it is opened.
+        if round % 60 == 0 {
+            log.close().unwrap();
+            log = shared.open();
+        }
+    }
+}

@@ -230,3 +230,32 @@ fn power_cuts_in_a_resumed_segment_lose_nothing_and_bring_nothing_back() {
         }
     }
 }
+
+#[test]
+fn a_journal_of_one_segment_and_its_spare_is_recycled_on_a_full_disk() {
+    let disk = MemoryDisk::new();
+    let options = LogOptions { segments_max: 4, free_bytes_min: 8 * SEGMENT, ..small() };
+    let mut log = Log::open(Arc::new(disk.clone()), options).unwrap().0;
+    let log_id = log.create_group(1);
+    log.barrier().unwrap();
+    log.maintain().unwrap();
+    let file = log.ready.pop_back().unwrap();
+    log.files.delete(&file).unwrap();
+    log.ready_bytes -= file.bytes;
+    assert_eq!(log.status().journal_bytes, 2 * SEGMENT);
+    // Snapshots have taken a part of the space that the log leaves free.
+    disk.set_capacity(Some(disk.used_bytes() + 6 * SEGMENT));
+    log.maintenance.available_bytes = 6 * SEGMENT;
+    for index in 1..100 {
+        for _ in 0..3 {
+            log.barrier().unwrap();
+            log.maintain().unwrap();
+        }
+        assert!(log.admits(1000), "{index}: {:?}", log.status());
+        log.append(log_id, entries(index, 1, 1, 1000), true);
+        log.append(log_id, Record::Compact { index: index - 1, term: 1 }, true);
+    }
+    log.barrier().unwrap();
+    let (log, groups) = open(&disk.crash(1), 2).unwrap();
+    assert_eq!((groups[0].last_index, log.read_all(&groups[0]).unwrap().len()), (99, 1));
+}
