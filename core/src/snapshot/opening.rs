@@ -110,6 +110,16 @@ impl SnapshotStore {
         Err(Error::rejected(Code::Busy, message))
     }
 
+    /// Like `check_open`, but fails only if an attempt to scan the storage has.
+    pub(super) fn check_not_failing(&self) -> Result<()> {
+        let has_failed = self.unread().as_ref().is_some_and(|unread| unread.failure.is_some());
+        if has_failed {
+            self.check_open()
+        } else {
+            Ok(())
+        }
+    }
+
     /// Whether the group can start without a snapshot, because the log had all its entries when the
     /// node was opened. Call this only while the store is not open.
     pub fn has_whole_log(&self, group_id: GroupId) -> bool {

@@ -66,6 +66,7 @@ fn receive(
         _ => return Err(broken("the peer did not begin")),
     };
     accept(&begin)?;
+    store.check_not_failing().map_err(not_stored)?;
     if let Some(manifest) = store.complete(&begin.point) {
         return Ok((begin, manifest));
     }

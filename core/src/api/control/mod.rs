@@ -371,18 +371,20 @@ impl Request<'_> {
             Error::unknown(Code::Unreachable, message)
         };
         send(&mut *stream, &encode(self.words)).map_err(|error| gone(&error))?;
-        let (mut last, mut passed_bytes) = (None, 0);
+        let (mut last, mut passed_bytes, mut has_answer) = (None, 0, false);
         let mut buffer = [0; 4096];
         loop {
             let count = client
                 .read_for(&mut *stream, &mut buffer, timeout)
                 .map_err(|error| gone(&error))?;
             match (count, last) {
-                (0, Some(b'\n')) => return Ok(()),
+                (0, Some(b'\n')) if has_answer => return Ok(()),
                 (0, _) => return Err(gone(&"it has closed the connection")),
                 _ => {}
             }
             last = Some(buffer[count - 1]);
+            // Empty lines only show that the leader is alive.
+            has_answer |= buffer[..count].iter().any(|byte| *byte != b'\n');
             passed_bytes += count;
             if passed_bytes > PASSED_BYTES_MAX {
                 return Err(gone(&"its answer is too long"));

@@ -130,6 +130,8 @@ impl<C> Replica<C> {
             Event::SnapshotSending { to, position } => {
                 self.changes.on_snapshot_sending(to, position);
             }
+            Event::StreamPreparing => self.snapshots.preparation_mut().begin(self.cx.now()),
+            Event::StreamPrepared => self.snapshots.preparation_mut().end(&self.cx.clock),
             Event::StreamWaits(wait) => self.on_stream_waits(wait),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,
@@ -311,7 +313,8 @@ impl<C> Replica<C> {
     }
 
     fn on_applied(&mut self, results: Vec<Bytes>) -> Result<()> {
-        if let Some(batch) = self.machine.on_applied(&results)? {
+        let is_voter = self.phase.consensus().is_some_and(Consensus::is_voter);
+        if let Some(batch) = self.machine.on_applied(&self.cx.clock, is_voter, &results)? {
             self.snapshots.on_applied(&self.cx);
             self.calls.on_applied(&mut self.cx.outbox, &batch, results, self.machine.applied());
             self.finish_internal_batches();

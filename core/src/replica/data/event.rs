@@ -167,6 +167,10 @@ pub enum Event<C> {
         to: RaftId,
         position: Position,
     },
+    /// An on-disk state machine has begun `prepare_snapshot` for a transfer, and applies nothing
+    /// until `StreamPrepared`.
+    StreamPreparing,
+    StreamPrepared,
     /// Repeated at every tick while the wait lasts.
     StreamWaits(StreamWait),
     /// The transfer that `Effects::send_snapshots` asked for has ended.

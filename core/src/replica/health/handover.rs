@@ -314,13 +314,15 @@ impl<C> HealthHandler<'_, C> {
         let cannot_save =
             self.snapshots.warning().is_some() && !self.cx.outbox.space().refuses_entries();
         let priority = self.cx.options.group.priority;
+        let is_stuck = diagnosis.machine_stuck_since().is_some()
+            && !self.snapshots.preparation().excuses_delay(&self.cx.clock);
         if self.health.handover.is_stopping || self.phase.is_removed() {
             Some(Reason::Leaving)
         } else if let Some(since) = diagnosis.disk_hangs_since() {
             Some(Reason::DiskHangs { since })
         } else if diagnosis.log_refuses_since().is_some() {
             Some(Reason::LogFull)
-        } else if !has_state || diagnosis.machine_stuck_since().is_some() {
+        } else if !has_state || is_stuck {
             Some(Reason::Machine { applied: machine.applied(), has_state })
         } else if diagnosis.leads_without_commits()
             && (diagnosis.do_reads_keep_failing() || cannot_save && !self.snapshots.waits_to_send())

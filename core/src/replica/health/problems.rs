@@ -345,10 +345,13 @@ impl<C> Diagnosis<'_, C> {
 
     fn describe_stuck_machine(&self) -> Option<String> {
         let what = match () {
+            () if !self.machine.is_open() => "has been opening",
             () if self.is_restoring() => "has been restoring a snapshot",
             () if self.is_saving() => "has been saving a snapshot",
-            () if self.machine.is_open() => "has applied nothing",
-            () => "has been opening",
+            () if self.snapshots.preparation().is_running() => {
+                "has been in `prepare_snapshot`, for a member that needs its state,"
+            }
+            () => "has applied nothing",
         };
         let seconds = self.seconds_since(self.machine_stuck_since()?);
         Some(format!("the state machine of this node {what} for {seconds:.1} s"))

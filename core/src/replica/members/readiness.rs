@@ -107,6 +107,13 @@ impl Readiness {
     fn unready_reason(&self, reports: &Reports<'_>, member: &Member) -> Option<String> {
         let (raft_id, node_id) = (member.raft_id(), member.node_id);
         if !self.has_reported(reports, raft_id) {
+            let is_successor =
+                |other: &Member| other.raft_id() > raft_id && reports.answers(other.raft_id());
+            if reports.membership().of_node(node_id).any(is_successor) {
+                return Some(format!(
+                    "node {node_id} was emptied, and is returning as a new member"
+                ));
+            }
             let is_connected = reports.peers().dial_failure(node_id).is_none();
             let advice = if is_connected { ": `raftctl health` on that node says why" } else { "" };
             return Some(format!("{}{advice}", reports.describe_silence(member)));
@@ -171,13 +178,14 @@ impl Readiness {
         for (id, report) in new_voters().filter_map(|id| Some((id, reports.report_of_peer(id)?))) {
             self.attempts_of(id).on_report(report.impairment == Some(Impairment::Restoring));
         }
-        let (mut is_transferring, mut has_gained) = (false, false);
+        // A gain is known when its transfer has failed, and the member may be away by then.
+        let has_gained = new_voters().filter(|id| self.attempts_of(*id).take_gain()).count() > 0;
+        let mut is_transferring = false;
         for id in new_voters().filter(|id| reports.answers(*id) && gets_state(*id)) {
             // A transfer counts its own ticks, without those in which it waits for a thread.
             if !snapshots.recipients.contains(&id) {
                 self.attempts_of(id).count_tick();
             }
-            has_gained |= self.attempts_of(id).take_gain();
             is_transferring |= !self.is_futile(id, timeout_ticks);
         }
         if is_transferring || has_gained {

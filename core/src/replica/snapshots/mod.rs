@@ -8,6 +8,7 @@ mod compaction;
 mod handler;
 mod log_size;
 mod pause;
+mod preparation;
 mod save_progress;
 mod schedule;
 mod transfers;
@@ -18,6 +19,7 @@ use self::compaction::Compaction;
 pub use self::handler::SnapshotHandler;
 use self::log_size::LogSize;
 use self::pause::Pause;
+use self::preparation::Preparation;
 use self::schedule::Schedule;
 pub use self::schedule::{Need, Taken};
 use self::transfers::{Failure, Transfers};
@@ -37,6 +39,7 @@ const RETRY_ELECTIONS: u64 = 5;
 pub struct Snapshots<C> {
     schedule: Schedule<C>,
     pause: Pause,
+    preparation: Preparation,
     log_size: LogSize,
     compaction: Compaction,
     transfers: Transfers,
@@ -52,6 +55,7 @@ impl<C> Snapshots<C> {
         Snapshots {
             schedule: Schedule::new(first_sequence),
             pause: Pause::default(),
+            preparation: Preparation::default(),
             log_size: LogSize::default(),
             compaction: Compaction::default(),
             transfers: Transfers::default(),
@@ -160,6 +164,14 @@ impl<C> Snapshots<C> {
 
     pub fn on_save_queued(&mut self, cx: &Context<C>, queue: SaveQueue) {
         self.schedule.on_queued(cx.now(), queue);
+    }
+
+    pub fn preparation(&self) -> &Preparation {
+        &self.preparation
+    }
+
+    pub fn preparation_mut(&mut self) -> &mut Preparation {
+        &mut self.preparation
     }
 
     pub fn is_sending(&self) -> bool {

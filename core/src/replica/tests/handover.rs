@@ -477,6 +477,26 @@ fn a_member_that_has_lost_its_state_gets_it_from_a_follower_if_the_leader_cannot
 }
 
 #[test]
+fn a_leader_that_prepares_the_state_for_a_member_hands_over_late_and_the_next_time_later() {
+    let mut world = World::formed(3);
+    let election_ticks = world.node(1).options.node.election_ticks;
+    // Returns the leader after node 1 has prepared for this many election timeouts.
+    let prepare = |world: &mut World, elections: u64| {
+        world.step(1, Event::StreamPreparing);
+        world.propose(1, "waits");
+        live(world, elections * election_ticks, &[], &[1]);
+        world.step(1, Event::StreamPrepared);
+        live(world, 2, &[], &[1]);
+        live(world, 2 * election_ticks, &[], &[]);
+        leader(world)
+    };
+    assert_eq!(prepare(&mut world, 4), Some(1));
+    assert_eq!(prepare(&mut world, 7), Some(1));
+    assert_eq!(prepare(&mut world, 1), Some(1));
+    assert_ne!(prepare(&mut world, 7), Some(1));
+}
+
+#[test]
 fn a_member_with_a_failed_machine_and_the_longest_log_campaigns_as_the_last_resort() {
     let mut world = World::formed(3);
     let error = crate::Error::unknown(Code::ApplyFailed, "a defect of the program");

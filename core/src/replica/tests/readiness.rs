@@ -2,10 +2,10 @@
 
 use super::problems::stream_waits;
 use super::world::{learner, options, options_with, World};
-use crate::replica::{Event, Position};
+use crate::replica::{Event, MachineWork, Position};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome};
-use crate::types::ids::NodeId;
+use crate::types::ids::{NodeId, RaftId};
 use crate::types::status::MemberRole;
 
 fn voters(world: &World) -> Vec<NodeId> {
@@ -171,6 +171,61 @@ fn a_change_outlasts_interrupted_transfers_while_they_get_further() {
         run_without_machines(&mut world, 60, &[]);
         assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
     }
+}
+
+#[test]
+fn a_gain_restarts_the_timeout_of_a_change_although_the_member_is_away_by_then() {
+    let mut world = World::formed(3);
+    let added = add_with_failing_transfers(&mut world, &[(100, 0)]);
+    let to = RaftId::new(world.status(4).raft_id);
+    for held_bytes in [100, 200, 300] {
+        world.run(&[&[1, 2, 3]], 35);
+        let position = Position { bytes: held_bytes + 100, held_bytes, is_at_end: false };
+        world.step(1, Event::SnapshotSending { to, position });
+        world.step(1, Event::SnapshotSent { to, succeeded: false });
+    }
+    assert!(!world.is_done(added), "{:?}", world.outcome(added));
+}
+
+/// Adds node 4 to a group with 2,000 entries after its snapshot. The new state machine needs this
+/// many ticks for a batch of each size. Returns how many ticks the change has taken.
+fn add_with_slow_apply(ticks_of: impl Fn(u64) -> u64) -> u64 {
+    let mut world = World::formed(3);
+    world.traces = false;
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    world.settle();
+    (0..2_000).for_each(|_| _ = world.propose(1, "backlog"));
+    world.settle();
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    let (mut ticks, mut busy_ticks) = (0, 0);
+    while !world.is_done(added) {
+        run_without_machines(&mut world, 1, &[4]);
+        (ticks, busy_ticks) = (ticks + 1, busy_ticks + 1);
+        while world.read(4) {}
+        let needed = match world.node(4).work.front() {
+            Some(MachineWork::Apply { entries }) => ticks_of(entries.len() as u64),
+            _ => 0,
+        };
+        if busy_ticks >= needed {
+            busy_ticks = 0;
+            world.work(4);
+        }
+    }
+    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+    ticks
+}
+
+#[test]
+fn a_change_waits_for_a_new_voter_that_applies_slowly() {
+    assert!(add_with_slow_apply(|entries| entries / 10) >= 150);
+}
+
+#[test]
+fn a_state_machine_that_needs_long_for_any_batch_gets_large_ones() {
+    let ticks = add_with_slow_apply(|_| 12);
+    assert!(ticks < 600, "{ticks}");
 }
 
 #[test]

@@ -146,6 +146,8 @@ pub(crate) enum MachineAnswer {
     },
     /// The state could not be sent to a peer, for a cause on this node.
     StreamFailed(Error),
+    StreamPreparing,
+    StreamPrepared,
     SnapshotSent {
         to: RaftId,
         succeeded: bool,
@@ -169,6 +171,8 @@ impl MachineAnswer {
             | MachineAnswer::RestoreDelayed(_)
             | MachineAnswer::SnapshotDamaged { .. }
             | MachineAnswer::StreamFailed(_)
+            | MachineAnswer::StreamPreparing
+            | MachineAnswer::StreamPrepared
             | MachineAnswer::SnapshotSent { .. } => false,
         }
     }

@@ -209,6 +209,8 @@ impl EventLoop {
             MachineAnswer::StateHashed(result) => Event::StateHashed { result },
             MachineAnswer::RestoreDelayed(error) => Event::RestoreDelayed { error },
             MachineAnswer::SnapshotDamaged { snapshot } => Event::SnapshotDamaged { snapshot },
+            MachineAnswer::StreamPreparing => Event::StreamPreparing,
+            MachineAnswer::StreamPrepared => Event::StreamPrepared,
             MachineAnswer::StreamFailed(error) => Event::StreamFailed { error },
             MachineAnswer::SnapshotSent { to, succeeded } => Event::SnapshotSent { to, succeeded },
         };

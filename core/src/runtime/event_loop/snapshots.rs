@@ -102,7 +102,8 @@ impl EventLoop {
                 Wait::Local => since,
                 Wait::Peer | Wait::RateLimit => now,
             };
-            self.report_local_wait(sending, now.saturating_duration_since(local_since));
+            let waited = now.saturating_duration_since(local_since);
+            self.report_local_wait(sending, waited, wait == Wait::Thread);
             true
         });
         self.sendings.append(&mut sendings);
@@ -117,13 +118,20 @@ impl EventLoop {
         })
     }
 
-    fn report_local_wait(&mut self, sending: &Sending, waited: Duration) {
+    fn report_local_wait(&mut self, sending: &Sending, waited: Duration, is_queued: bool) {
         if waited < sending.stall_max.min(sending.local_wait_max) {
             return;
         }
         let seconds = waited.as_secs();
-        let message =
-            format!("its snapshot storage or state machine has supplied no data for {seconds} s");
+        let is_live = |hosted: &HostedGroup| hosted.queue.kind == MachineKind::OnDisk;
+        let source = match self.groups.get(&sending.key).is_some_and(is_live) {
+            true => "state machine",
+            false => "snapshot storage",
+        };
+        let message = match is_queued {
+            true => format!("the transfers ahead of this one have had no data for {seconds} s"),
+            false => format!("its {source} has supplied no data for {seconds} s"),
+        };
         let wait = StreamWait {
             to: sending.to,
             error: Error::rejected(Code::Timeout, message),

@@ -34,8 +34,9 @@ impl MachineSnapshots {
         progress.set_wait(Wait::Local, system.now());
         let on_prepared = move || {
             progress.set_wait(Wait::Thread, system.now());
-            None
+            Some(MachineAnswer::StreamPrepared)
         };
+        queue.notify_event_loop(MachineAnswer::StreamPreparing);
         prepare(queue, &self.sends, on_prepared, move |_, prepared| {
             let source = prepared.map(|saver| Source::Live { saver, sizes, keepalive });
             transfer.send_live(point, source);
