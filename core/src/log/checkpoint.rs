@@ -143,14 +143,14 @@ impl Changes {
     }
 }
 
-/// The free space needed to write `bytes` into a store. Without entries little is written, so half
-/// of the spare space is enough. Requiring all of it could keep a small disk full forever: its
-/// segments would hold no live entries, and still could not be recycled.
+/// A few short rows take up to this multiple of their size in sled. 8 was measured.
+pub(super) const ROW_AMPLIFICATION_MAX: u64 = 10;
+
+/// The free space needed to write `bytes` into a store. If that is little, half of the spare space
+/// is enough. Requiring all of it could keep a small disk full forever: its segments would hold
+/// hardly any live entries, and still could not be recycled.
 pub(super) fn space_for(bytes: u64, spare_bytes: u64) -> u64 {
-    match bytes {
-        0 => spare_bytes / 2,
-        _ => 2 * bytes + spare_bytes,
-    }
+    (2 * bytes + spare_bytes).min(ROW_AMPLIFICATION_MAX * bytes + spare_bytes / 2)
 }
 
 /// The key of [`CheckpointState`].

@@ -54,8 +54,13 @@ pub(super) struct Maintenance {
     was_measured: bool,
     /// The free space is to be measured, even if no other job is due.
     is_measure_due: bool,
-    /// What a renewal would free. 0 once that has made one due.
+    /// What a renewal would free.
     excess_bytes: u64,
+    /// The free bytes when that last made a renewal due. It does again when more are free, or the
+    /// store has been written to.
+    renewal_tried_at: Option<u64>,
+    /// Entries were deleted since the last checkpoint was planned, so a new plan may need less room.
+    is_plan_outdated: bool,
     /// Checkpoints and renewals since the last successful checkpoint that have found damage, and
     /// those in which a system call has failed.
     failures: u32,
@@ -89,6 +94,8 @@ impl Maintenance {
             was_measured: false,
             is_measure_due: false,
             excess_bytes,
+            renewal_tried_at: None,
+            is_plan_outdated: false,
             failures: 0,
             temporary_failures: 0,
         }
@@ -104,6 +111,7 @@ impl Maintenance {
     pub fn try_again(&mut self) {
         self.starved_at = None;
         self.is_oldest_dense = false;
+        self.is_plan_outdated = true;
         self.reclaim.resume();
     }
 
@@ -128,7 +136,7 @@ impl Maintenance {
         self.reclaim.on_written(self.state.checkpointed_lsn, &checkpointed);
         self.disk_bytes = checkpointed.disk_bytes;
         self.generation = checkpointed.generation;
-        self.excess_bytes = checkpointed.excess_bytes;
+        (self.excess_bytes, self.renewal_tried_at) = (checkpointed.excess_bytes, None);
     }
 }
 
@@ -179,8 +187,10 @@ impl Log {
         if is_renewal_untried && !is_waiting {
             self.maintenance.starved_at = None;
         }
-        if self.maintenance.excess_bytes > self.excess_bytes_max() && !is_waiting {
-            self.maintenance.excess_bytes = 0;
+        let available = Some(self.maintenance.available_bytes);
+        let has_excess = self.maintenance.excess_bytes > self.excess_bytes_max();
+        if has_excess && available > self.maintenance.renewal_tried_at && !is_waiting {
+            self.maintenance.renewal_tried_at = available;
             self.maintenance.is_renewal_due = true;
             self.maintenance.starved_at = None;
         }
@@ -257,10 +267,12 @@ impl Log {
     /// for a third. Entries may not use the spare space, and the last segment cannot be
     /// checkpointed, so the log would otherwise stay full however few entries it needs.
     fn leave_only_segment(&mut self) {
+        let spare_bytes = self.spare_bytes();
         let is_stuck = self.live.len() == 1
             && self.allocatable_bytes() == 0
-            && (1..=self.spare_bytes()).contains(&self.ready_bytes)
-            && self.room < self.spare_bytes() / 4;
+            && self.ready_bytes > 0
+            && self.room < spare_bytes / 4
+            && self.room + self.ready_bytes < spare_bytes + spare_bytes / 4;
         if let Some(writer) = self.writer.as_mut().filter(|_| is_stuck) {
             (writer.active, self.room) = (None, 0);
             if !self.pending.must_sync {
@@ -320,6 +332,7 @@ impl Log {
             let (plan, bytes) = self.plan_checkpoint();
             let is_dense = bytes > oldest.segment.file.bytes / SPARSE_DIVISOR;
             self.maintenance.is_oldest_dense = is_dense;
+            self.maintenance.is_plan_outdated = false;
             self.maintenance.plan = (is_forced || !is_dense).then_some((plan, bytes));
         }
     }
@@ -401,6 +414,8 @@ impl Log {
             Done::NoRoomToRenew if !finished.has_store_failed => {
                 self.maintenance.is_renewal_due = false;
             }
+            // The compaction that would end the wait for room has come already.
+            Done::NoRoom if self.maintenance.is_plan_outdated && self.ready.is_empty() => {}
             // Delete a prepared file to make room, then retry the job.
             Done::NoRoom | Done::NoRoomToRenew => {
                 self.maintenance.is_space_reserved = self.release_one_segment();
@@ -419,7 +434,8 @@ impl Log {
     }
 
     fn add_ready(&mut self, file: SegmentFile) {
-        if self.options.suits(&file) {
+        // A full disk has no room for a file to replace it.
+        if self.options.suits(&file) || self.ready.is_empty() && self.allocatable_bytes() == 0 {
             self.ready_bytes += file.bytes;
             self.ready.push_back(file);
         } else {

@@ -268,23 +268,26 @@ impl Log {
         let files = Arc::new(recovered.files);
         let disk_bytes = recovered.store.disk_bytes()?;
         let own = recovered.live.iter().map(|live| live.segment.file.bytes);
-        let own_bytes =
-            own.sum::<u64>() + recovered.free.iter().map(|file| file.bytes).sum::<u64>();
+        let own = own.chain(recovered.free.iter().map(|file| file.bytes));
+        let own_bytes = own.clone().sum::<u64>();
         let available_bytes = files.available_bytes()?;
         let all_bytes = available_bytes + own_bytes + disk_bytes;
         let is_simulated = matches!(options.checkpoint, CheckpointPlace::Files);
         if own_bytes == 0 && !is_simulated && all_bytes < DISK_BYTES_MIN {
             return Err(too_small(&files, all_bytes));
         }
-        let options = options.fitted(all_bytes, recovered.store.spare_bytes());
+        let mut options = options.fitted(all_bytes, recovered.store.spare_bytes());
+        let is_full = available_bytes < options.free_bytes_min + options.first_bytes();
+        // A full disk must do with the files that it has, whatever size they were given.
+        let smallest = own.min().filter(|bytes| is_full && *bytes < options.first_bytes());
+        options.segment_bytes = smallest.unwrap_or(options.segment_bytes).max(SEGMENT_BYTES_MIN);
         let capacity_bytes = all_bytes.saturating_sub(options.free_bytes_min);
         let first_bytes = options.first_bytes();
-        let usable = |file: &SegmentFile| options.suits(file);
+        let usable = |file: &SegmentFile| options.suits(file) || is_full;
         let (ready, surplus): (Vec<_>, Vec<_>) = recovered.free.into_iter().partition(usable);
         let mut ready = VecDeque::from(ready);
         // A full disk has no prepared segments. If each opening created one, restarts would use up
         // the space that a checkpoint needs to free any.
-        let is_full = available_bytes < options.free_bytes_min + first_bytes;
         let can_resume = ready.is_empty() && is_full && !recovered.has_partial_end;
         let resumed = recovered.live.back().filter(|_| can_resume).cloned();
         if ready.is_empty() && resumed.is_none() {

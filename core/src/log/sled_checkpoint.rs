@@ -13,7 +13,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{mpsc, Arc};
 use std::time::Duration;
 
-use super::checkpoint::{space_for, Changes, CheckpointState, KeyValueStore, Visit, STATE_KEY};
+use super::checkpoint::{
+    space_for, Changes, CheckpointState, KeyValueStore, Visit, ROW_AMPLIFICATION_MAX, STATE_KEY,
+};
 use super::generation::CheckpointFolder;
 use super::Lsn;
 use crate::disk::{is_missing, Disk, FileSystem, OpenMode};
@@ -27,8 +29,6 @@ const SEGMENT_BYTES: usize = 8 << 20;
 const CACHE_BYTES: u64 = 4 << 20;
 /// sled's threads normally release its lock almost immediately. Exceeding this timeout is an error.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(30);
-/// A new database takes up to this multiple of its keys and rows. 8 was measured with the shortest.
-const COPY_AMPLIFICATION_MAX: u64 = 10;
 const STAT_FAILURES_MAX: usize = 4;
 const WATCHDOG_POLL: Duration = Duration::from_millis(50);
 const UNLOCK_POLL: Duration = Duration::from_millis(1);
@@ -267,7 +267,7 @@ impl CheckpointFolder for SledCheckpoints {
 
     /// A new database takes only what is written to it, so a small one needs no spare segments.
     fn space_for_copy(&self, bytes: u64) -> u64 {
-        space_for(bytes, self.spare_bytes()).min(COPY_AMPLIFICATION_MAX * bytes + (1 << 20))
+        space_for(bytes, self.spare_bytes()).min(ROW_AMPLIFICATION_MAX * bytes + (1 << 20))
     }
 
     fn display(&self) -> String {

@@ -745,10 +745,31 @@ struct SharedDisk {
 
 #[cfg(target_os = "linux")]
 impl SharedDisk {
-    fn open(&self) -> Log {
+    fn new(name: &str) -> SharedDisk {
+        SharedDisk { folder: Folder::new(name), disk: MemoryDisk::new(), bytes: 64 << 20 }
+    }
+
+    fn open(&self, segment_bytes: u64) -> Log {
         let checkpoint = CheckpointPlace::Sled(self.folder.0.join("sled"));
-        let options = LogOptions { checkpoint, segment_bytes: 1 << 20, segments_max: 4, ..small() };
+        let options = LogOptions { checkpoint, segment_bytes, segments_max: 4, ..small() };
         Log::open(Arc::new(self.disk.clone()), options).unwrap().0
+    }
+
+    /// Shrinks the disk until this many MiB are free, apart from what sled has.
+    fn leave(&mut self, log: &mut Log, mib: u64) {
+        self.bytes = self.disk.used_bytes() + (mib << 20);
+        self.tick(log);
+    }
+
+    /// Appends entries of 100 kB and compacts them. The log must never stay full.
+    fn write(&self, log: &mut Log, log_id: LogId, indexes: std::ops::Range<u64>) {
+        for index in indexes {
+            self.tick(log);
+            assert!(log.admits(100_000), "{index}: {:?}", log.status());
+            log.append(log_id, entries(index, 1, 1, 100_000), true);
+            log.append(log_id, Record::Compact { index, term: 1 }, true);
+        }
+        self.tick(log);
     }
 
     /// Runs the work that is due. Returns the size of sled.
@@ -758,7 +779,7 @@ impl SharedDisk {
             let generations = std::fs::read_dir(self.folder.0.join("sled")).unwrap();
             let files = generations.map(|it| it.unwrap().path().join("db").metadata().unwrap());
             sled_bytes = files.map(|file| file.len()).sum();
-            self.disk.set_capacity(Some(self.bytes - sled_bytes));
+            self.disk.set_capacity(Some(self.bytes.saturating_sub(sled_bytes)));
             log.measure_free_space();
             tick(log, 1);
         }
@@ -769,9 +790,8 @@ impl SharedDisk {
 #[test]
 #[cfg(target_os = "linux")]
 fn sled_does_not_outgrow_a_disk_whose_snapshots_have_taken_all_that_they_may() {
-    let mut shared =
-        SharedDisk { folder: Folder::new("outgrow"), disk: MemoryDisk::new(), bytes: 64 << 20 };
-    let mut log = shared.open();
+    let mut shared = SharedDisk::new("outgrow");
+    let mut log = shared.open(1 << 20);
     let groups = Vec::from_iter((1..=300).map(|group_id| log.create_group(group_id)));
     shared.tick(&mut log);
     shared.bytes = shared.disk.used_bytes() + log.free_bytes_min() / 2 + (6 << 20);
@@ -784,7 +804,80 @@ fn sled_does_not_outgrow_a_disk_whose_snapshots_have_taken_all_that_they_may() {
         // sled takes 8 MiB when it is opened.
         if round % 60 == 0 {
             log.close().unwrap();
-            log = shared.open();
+            log = shared.open(1 << 20);
         }
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_full_disk_keeps_its_segments_although_they_are_to_have_another_size() {
+    for segment_bytes in [4 << 20, 1 << 20] {
+        let mut shared = SharedDisk::new(&format!("resized-{segment_bytes}"));
+        let mut log = shared.open(segment_bytes);
+        let log_id = log.create_group(1);
+        shared.tick(&mut log);
+        // Only two segments remain.
+        while log.journal_bytes() > 2 * segment_bytes {
+            let file = log.ready.pop_back().unwrap();
+            log.files.delete(&file).unwrap();
+            log.ready_bytes -= file.bytes;
+        }
+        log.maintenance.available_bytes = 0;
+        shared.leave(&mut log, 20);
+        shared.write(&mut log, log_id, 1..20);
+        log.close().unwrap();
+        // A sixteenth of what the log may use is now about 1.5 MiB.
+        shared.write(&mut shared.open(64 << 20), log_id, 20..140);
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_few_entries_that_are_never_compacted_do_not_keep_a_short_disk_full() {
+    let mut shared = SharedDisk::new("stopped");
+    let mut log = shared.open(1 << 20);
+    let (stopped, busy) = (log.create_group(1), log.create_group(2));
+    log.append(stopped, entries(1, 10, 1, 1000), true);
+    shared.tick(&mut log);
+    shared.leave(&mut log, 18);
+    shared.write(&mut log, busy, 1..60);
+    assert_eq!(log.reader(stopped).read(1, 11, u64::MAX).unwrap().len(), 10);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_renewal_that_had_no_room_is_made_when_some_returns() {
+    let mut shared = SharedDisk::new("later");
+    let mut log = shared.open(1 << 20);
+    let log_id = log.create_group(1);
+    shared.write(&mut log, log_id, 1..2);
+    log.close().unwrap();
+    shared.disk.set_capacity(Some(shared.disk.used_bytes()));
+    let mut log = shared.open(1 << 20);
+    shared.leave(&mut log, 8);
+    assert!(shared.tick(&mut log) > 4 << 20);
+    shared.leave(&mut log, 20);
+    shared.write(&mut log, log_id, 2..60);
+}
+
+#[test]
+fn a_checkpoint_without_room_is_planned_again_if_its_entries_were_compacted_meanwhile() {
+    let disk = MemoryDisk::new();
+    let (mut log, _) = sticky_log(&disk, 800_000);
+    log.options.free_bytes_min = 800_000;
+    let (log_id, mut last) = (log.create_group(1), 0);
+    tick(&mut log, 2);
+    disk.set_capacity(Some(disk.used_bytes() + 410_000));
+    tick(&mut log, 2);
+    while log.live.len() < 2 || !log.ready.is_empty() {
+        last += 1;
+        log.append(log_id, entries(last, 1, 1, 2000), true);
+        log.barrier().unwrap();
+    }
+    let job = log.begin_maintenance(false).unwrap().run();
+    log.append(log_id, Record::Compact { index: last, term: 1 }, true);
+    log.finish_maintenance(job).unwrap();
+    tick(&mut log, 10);
+    assert!(log.admits(2000), "{:?}", log.status());
 }
