@@ -24,11 +24,13 @@ impl World {
         // By then all nodes have connected, and their records of each other are durable.
         let settled_at = self.now() + SETTLED_AFTER;
         let conditions: [&Condition<'_>; 2] =
-            [&|world| world.not_yet(settled_at), &|world| world.recently_down()];
+            [&|world| world.not_yet(settled_at), &|world| world.member_recently_down()];
         self.run_until_met(&conditions, settled_at + 10 * SECOND, judge);
         let place = self.nodes[original].place();
         let is_member = self.members(1).is_some_and(|members| members.contains(&place));
-        if self.is_broken() || !is_member || self.votes_alone(original) {
+        // A removed node never learns that an entry is skipped, so it may fail at every start.
+        let is_settled = self.recently_down().next().is_none();
+        if self.is_broken() || !is_member || !is_settled || self.votes_alone(original) {
             return;
         }
         let (copy, is_old) = self.copy(original);
@@ -107,11 +109,18 @@ impl World {
         self.nodes[node].running.as_ref()?.node.status().ok()
     }
 
-    /// Reports a node that was down recently. It could connect to the copy before the original.
-    fn recently_down(&mut self) -> Option<String> {
+    /// The nodes that were down recently. They could connect to the copy before the original.
+    fn recently_down(&self) -> impl Iterator<Item = &Node> {
         let now = self.now();
-        let restless =
-            self.nodes.iter().find(|node| !node.serves() || now < node.down_since + SETTLED_AFTER);
+        self.nodes
+            .iter()
+            .filter(move |node| !node.serves() || now < node.down_since + SETTLED_AFTER)
+    }
+
+    fn member_recently_down(&mut self) -> Option<String> {
+        let groups = self.groups.iter().filter_map(|plan| self.members(plan.options.group_id));
+        let members: Vec<_> = groups.flatten().collect();
+        let restless = self.recently_down().find(|node| members.contains(&node.place()));
         restless.map(|node| format!("node {} was down a moment ago", node.index + 1))
     }
 
