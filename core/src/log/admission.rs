@@ -75,7 +75,7 @@ impl Log {
 
     /// Allocated space that entries leave to hard states and compactions when the disk is full.
     pub(super) fn spare_bytes(&self) -> u64 {
-        self.options.first_bytes()
+        self.first_bytes
     }
 
     /// How much more can be appended before the journal has reached its size.
@@ -97,6 +97,6 @@ impl Log {
             return 0;
         }
         let free = self.maintenance.available_bytes.saturating_sub(self.options.free_bytes_min);
-        free - free % self.options.first_bytes()
+        free - free % self.first_bytes
     }
 }

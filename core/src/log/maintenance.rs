@@ -196,7 +196,7 @@ impl Log {
         }
         if self.maintenance.is_starved() {
             return match !is_waiting && self.refusal_despite_space().is_some() {
-                true => Some(Work::Probe { bytes: self.options.first_bytes() }),
+                true => Some(Work::Probe { bytes: self.first_bytes }),
                 false => measure(),
             };
         }
@@ -291,7 +291,7 @@ impl Log {
         let allowed = self.options.journal_bytes_max().saturating_sub(self.journal_bytes());
         let bytes = self.segment_bytes.min(allowed).min(self.allocatable_bytes());
         let zeroed_bytes = if self.has_small_barriers() { bytes } else { 0 };
-        (bytes >= self.options.first_bytes()).then_some(Work::Prepare { bytes, zeroed_bytes })
+        (bytes >= self.first_bytes).then_some(Work::Prepare { bytes, zeroed_bytes })
     }
 
     /// Whether the smallest prepared file is to be deleted. A busy log keeps its files, because
@@ -373,6 +373,7 @@ impl Log {
         self.maintenance.is_under_way = false;
         let had_store_failed =
             std::mem::replace(&mut self.maintenance.has_store_failed, finished.has_store_failed);
+        let available_before = self.maintenance.available_bytes;
         // If the free space cannot be measured, the last measurement is the best estimate.
         if let Ok(bytes) = finished.available_bytes {
             self.maintenance.available_bytes = bytes;
@@ -421,6 +422,9 @@ impl Log {
                 self.maintenance.is_space_reserved = self.release_one_segment();
                 if !self.maintenance.is_space_reserved {
                     self.maintenance.starve();
+                    // Space may have returned since the job looked.
+                    self.maintenance.starved_at =
+                        self.maintenance.starved_at.min(Some(available_before));
                 }
             }
             Done::Deleted(_, Ok(())) => {}
@@ -430,12 +434,16 @@ impl Log {
             }
             Done::Measured => self.maintenance.was_measured = true,
         }
+        self.grow_with_disk();
         Ok(())
     }
 
     fn add_ready(&mut self, file: SegmentFile) {
         // A full disk has no room for a file to replace it.
-        if self.options.suits(&file) || self.ready.is_empty() && self.allocatable_bytes() == 0 {
+        let is_needed = self.ready.is_empty() && self.allocatable_bytes() == 0;
+        if self.options.suits(&file, self.first_bytes)
+            || is_needed && file.bytes >= self.first_bytes
+        {
             self.ready_bytes += file.bytes;
             self.ready.push_back(file);
         } else {

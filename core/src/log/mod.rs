@@ -179,8 +179,8 @@ impl LogOptions {
     }
 
     /// Whether a file can be recycled. It may have been created with other options.
-    fn suits(&self, file: &SegmentFile) -> bool {
-        (self.first_bytes()..=2 * self.segment_bytes).contains(&file.bytes)
+    fn suits(&self, file: &SegmentFile, first_bytes: u64) -> bool {
+        (first_bytes..=2 * self.segment_bytes).contains(&file.bytes)
     }
 
     fn checked(mut self) -> LogOptions {
@@ -196,10 +196,14 @@ impl LogOptions {
 /// **Threads**: the owner may use it from any thread, one at a time. Its methods do no I/O, except
 /// `open` and `close`. Barriers, jobs and readers may run concurrently on other threads.
 pub struct Log {
+    /// As they were given, and as they fit the disk.
+    given_options: LogOptions,
     options: LogOptions,
-    /// The size of the next segment.
+    /// What the log could use of the disk when the options were fitted.
+    all_bytes: u64,
+    /// The size of the smallest segment, and of the next.
+    first_bytes: u64,
     segment_bytes: u64,
-    capacity_bytes: u64,
     groups: BTreeMap<LogId, Arc<GroupIndex>>,
     next_log_id: LogId,
     appended_lsn: Lsn,
@@ -276,14 +280,15 @@ impl Log {
         if own_bytes == 0 && !is_simulated && all_bytes < DISK_BYTES_MIN {
             return Err(too_small(&files, all_bytes));
         }
-        let mut options = options.fitted(all_bytes, recovered.store.spare_bytes());
-        let is_full = available_bytes < options.free_bytes_min + options.first_bytes();
-        // A full disk must do with the files that it has, whatever size they were given.
-        let smallest = own.min().filter(|bytes| is_full && *bytes < options.first_bytes());
-        options.segment_bytes = smallest.unwrap_or(options.segment_bytes).max(SEGMENT_BYTES_MIN);
-        let capacity_bytes = all_bytes.saturating_sub(options.free_bytes_min);
-        let first_bytes = options.first_bytes();
-        let usable = |file: &SegmentFile| options.suits(file) || is_full;
+        let given_options = options.clone();
+        let options = options.fitted(all_bytes, recovered.store.spare_bytes());
+        let lacks_room_for =
+            |count| available_bytes < options.free_bytes_min + count * options.first_bytes();
+        // Without room for two new files, the log must do with those that it has.
+        let smallest = own.min().filter(|_| lacks_room_for(2)).unwrap_or(u64::MAX);
+        let first_bytes = options.first_bytes().min(smallest).max(SEGMENT_BYTES_MIN);
+        let is_full = lacks_room_for(1);
+        let usable = |file: &SegmentFile| options.suits(file, first_bytes) || is_full;
         let (ready, surplus): (Vec<_>, Vec<_>) = recovered.free.into_iter().partition(usable);
         let mut ready = VecDeque::from(ready);
         // A full disk has no prepared segments. If each opening created one, restarts would use up
@@ -318,9 +323,11 @@ impl Log {
         resumed.map_or(Ok(()), |last| writer.resume(last))?;
         let mut log = Log {
             room: writer.room(),
+            given_options,
             options,
+            all_bytes,
+            first_bytes,
             segment_bytes: first_bytes,
-            capacity_bytes,
             groups: recovered.indexes,
             next_log_id: recovered.next_log_id,
             appended_lsn: recovered.last_lsn,
@@ -581,7 +588,7 @@ impl Log {
     fn size_next_segment(&mut self) {
         let filled_bytes = if self.has_small_barriers() { 2 * FIRST_BYTES } else { u64::MAX };
         let bytes_max = self.options.segment_bytes.min(filled_bytes);
-        self.segment_bytes = self.live_bytes().clamp(self.options.first_bytes(), bytes_max);
+        self.segment_bytes = self.live_bytes().clamp(self.first_bytes, bytes_max);
     }
 
     /// Whether new segments are worth filling with zeros.
@@ -602,9 +609,22 @@ impl Log {
     /// After this many bytes of new log, a group should take a snapshot and compact. This is at
     /// most a quarter of the journal, which must hold the new entries, those retained for slow
     /// followers, and the writes of other groups. The overflow is written a second time, into
-    /// the checkpoint.
+    /// the checkpoint. It grows if the disk has more room than when the log was opened.
     pub fn compact_after_bytes(&self) -> u64 {
-        (self.capacity_bytes / 8).min(self.options.journal_bytes_max() / 4).max(1)
+        let capacity_bytes = self.all_bytes.saturating_sub(self.options.free_bytes_min);
+        (capacity_bytes / 8).max(self.first_bytes / 2).min(self.options.journal_bytes_max() / 4)
+    }
+
+    /// Fits the options to the disk again if it has a quarter more room. The log may have been opened
+    /// while another program had filled it.
+    fn grow_with_disk(&mut self) {
+        let Maintenance { available_bytes, disk_bytes, .. } = self.maintenance;
+        let all_bytes = available_bytes + self.journal_bytes() + disk_bytes;
+        if all_bytes > self.all_bytes + self.all_bytes / 4 {
+            let fitted =
+                self.given_options.clone().fitted(all_bytes, self.checkpoint.spare_bytes());
+            (self.all_bytes, self.options.segment_bytes) = (all_bytes, fitted.segment_bytes);
+        }
     }
 
     /// Bytes that stay free on the disk.

@@ -36,7 +36,7 @@ impl Log {
     }
 
     fn disk_reports_space(&self) -> bool {
-        self.maintenance.available_bytes >= self.options.free_bytes_min + self.options.first_bytes()
+        self.maintenance.available_bytes >= self.options.free_bytes_min + self.first_bytes
     }
 
     /// Whether a new file would probably fail for lack of descriptors or memory.

@@ -74,6 +74,34 @@ fn a_node_starts_if_there_is_room_for_sled_but_not_for_its_copy_too() {
 }
 
 #[test]
+fn a_start_on_a_full_disk_does_not_make_snapshots_frequent_for_good() {
+    let name = "small_disk::a_start_on_a_full_disk_does_not_make_snapshots_frequent_for_good";
+    in_own_namespace(name, || {
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "refit").join("member");
+        let disk = Tmpfs::mount(&directory, 512 * MIB);
+        count(&directory, 1, 1, 1);
+        fs::write(directory.join("gap"), vec![1; 10 << 20]).unwrap();
+        disk.fill();
+        fs::remove_file(directory.join("gap")).unwrap();
+        let node = Node::open(node_options(&directory)).unwrap();
+        let group = node.start_group(alone(), Counter::default()).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
+        disk.clear();
+        // Until the node has noticed the space, 12 MiB are several snapshots.
+        let until = Instant::now() + TIMEOUT;
+        loop {
+            let before = group.take_snapshot().wait().unwrap().index;
+            let is_written = (0..12).all(|_| group.propose(&[1; 1_000_000]).wait().is_ok());
+            if is_written && group.status().unwrap().snapshot_index <= before {
+                break;
+            }
+            assert!(Instant::now() < until, "{:?}", group.status());
+        }
+        node.close().wait().unwrap();
+    });
+}
+
+#[test]
 fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
     in_own_namespace("small_disk::a_group_that_is_started_while_the_disk_is_full_knows_it", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "late-group").join("member");

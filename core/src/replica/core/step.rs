@@ -86,6 +86,7 @@ impl<C> Replica<C> {
                     self.with_snapshots(|snapshots| snapshots.compact_again());
                 }
             }
+            Event::LogLimit { bytes } => self.cx.options.group.snapshot_log_bytes = bytes,
             Event::Shortage { is_short } => self.health.on_shortage(is_short, self.cx.now()),
             Event::ReadHangs { does_hang } => self.health.on_read_hangs(does_hang),
             Event::StorageFailed { error } => return Err(error),

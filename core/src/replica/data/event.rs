@@ -204,6 +204,10 @@ pub enum Event<C> {
         /// The disk has no room for more log than the options ask for.
         is_scarce: bool,
     },
+    /// The value of `snapshot_log_bytes` that fits the disk now.
+    LogLimit {
+        bytes: u64,
+    },
     /// The node has begun or ceased to lack descriptors, threads or memory.
     Shortage {
         is_short: bool,

@@ -112,6 +112,8 @@ pub(super) struct Space {
     admission: Admission,
     of_refused: Admission,
     is_scarce: bool,
+    /// As the replicas were last told.
+    compact_after_bytes: u64,
 }
 
 impl Default for Space {
@@ -124,6 +126,7 @@ impl Default for Space {
             admission,
             of_refused: admission,
             is_scarce: false,
+            compact_after_bytes: 0,
         }
     }
 }
@@ -167,6 +170,16 @@ impl EventLoop {
             self.space.refused_bytes = 0;
         }
         self.update_space();
+        let bytes = self.log.compact_after_bytes();
+        if std::mem::replace(&mut self.space.compact_after_bytes, bytes) != bytes {
+            self.keys_of_running_groups().into_iter().for_each(|key| self.tell_log_limit(key));
+        }
+    }
+
+    pub(super) fn tell_log_limit(&mut self, key: GroupKey) {
+        let Some(hosted) = self.groups.get(&key) else { return };
+        let bytes = hosted.group.options.snapshot_log_bytes.min(self.log.compact_after_bytes());
+        self.step(key, Event::LogLimit { bytes });
     }
 
     /// Whether `bytes` more of proposals may be queued. They wait there while the log is behind.

@@ -374,6 +374,7 @@ impl EventLoop {
         self.dirty.push(key);
         // Send the current admission state; later changes reach every running replica.
         self.step(key, self.space_event());
+        self.tell_log_limit(key);
         self.tell_of_shortages(key);
         self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
         self.resume_waiting(key);
