@@ -12,7 +12,7 @@ use crate::text::shown;
 /// Sends a request with a single answer. [`libraft::control`] defines the requests and answers.
 pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {
     let first = lines(directory, words)?.next();
-    first.ok_or("the node has closed the connection without an answer; its log may say why")?
+    first.ok_or("the node has closed the connection without an answer, so the outcome is unknown; its log may say why")?
 }
 
 /// Sends a request whose answer has several lines.

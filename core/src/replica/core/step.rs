@@ -314,8 +314,7 @@ impl<C> Replica<C> {
     }
 
     fn on_applied(&mut self, results: Vec<Bytes>) -> Result<()> {
-        let is_voter = self.phase.consensus().is_some_and(Consensus::is_voter);
-        if let Some(batch) = self.machine.on_applied(&self.cx.clock, is_voter, &results)? {
+        if let Some(batch) = self.machine.on_applied(&results)? {
             self.snapshots.on_applied(&self.cx);
             self.calls.on_applied(&mut self.cx.outbox, &batch, results, self.machine.applied());
             self.finish_internal_batches();

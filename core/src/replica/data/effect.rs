@@ -118,6 +118,9 @@ pub enum MachineWork {
     Stream { send: SendSnapshot, index: Index, term: Term, membership: Bytes },
 }
 
+/// The most entries in one [`MachineWork::Apply`].
+pub const BATCH_ENTRIES_MAX: u64 = 4_096;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SendSnapshot {
     pub to: RaftId,

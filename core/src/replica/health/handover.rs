@@ -314,8 +314,7 @@ impl<C> HealthHandler<'_, C> {
         let cannot_save =
             self.snapshots.warning().is_some() && !self.cx.outbox.space().refuses_entries();
         let priority = self.cx.options.group.priority;
-        let is_stuck = diagnosis.machine_stuck_since().is_some()
-            && !self.snapshots.preparation().excuses_delay(&self.cx.clock);
+        let is_stuck = diagnosis.machine_stuck_since().is_some_and(|since| !self.is_patient(since));
         if self.health.handover.is_stopping || self.phase.is_removed() {
             Some(Reason::Leaving)
         } else if let Some(since) = diagnosis.disk_hangs_since() {
@@ -344,6 +343,18 @@ impl<C> HealthHandler<'_, C> {
             (is_outranked && !self.snapshots.recipients().any(answers))
                 .then_some(Reason::Outranked { priority })
         }
+    }
+
+    /// Whether a transfer that a member can use is worth waiting for a state machine that is stuck:
+    /// see `snapshots/preparation.rs`.
+    fn is_patient(&self, stuck_since: Tick) -> bool {
+        let Some(roster) = self.diagnosis().roster() else { return false };
+        let can_store = |to| {
+            let report = roster.report_of_peer(to);
+            report.is_some_and(|it| it.impairment != Some(Impairment::SnapshotNotStored))
+        };
+        self.snapshots.recipients().any(can_store)
+            && self.snapshots.preparation().is_patient(&self.cx.clock, stuck_since)
     }
 
     /// Returns the reason in words.

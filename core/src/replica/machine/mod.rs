@@ -5,7 +5,6 @@
 //! machine opens, or after it has failed.
 
 mod comparison;
-mod pace;
 mod queue;
 pub mod released_log;
 mod restore;
@@ -17,7 +16,6 @@ use bytes::Bytes;
 use raft::eraftpb::Entry;
 
 pub use self::comparison::Comparisons;
-use self::pace::Pace;
 use self::queue::ApplyQueue;
 pub use self::queue::Batch;
 use self::restore::Restore;
@@ -25,16 +23,15 @@ use self::search::StateSearch;
 pub use self::state::Opened;
 use super::consensus::Consensus;
 use super::context::Context;
-use super::data::clock::{Clock, Tick};
-use super::data::effect::MachineWork;
+use super::data::effect::{MachineWork, BATCH_ENTRIES_MAX};
 use super::data::entry::asks_for_comparison;
 use super::data::membership::Membership;
 use super::outbox::{Outbox, Ticket};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Uuid};
 
-/// A batch for the state machine ends before it exceeds this, but has at least one entry. [`Pace`]
-/// limits its entries.
+/// A batch for the state machine ends before it exceeds this or [`BATCH_ENTRIES_MAX`], but has at
+/// least one entry.
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Default)]
@@ -47,9 +44,6 @@ pub struct Machine {
     restored_with: Ticket,
     search: StateSearch,
     queue: ApplyQueue,
-    pace: Pace,
-    /// When the state machine could begin the oldest batch.
-    applies_since: Tick,
     /// No entry is applied until this metadata record is durable.
     gated_by: Ticket,
     /// Its own state is durable up to here.
@@ -221,10 +215,7 @@ impl Machine {
         consensus: &Consensus,
     ) -> Option<Vec<Entry>> {
         let (low, high) = self.wanted(&cx.outbox)?;
-        let entries_max = match low <= cx.meta.failed_through {
-            true => 1,
-            false => self.pace.entries_max(consensus.is_voter()),
-        };
+        let entries_max = if low <= cx.meta.failed_through { 1 } else { BATCH_ENTRIES_MAX };
         let cached = consensus.log().cached(low, high.min(low + entries_max), BATCH_BYTES_MAX);
         if let Err(high) = cached {
             self.queue.on_read_begun(low);
@@ -278,9 +269,6 @@ impl Machine {
         boot: u64,
         entries: &[Entry],
     ) -> Vec<u64> {
-        if self.queue.oldest().is_none() {
-            self.applies_since = cx.now();
-        }
         let (visible, skipped) = self.queue.submit(entries, cx.raft_id(), boot, membership);
         if !visible.is_empty() {
             cx.outbox.submit(MachineWork::Apply { entries: visible });
@@ -294,12 +282,7 @@ impl Machine {
     /// The state machine has applied its oldest batch. Returns that batch.
     ///
     /// **Errors**: `ApplyFailed` unless there is one result for each entry.
-    pub fn on_applied(
-        &mut self,
-        clock: &Clock,
-        is_voter: bool,
-        results: &[Bytes],
-    ) -> Result<Option<Batch>> {
+    pub fn on_applied(&mut self, results: &[Bytes]) -> Result<Option<Batch>> {
         let expected = self.queue.oldest().map(|batch| batch.entries.len());
         if expected != Some(results.len()) {
             let message = format!(
@@ -309,8 +292,6 @@ impl Machine {
             );
             return Err(Error::unknown(Code::ApplyFailed, message));
         }
-        let since = std::mem::replace(&mut self.applies_since, clock.now());
-        self.pace.on_applied(clock, is_voter, results.len() as u64, clock.since(since));
         Ok(self.queue.finish_oldest())
     }
 

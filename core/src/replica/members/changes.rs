@@ -465,7 +465,7 @@ impl<C> ChangeHandler<'_, C> {
             let timeout_ticks = change.timeout_ticks;
             let measure = |next| change.readiness.measure(&reports, snapshots, next, timeout_ticks);
             match target.as_ref().map(measure) {
-                Some(Progress::Transferring) => change.deadline = change.deadline.saturating_add(1),
+                Some(Progress::Working) => change.deadline = change.deadline.saturating_add(1),
                 Some(Progress::Gained) => change.deadline = roster.clock.deadline(timeout_ticks),
                 Some(Progress::None) | None => {}
             }

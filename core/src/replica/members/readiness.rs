@@ -11,9 +11,14 @@ use std::collections::BTreeMap;
 use super::attempts::Attempts;
 use super::roster::{Reports, Roster};
 use crate::deliberate::{is_on, Bug};
+use crate::replica::data::clock::Tick;
+use crate::replica::data::effect::BATCH_ENTRIES_MAX;
 use crate::replica::data::membership::{Member, Membership};
 use crate::replica::data::report::Impairment;
 use crate::types::ids::{Index, RaftId};
+
+/// How long a new voter may take for each entry of a batch, before it counts as making no progress.
+const APPLY_MS_PER_ENTRY: u64 = 100;
 
 /// What the members must have reached for one change.
 #[derive(Debug)]
@@ -26,14 +31,17 @@ pub struct Readiness {
     backlog_min: u64,
     /// Of each member that has been sent a snapshot since the change was requested.
     attempts: BTreeMap<RaftId, Attempts>,
+    /// For each new voter, its applied index, and until when the batch after that may take.
+    batches: BTreeMap<RaftId, (Index, Tick)>,
 }
 
 /// What the new voters of a change have achieved in a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     None,
-    /// One of them receives or restores a snapshot, and not in vain: see `attempts.rs`.
-    Transferring,
+    /// One of them receives or restores a snapshot, and not in vain (see `attempts.rs`), or applies a
+    /// long batch.
+    Working,
     /// They are closer to being ready than ever before.
     Gained,
 }
@@ -51,7 +59,8 @@ impl Readiness {
     /// For a change that is requested now.
     pub fn new(roster: &Roster<'_>) -> Readiness {
         let (index, report_count) = (roster.consensus.last_index(), roster.peers().report_count());
-        Readiness { index, report_count, backlog_min: u64::MAX, attempts: BTreeMap::new() }
+        let (attempts, batches) = Default::default();
+        Readiness { index, report_count, backlog_min: u64::MAX, attempts, batches }
     }
 
     pub fn attempts_of(&mut self, member: RaftId) -> &mut Attempts {
@@ -151,6 +160,22 @@ impl Readiness {
         raft_id == roster.own_id || is_new && roster.report_of_peer(raft_id).is_some()
     }
 
+    /// Whether a member is in a long call of `apply`, whose progress shows only when it returns. It
+    /// cannot be told from one that hangs, so it gets a time for each entry that it may have.
+    fn is_applying(&mut self, reports: &Reports<'_>, member: RaftId) -> bool {
+        let Some(report) = reports.report_of_peer(member) else { return false };
+        let (applied, clock) = (report.applied_index, reports.clock);
+        let last = self.index.max(reports.consensus.matched(member).unwrap_or(0));
+        let entries = last.saturating_sub(applied).min(BATCH_ENTRIES_MAX);
+        let next = (applied, clock.deadline(clock.ticks(APPLY_MS_PER_ENTRY * entries)));
+        let batch = self.batches.entry(member).or_insert(next);
+        if applied > batch.0 {
+            *batch = next;
+        }
+        let is_busy = report.impairment == Some(Impairment::MachineStuck);
+        is_busy && applied < self.index && clock.now() < batch.1
+    }
+
     /// Only new voters make progress. The logs of the others grow with every write, which brings
     /// the change no closer.
     pub fn measure(
@@ -188,10 +213,11 @@ impl Readiness {
             }
             is_transferring |= !self.is_futile(id, timeout_ticks);
         }
-        if is_transferring || has_gained {
+        let is_applying = new_voters().filter(|id| self.is_applying(reports, *id)).count() > 0;
+        if is_transferring || is_applying || has_gained {
             // The log grows meanwhile. Catching up with that will be progress.
             self.backlog_min = backlog;
-            return if has_gained { Progress::Gained } else { Progress::Transferring };
+            return if has_gained { Progress::Gained } else { Progress::Working };
         }
         let before = self.backlog_min;
         self.backlog_min = before.min(backlog);

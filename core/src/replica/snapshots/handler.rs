@@ -259,7 +259,10 @@ impl<C> SnapshotHandler<'_, C> {
     pub fn on_sent(&mut self, to: RaftId, succeeded: bool) {
         self.snapshots.transfers.end(self.cx, self.members.membership(), to, succeeded);
         match succeeded {
-            true => self.snapshots.compaction.on_transferred(to, self.cx.now()),
+            true => {
+                self.snapshots.compaction.on_transferred(to, self.cx.now());
+                self.snapshots.preparation.on_transferred();
+            }
             false => self.snapshots.compaction.unpin(to),
         }
         self.consensus.report_snapshot(to, succeeded);

@@ -1,13 +1,18 @@
-//! How long a leader may apply nothing while it prepares the state that a member needs.
+//! How long a leader may apply nothing while it sends a snapshot.
 //!
-//! A leader whose state machine is stuck hands over. But its successor must prepare the same state,
-//! and would hand back, so that no transfer is ever finished. A slow `prepare_snapshot` cannot be
-//! told from one that hangs, so the leader bears twice as long as its last one took.
+//! A leader whose state machine is stuck hands over, which ends its transfers. If it was only
+//! preparing its state, for the transfer or for a backup, its successor must do the same and would
+//! hand back, so that no transfer is ever finished. A slow `prepare_snapshot` cannot be told from one
+//! that hangs, so a leader whose transfer has not succeeded bears twice as long as its last one took.
 
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::SAVE_WAIT_ELECTIONS_MAX;
 
+/// The last preparation is forgotten after this many times the patience that it has earned.
+const MEMORY: u64 = 16;
+
 #[derive(Default)]
+
 pub struct Preparation {
     since: Option<Tick>,
     /// When the last one ended, and how long it took.
@@ -27,14 +32,17 @@ impl Preparation {
         self.since.is_some()
     }
 
-    /// Whether it is no reason to hand over that the state machine has applied nothing. The first
-    /// batch after a preparation gets the usual election timeout.
-    pub fn excuses_delay(&self, clock: &Clock) -> bool {
-        let last_ticks = self.last.map_or(0, |(_, ticks)| ticks);
-        let ticks_max = clock.elections(SAVE_WAIT_ELECTIONS_MAX.into()).max(2 * last_ticks);
-        match self.since {
-            Some(since) => clock.since(since) < ticks_max,
-            None => self.last.is_some_and(|(ended_at, _)| !clock.has_lasted(ended_at)),
-        }
+    pub fn on_transferred(&mut self) {
+        self.last = None;
+    }
+
+    /// Whether a state machine that has applied nothing since `stuck_since` may still go on.
+    pub fn is_patient(&self, clock: &Clock, stuck_since: Tick) -> bool {
+        let (ended_at, last_ticks) = self.last.unwrap_or_default();
+        let is_remembered = clock.since(ended_at) < MEMORY * 2 * last_ticks;
+        let earned_ticks = if is_remembered { 2 * last_ticks } else { 0 };
+        // Several preparations may follow each other.
+        let since = stuck_since.max(ended_at);
+        clock.since(since) < clock.elections(SAVE_WAIT_ELECTIONS_MAX.into()).max(earned_ticks)
     }
 }

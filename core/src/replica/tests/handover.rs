@@ -477,23 +477,39 @@ fn a_member_that_has_lost_its_state_gets_it_from_a_follower_if_the_leader_cannot
 }
 
 #[test]
-fn a_leader_that_prepares_the_state_for_a_member_hands_over_late_and_the_next_time_later() {
-    let mut world = World::formed(3);
-    let election_ticks = world.node(1).options.node.election_ticks;
-    // Returns the leader after node 1 has prepared for this many election timeouts.
-    let prepare = |world: &mut World, elections: u64| {
-        world.step(1, Event::StreamPreparing);
-        world.propose(1, "waits");
-        live(world, elections * election_ticks, &[], &[1]);
-        world.step(1, Event::StreamPrepared);
-        live(world, 2, &[], &[1]);
-        live(world, 2 * election_ticks, &[], &[]);
-        leader(world)
+fn a_leader_that_sends_a_snapshot_hands_over_late_and_after_a_slow_preparation_later() {
+    // Returns the leader after node 1 was stuck for each of these numbers of election timeouts.
+    let leader_after = |stalls: &[u64], prepares: bool| {
+        let mut world = World::formed(3);
+        let election_ticks = world.node(1).options.node.election_ticks;
+        world.add(options(4, &[])).unwrap();
+        world.change(1, vec![learner(4)]);
+        let mut sends = Vec::new();
+        let mut run = |world: &mut World, ticks, is_stuck: bool| {
+            for _ in 0..ticks {
+                (1..=4).for_each(|node_id| world.tick(node_id));
+                for node_id in [1, 2, 3, 4].repeat(8) {
+                    world.sync(node_id);
+                    while (node_id != 1 || !is_stuck) && world.work(node_id) {}
+                    // The transfer never ends.
+                    sends.append(&mut world.node_mut(node_id).sends);
+                    std::mem::take(&mut world.network).into_iter().for_each(|it| world.deliver(it));
+                }
+            }
+        };
+        run(&mut world, election_ticks, false);
+        for elections in stalls {
+            prepares.then(|| world.step(1, Event::StreamPreparing));
+            world.propose(1, "waits");
+            run(&mut world, elections * election_ticks, true);
+            prepares.then(|| world.step(1, Event::StreamPrepared));
+            run(&mut world, election_ticks, false);
+        }
+        leader(&world)
     };
-    assert_eq!(prepare(&mut world, 4), Some(1));
-    assert_eq!(prepare(&mut world, 7), Some(1));
-    assert_eq!(prepare(&mut world, 1), Some(1));
-    assert_ne!(prepare(&mut world, 7), Some(1));
+    assert_eq!(leader_after(&[4, 4], false), Some(1));
+    assert_eq!(leader_after(&[4, 7], true), Some(1));
+    assert_ne!(leader_after(&[1, 7], true), Some(1));
 }
 
 #[test]

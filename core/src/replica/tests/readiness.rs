@@ -187,45 +187,36 @@ fn a_gain_restarts_the_timeout_of_a_change_although_the_member_is_away_by_then()
     assert!(!world.is_done(added), "{:?}", world.outcome(added));
 }
 
-/// Adds node 4 to a group with 2,000 entries after its snapshot. The new state machine needs this
-/// many ticks for a batch of each size. Returns how many ticks the change has taken.
-fn add_with_slow_apply(ticks_of: impl Fn(u64) -> u64) -> u64 {
+/// Adds node 4 to a group with this many entries after its snapshot. Its state machine is restored,
+/// and then does not return from `apply` for `ticks`.
+fn add_with_long_apply(entries: usize, ticks: u64) -> (World, u64) {
     let mut world = World::formed(3);
     world.traces = false;
     let completion = world.call(1);
     world.step(1, Event::TakeSnapshot { completion });
     world.settle();
-    (0..2_000).for_each(|_| _ = world.propose(1, "backlog"));
+    (0..entries).for_each(|_| _ = world.propose(1, "backlog"));
     world.settle();
     world.add(options(4, &[])).unwrap();
     let added = world.change(1, vec![add_voter(4)]);
-    let (mut ticks, mut busy_ticks) = (0, 0);
-    while !world.is_done(added) {
-        run_without_machines(&mut world, 1, &[4]);
-        (ticks, busy_ticks) = (ticks + 1, busy_ticks + 1);
-        while world.read(4) {}
-        let needed = match world.node(4).work.front() {
-            Some(MachineWork::Apply { entries }) => ticks_of(entries.len() as u64),
-            _ => 0,
-        };
-        if busy_ticks >= needed {
-            busy_ticks = 0;
-            world.work(4);
-        }
-    }
+    run_with(&mut world, ticks, |world, node_id| match world.node(node_id).work.front() {
+        Some(MachineWork::Apply { .. }) if node_id == 4 => {}
+        _ => _ = world.work(node_id) | world.read(node_id) | world.transfer(node_id),
+    });
+    run_without_machines(&mut world, 5, &[]);
+    (world, added)
+}
+
+#[test]
+fn a_change_waits_for_a_new_voter_that_needs_long_for_a_large_batch() {
+    let (world, added) = add_with_long_apply(500, 200);
     assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
-    ticks
 }
 
 #[test]
-fn a_change_waits_for_a_new_voter_that_applies_slowly() {
-    assert!(add_with_slow_apply(|entries| entries / 10) >= 150);
-}
-
-#[test]
-fn a_state_machine_that_needs_long_for_any_batch_gets_large_ones() {
-    let ticks = add_with_slow_apply(|_| 12);
-    assert!(ticks < 600, "{ticks}");
+fn a_change_ends_if_its_new_voter_needs_as_long_for_a_small_batch() {
+    let (world, added) = add_with_long_apply(20, 200);
+    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
 }
 
 #[test]
