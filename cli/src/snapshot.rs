@@ -127,7 +127,7 @@ pub fn verify(archive: &Path, is_json: bool) -> Outcome<()> {
             println!("{} were read: every backup can be restored", size(bytes));
             Ok(())
         }
-        count => Err(format!("{count} objects of the archive are damaged or missing").into()),
+        count => Err(format!("the archive has failed {count} of its checks").into()),
     }
 }
 

@@ -46,6 +46,15 @@ impl Place {
         }
     }
 
+    /// The place that a manifest belongs at. `named` is the one that its name gives, if any.
+    fn of(manifest: &BackupManifest, named: Option<&Place>) -> Place {
+        let number = match manifest.number {
+            0 => named.map_or(0, |place| place.number),
+            number => number,
+        };
+        Place::new(&manifest.origin, &manifest.snapshot.point, number)
+    }
+
     /// Whether this backup is of another formation of the cluster, and has the number of `other` or
     /// a later one.
     pub(super) fn overtakes(&self, other: &Place) -> bool {
@@ -118,18 +127,82 @@ impl<'a> Archive<'a> {
         Ok(places)
     }
 
-    /// Fails if a manifest has a name that this version of libraft cannot parse.
-    pub(super) fn check_names(&self) -> Result<()> {
-        let names = self.storage.list(MANIFESTS)?;
-        let Some(unknown) = names.iter().find(|name| Place::parse(name).is_none()) else {
-            return Ok(());
+    /// An error for each object among the manifests whose name is not that of one.
+    pub(super) fn strays(&self) -> Result<Vec<Error>> {
+        let mut names = self.storage.list(MANIFESTS)?;
+        names.retain(|name| Place::parse(name).is_none());
+        let error_of = |name: &String| match self.decode(name) {
+            Ok(manifest) => self.misnamed(name, &Place::of(&manifest, None)),
+            Err(error) if error.code == Code::NewerFormat => error,
+            Err(error) => {
+                let message = format!(
+                    "{} is not named as a backup, and cannot be read as one: move it out of the \
+                     archive",
+                    self.display(name)
+                );
+                if error.is_temporary() {
+                    error
+                } else {
+                    Error::rejected(Code::Corrupted, message)
+                }
+            }
         };
+        Ok(names.iter().map(error_of).collect())
+    }
+
+    /// Fails if a backup of the group has lost its name, and may be newer than `chosen`: the names
+    /// alone decide which is the newest. Reads all manifests of the group.
+    fn check_is_newest(&self, group_id: GroupId, chosen: Option<&Place>) -> Result<()> {
+        let names = self.storage.list(MANIFESTS)?;
+        for name in &names {
+            let named = Place::parse(name);
+            if named.as_ref().is_some_and(|it| it.group_id != group_id) {
+                continue;
+            }
+            let own = match self.decode(name) {
+                Ok(manifest) => Place::of(&manifest, named.as_ref()),
+                Err(error) if error.code == Code::NewerFormat && named.is_none() => {
+                    return Err(error)
+                }
+                Err(error) if error.code == Code::ResourceExhausted => return Err(error),
+                // An old backup that is damaged must not keep a newer one from being restored.
+                Err(_) => continue,
+            };
+            let is_older = own.number > 0 && chosen.is_some_and(|it| own.number < it.number);
+            if own.group_id == group_id && !is_older && !names.contains(&own.name()) {
+                return Err(self.misnamed(name, &own));
+            }
+        }
+        Ok(())
+    }
+
+    fn misnamed(&self, name: &str, own: &Place) -> Error {
         let message = format!(
-            "{} is not named as the backups of this libraft are: use the newer one that wrote it, \
-             or delete it if it is not a backup",
-            self.storage.display(&printable(unknown, NAME_BYTES_MAX))
+            "{} is the manifest of another backup: that of group {} at index {}. Rename it to {}, \
+             or move it out of the archive if that file exists",
+            self.display(name),
+            own.group_id,
+            own.index,
+            self.display(&own.name())
         );
-        Err(Error::rejected(Code::NewerFormat, message))
+        Error::rejected(Code::Corrupted, message)
+    }
+
+    fn display(&self, name: &str) -> String {
+        self.storage.display(&printable(name, NAME_BYTES_MAX))
+    }
+
+    /// Refuses a backup into the archive of another cluster, while someone can still choose a
+    /// different one. Finding or restoring it would be ambiguous.
+    pub(super) fn check_cluster(&self, cluster: &str) -> Result<()> {
+        let (places, own) = (self.all_places()?, cluster_number(cluster));
+        let Some(other) = places.iter().find(|place| place.cluster != own) else { return Ok(()) };
+        let message = format!(
+            "the archive belongs to another cluster than '{cluster}', whose backup {} it has: use \
+             a separate archive for each cluster",
+            self.display(&other.name())
+        );
+        Err(Error::rejected(Code::InvalidArgument, message))
     }
 
     /// The latest backup of the formation that was backed up last, with an index below `before`
@@ -140,7 +213,11 @@ impl<'a> Archive<'a> {
         let suits = |place: &Place| {
             Some(place.formation) == newest && (before == 0 || place.index < before)
         };
-        Ok(choose(&places, suits).cloned())
+        let chosen = choose(&places, suits);
+        if before == 0 {
+            self.check_is_newest(group_id, chosen)?;
+        }
+        Ok(chosen.cloned())
     }
 
     /// Selects the backup to restore a new group from; `index` 0 means the newest. Backups of the
@@ -156,7 +233,11 @@ impl<'a> Archive<'a> {
         if places.is_empty() {
             places = self.places_of_one_cluster(group_id)?;
         }
-        if let Some(place) = choose(&places, |place| index == 0 || place.index == index) {
+        let chosen = choose(&places, |place| index == 0 || place.index == index);
+        if index == 0 || chosen.is_none() {
+            self.check_is_newest(group_id, chosen)?;
+        }
+        if let Some(place) = chosen {
             return Ok(place.clone());
         }
         let message = match places.last() {
@@ -217,18 +298,20 @@ impl<'a> Archive<'a> {
     }
 
     pub(crate) fn read_manifest(&self, place: &Place) -> Result<BackupManifest> {
-        let name = place.name();
-        let (mut content, shown) = (Vec::new(), self.storage.display(&name));
-        if !self.storage.get(&name, &mut content)? {
+        let manifest = self.decode(&place.name())?;
+        match Place::of(&manifest, Some(place)) {
+            own if own == *place => Ok(manifest),
+            own => Err(self.misnamed(&place.name(), &own)),
+        }
+    }
+
+    fn decode(&self, name: &str) -> Result<BackupManifest> {
+        let (mut content, shown) = (Vec::new(), self.display(name));
+        if !self.storage.get(name, &mut content)? {
             let message = format!("{shown} is missing: the backup was removed a moment ago");
             return Err(Error::rejected(Code::Corrupted, message));
         }
-        let manifest = BackupManifest::decode(&content, &shown)?;
-        if Place::new(&manifest.origin, &manifest.snapshot.point, place.number) == *place {
-            return Ok(manifest);
-        }
-        let message = format!("{shown} is damaged: it is the manifest of another backup");
-        Err(Error::rejected(Code::Corrupted, message))
+        BackupManifest::decode(&content, &shown)
     }
 
     /// Reads every block of a backup and verifies its hash. Calls `progress` with the
@@ -253,6 +336,16 @@ impl<'a> Archive<'a> {
         content.clear();
         let what = match self.storage.get(&name, content)? {
             true if Block::of(content) == *block => return Ok(()),
+            true if BlockHash::of(content) == block.hash => {
+                let message = format!(
+                    "a manifest is damaged: it lists {} with {} bytes, which is intact and has {}. \
+                     Keep that file, and use another backup",
+                    self.storage.display(&name),
+                    block.bytes,
+                    content.len()
+                );
+                return Err(Error::rejected(Code::Corrupted, message));
+            }
             true => "is damaged: its content does not match the hash in its name. Delete it, then",
             false => "is missing:",
         };

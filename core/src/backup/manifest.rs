@@ -1,14 +1,17 @@
 //! The manifest of a backup: its origin and the snapshot's manifest. See `docs/format.md`.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use prost::Message as _;
 
 use super::Backup;
 use crate::directory::CLUSTER_BYTES_MAX;
 use crate::machine::MachineKind;
+use crate::replica::Membership;
 use crate::snapshot::Manifest;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::Uuid;
+use crate::types::ids::{Uuid, FEATURE_LEVEL};
 
 const MAGIC: &[u8; 8] = b"raft-bak";
 /// The format version that this build writes, and the newest that it reads.
@@ -31,6 +34,8 @@ pub(crate) struct Origin {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BackupManifest {
     pub(crate) origin: Origin,
+    /// The number in its name, which orders the backups; 0 if unknown.
+    pub(crate) number: u64,
     /// Total size of the blocks that this backup added to the archive.
     pub(crate) written_bytes: u64,
     pub(crate) snapshot: Manifest,
@@ -50,6 +55,8 @@ struct Fields {
     written_bytes: u64,
     #[prost(bytes = "bytes", tag = "6")]
     snapshot: Bytes,
+    #[prost(uint64, tag = "7")]
+    number: u64,
 }
 
 impl BackupManifest {
@@ -72,6 +79,7 @@ impl BackupManifest {
             made_at_seconds: self.origin.made_at_seconds,
             written_bytes: self.written_bytes,
             snapshot: self.snapshot.encode().into(),
+            number: self.number,
         };
         let mut bytes = Vec::with_capacity(HEAD_BYTES + fields.encoded_len() + CRC_BYTES);
         bytes.extend_from_slice(MAGIC);
@@ -82,7 +90,8 @@ impl BackupManifest {
         bytes
     }
 
-    /// Decodes a manifest. `place` names its object in error messages.
+    /// Decodes a manifest, and checks all that a restore requires of it, whatever the program.
+    /// `place` names its object in error messages.
     ///
     /// **Errors**: `Corrupted`; `NewerFormat`.
     pub(super) fn decode(bytes: &[u8], place: &str) -> Result<BackupManifest> {
@@ -90,6 +99,13 @@ impl BackupManifest {
             let message =
                 format!("{place} is damaged: {what}. Its backup is lost: use another one");
             Error::rejected(Code::Corrupted, message)
+        };
+        let newer = |what: String| {
+            let message = format!(
+                "{place} has {what}, which this libraft does not know: use the newer one that \
+                 wrote it"
+            );
+            Error::rejected(Code::NewerFormat, message)
         };
         let split = bytes.split_last_chunk::<CRC_BYTES>();
         let Some((body, crc)) = split.filter(|(body, _)| body.len() >= HEAD_BYTES) else {
@@ -103,14 +119,21 @@ impl BackupManifest {
         }
         let version = body[8..HEAD_BYTES].try_into().map_or(0, u32::from_le_bytes);
         if version > FORMAT_VERSION {
-            let message = format!(
-                "{place} has format version {version}, which this libraft does not know: use the newer one that wrote it"
-            );
-            return Err(Error::rejected(Code::NewerFormat, message));
+            return Err(newer(format!("format version {version}")));
         }
         let fields = Fields::decode(&body[HEAD_BYTES..])
             .map_err(|error| damaged(&format!("it cannot be decoded ({error})")))?;
         let snapshot = Manifest::decode(&fields.snapshot, place)?;
+        let membership = Membership::from_bytes(&snapshot.point.membership)
+            .map_err(|error| damaged(&error.message))?;
+        if membership.check_level(FEATURE_LEVEL).is_err() {
+            return Err(newer(format!("feature level {}", membership.feature_level)));
+        }
+        let mut lengths = BTreeMap::new();
+        if snapshot.blocks.iter().any(|it| *lengths.entry(it.hash).or_insert(it.bytes) != it.bytes)
+        {
+            return Err(damaged("it lists one block with two lengths"));
+        }
         let formation = Uuid::from_slice(&fields.formation);
         let formation = formation.ok_or_else(|| damaged("the formation has a wrong length"))?;
         let machine_kind = match fields.machine_kind {
@@ -122,8 +145,8 @@ impl BackupManifest {
         if fields.cluster.len() > CLUSTER_BYTES_MAX {
             return Err(damaged("the name of the cluster is too long"));
         }
-        let Fields { cluster, made_at_seconds, written_bytes, .. } = fields;
+        let Fields { cluster, made_at_seconds, written_bytes, number, .. } = fields;
         let origin = Origin { cluster, formation, machine_kind, made_at_seconds };
-        Ok(BackupManifest { origin, written_bytes, snapshot })
+        Ok(BackupManifest { origin, number, written_bytes, snapshot })
     }
 }

@@ -2,8 +2,9 @@
 //!
 //! Each operation writes its own mark first and then checks for marks of the other kind. So if a
 //! backup and a prune start concurrently, at least one of them sees the other and aborts. A mark is
-//! renewed every minute. After an hour it is considered stale, and the operation that finds it
-//! removes it. A process that was only suspended notices that its mark is gone, and aborts too.
+//! renewed every minute. One whose time is off by more than an hour, in either direction, is
+//! *stale*, and the operation that finds it removes it. A process that was only suspended, or whose
+//! clock is wrong, notices that its mark is gone, and aborts too.
 
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::types::error::{Code, Error, Result};
@@ -42,13 +43,14 @@ pub(super) struct Mark {
     id: Uuid,
     /// When it was written, in seconds since the Unix epoch; 0 if unknown.
     put_at: u64,
+    has_displaced_another: bool,
 }
 
 impl Mark {
     /// **Errors**: `Busy` if an operation of the other kind is in progress; any error
     /// from the archive.
     pub(super) fn put(archive: &dyn Storage, work: Work, id: Uuid, now: u64) -> Result<Mark> {
-        let mark = Mark { work, id, put_at: now };
+        let mut mark = Mark { work, id, put_at: now, has_displaced_another: false };
         let name = mark.name();
         archive.put(&name, name.as_bytes())?;
         let begun = mark.check_others(archive, now);
@@ -58,23 +60,29 @@ impl Mark {
         begun.map(|()| mark)
     }
 
+    /// Whether a stale mark was removed for this one. Its process may still have been running.
+    pub(super) fn has_displaced_another(&self) -> bool {
+        self.has_displaced_another
+    }
+
     fn name(&self) -> String {
         let id = u128::from_be_bytes(self.id.0);
         format!("{MARKS}{}-{id:032x}-{}", self.work.name(), self.put_at)
     }
 
-    fn check_others(&self, archive: &dyn Storage, now: u64) -> Result<()> {
+    fn check_others(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
         let prefix = format!("{MARKS}{}-", self.work.other().name());
         for name in archive.list(MARKS)?.iter().filter(|name| name.starts_with(&prefix)) {
             let put_at = name.rsplit('-').next().and_then(|seconds| seconds.parse::<u64>().ok());
-            if put_at.is_some_and(|put_at| put_at.saturating_add(DEAD_AFTER_SECONDS) < now) {
+            if now > 0 && put_at.is_some_and(|put_at| put_at.abs_diff(now) > DEAD_AFTER_SECONDS) {
                 archive.remove(name)?;
+                self.has_displaced_another = true;
                 continue;
             }
             let (other, own) = (self.work.other().name(), self.work.name());
             let message = format!(
                 "a {other} is under way in the archive, as {} says: try the {own} again when it \
-                 has ended. If its process died, the file expires after an hour",
+                 has ended. If its process died, delete that file, or wait an hour",
                 archive.display(&printable(name, NAME_BYTES_MAX))
             );
             return Err(Error::rejected(Code::Busy, message));
@@ -84,7 +92,7 @@ impl Mark {
 
     /// Renews the mark if renewal is due. Call it frequently.
     pub(super) fn renew(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
-        if now < self.put_at.saturating_add(RENEWED_AFTER_SECONDS) {
+        if now.abs_diff(self.put_at) < RENEWED_AFTER_SECONDS {
             return Ok(());
         }
         self.check(archive)?;
@@ -106,7 +114,8 @@ impl Mark {
             return Ok(None);
         }
         let message = format!(
-            "the {} stalled for more than an hour, and was presumed dead: start it again",
+            "the {} was presumed dead, because it stalled for more than an hour or the clocks of \
+             two hosts differ by as much: start it again",
             self.work.name()
         );
         Ok(Some(Error::rejected(Code::Timeout, message)))

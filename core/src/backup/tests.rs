@@ -11,8 +11,11 @@ use super::archive::Archive;
 use super::*;
 use crate::disk::MemoryDisk;
 use crate::machine::MachineKind;
+use crate::replica::{ConfiguredRole, Member, Membership};
 use crate::snapshot::{Block, DirectoryStorage, SnapshotPoint};
-use crate::types::ids::Uuid;
+use crate::types::error::Code;
+use crate::types::ids::{RaftId, Uuid};
+use crate::types::message::PeerIdentity;
 
 const GROUP: GroupId = 3;
 /// A time at which the marks of dead processes have expired.
@@ -39,13 +42,20 @@ fn back_up(archive: &Arc<dyn Storage>, index: Index, now: u64) -> Result<Backup>
     back_up_cluster("tests", archive, index, now)
 }
 
+fn membership() -> Membership {
+    let node = PeerIdentity { node_id: 1, incarnation: Uuid([1; 16]) };
+    let mut membership = Membership::new(RaftId::new(2));
+    membership.members.push(Member::new(RaftId::new(1), node, "host:1", ConfiguredRole::Voter));
+    membership
+}
+
 fn back_up_cluster(
     cluster: &str,
     archive: &Arc<dyn Storage>,
     index: Index,
     now: u64,
 ) -> Result<Backup> {
-    let (snapshot, membership) = (Uuid([index as u8; 16]), Bytes::from_static(b"members"));
+    let (snapshot, membership) = (Uuid([index as u8; 16]), membership().to_bytes());
     let point = SnapshotPoint { group_id: GROUP, snapshot, index, term: 1, membership };
     let origin = Origin {
         cluster: cluster.to_string(),
@@ -94,7 +104,8 @@ impl Told {
     }
 
     fn check(&self, archive: &dyn Storage, when: &str) {
-        let damage = verify(archive, &mut |_, _| ()).expect("the archive can be read");
+        let mut damage = verify(archive, &mut |_, _| ()).expect("the archive can be read");
+        damage.retain(|error| !(self.made.is_empty() && error.message.contains("has no backup")));
         assert!(damage.is_empty(), "{when}: {damage:?}");
         let listed: Vec<Index> = list(archive)
             .expect("the archive can be read")
@@ -158,7 +169,15 @@ fn backups_of_two_clusters_in_one_archive_are_never_taken_for_each_other() {
     let restored = |cluster| Archive::new(&*storage).restorable(cluster, GROUP, 0);
     back_up(&storage, 10, 0).unwrap();
     assert_eq!(restored("new").unwrap().index, 10, "a new cluster may have another name");
-    back_up_cluster("others", &storage, 20, 0).unwrap();
+    let refusal = back_up_cluster("others", &storage, 20, 0).unwrap_err();
+    assert!(refusal.message.contains("belongs to another cluster"), "{refusal}");
+    // Somebody copies two archives into one.
+    let (other, mut content) = (open(&MemoryDisk::new()), Vec::new());
+    back_up_cluster("others", &other, 20, 0).unwrap();
+    for name in other.list("").unwrap() {
+        other.get(&name, &mut content).unwrap();
+        storage.put(&name, &content).unwrap();
+    }
     assert_eq!(["tests", "others"].map(|cluster| restored(cluster).unwrap().index), [10, 20]);
     let errors = [
         restored("new").unwrap_err(),
@@ -182,4 +201,112 @@ fn keeping_the_last_rows_of_the_list_keeps_that_many_states() {
         remove(&*storage, GROUP, index).unwrap();
     }
     assert_eq!(indexes(), [20, 30]);
+}
+
+/// An archive with backups at the indexes 10 and 20, and the name and manifest of the latter.
+fn two_backups() -> (Arc<dyn Storage>, String, BackupManifest) {
+    let storage = open(&MemoryDisk::new());
+    [10, 20].into_iter().for_each(|index| drop(back_up(&storage, index, 0).unwrap()));
+    let place = Archive::new(&*storage).places(GROUP).unwrap().remove(1);
+    let manifest = Archive::new(&*storage).read_manifest(&place).unwrap();
+    (storage, place.name(), manifest)
+}
+
+fn damage_of(storage: &Arc<dyn Storage>) -> String {
+    let damage = verify(&**storage, &mut |_, _| ()).unwrap();
+    Vec::from_iter(damage.into_iter().map(|error| error.message)).join("\n")
+}
+
+#[test]
+fn an_archive_without_a_manifest_fails_its_verification() {
+    let (storage, ..) = two_backups();
+    assert_eq!(damage_of(&storage), "");
+    storage.list("backups/").unwrap().iter().for_each(|name| storage.remove(name).unwrap());
+    assert_eq!(damage_of(&storage), "the archive has no backup");
+}
+
+#[test]
+fn a_renamed_manifest_is_named_and_no_older_backup_takes_its_place() {
+    let renamings: [fn(&str) -> String; 3] = [
+        |name| format!("{name}.old"),
+        |name| name.replace("backups/", "backups/saved/"),
+        |name| name.replace("/3-2-20-", "/3-0-20-"),
+    ];
+    for rename in renamings {
+        let (storage, name, manifest) = two_backups();
+        let restored = |index| Archive::new(&*storage).restorable("tests", GROUP, index);
+        storage.put(&rename(&name), &manifest.encode()).unwrap();
+        assert_eq!(restored(0).unwrap().index, 20, "a copy hides nothing");
+        storage.remove(&name).unwrap();
+        let advice = format!("Rename it to {}", storage.display(&name));
+        let messages = [
+            damage_of(&storage),
+            restored(0).unwrap_err().message,
+            find(&*storage, GROUP, 0, false).unwrap_err().message,
+            prune(&*storage, &mut |_, _| ()).unwrap_err().message,
+            list(&*storage).unwrap().into_iter().find_map(Result::err).unwrap().message,
+        ];
+        assert!(messages.iter().all(|message| message.contains(&advice)), "{messages:?}");
+        assert_eq!(restored(10).unwrap().index, 10);
+    }
+}
+
+#[test]
+fn a_file_that_is_no_manifest_fails_the_verification_but_not_a_restore() {
+    let (storage, ..) = two_backups();
+    storage.put("backups/.DS_Store", b"something").unwrap();
+    assert!(damage_of(&storage).contains(".DS_Store is not named as a backup"));
+    assert_eq!(Archive::new(&*storage).restorable("tests", GROUP, 0).unwrap().index, 20);
+}
+
+#[test]
+fn a_manifest_that_cannot_be_restored_fails_the_verification() {
+    fn lengthen(manifest: &mut BackupManifest, block: Block) {
+        let block = Block { bytes: block.bytes + 1, ..block };
+        Arc::make_mut(&mut manifest.snapshot.blocks).push(block);
+        manifest.snapshot.stream_bytes += u64::from(block.bytes);
+    }
+    type Spoil = fn(&mut BackupManifest);
+    let cases: [(Spoil, &str); 4] = [
+        (|it| it.snapshot.point.membership = Bytes::from_static(b"garbage"), "membership"),
+        (
+            |it| {
+                let mut newer = membership();
+                newer.feature_level = u32::MAX;
+                it.snapshot.point.membership = newer.to_bytes();
+            },
+            "feature level",
+        ),
+        (|it| lengthen(it, it.snapshot.blocks[0]), "one block with two lengths"),
+        // Only the older backup has this block.
+        (|it| lengthen(it, Block::of(&[1; 1000])), "Keep that file"),
+    ];
+    for (spoil, expected) in cases {
+        let (storage, name, mut manifest) = two_backups();
+        spoil(&mut manifest);
+        storage.put(&name, &manifest.encode()).unwrap();
+        assert!(damage_of(&storage).contains(expected), "{}", damage_of(&storage));
+        assert!(find(&*storage, GROUP, 0, true).unwrap_err().message.contains(expected));
+    }
+}
+
+#[test]
+fn a_mark_that_is_dated_in_the_future_does_not_block_backups() {
+    let storage = open(&MemoryDisk::new());
+    storage.put(&format!("backup-marks/prune-0-{LATER_SECONDS}"), b"").unwrap();
+    assert_eq!(back_up(&storage, 10, LATER_SECONDS - 60).unwrap_err().code, Code::Busy);
+    back_up(&storage, 10, 1_000).unwrap();
+}
+
+#[test]
+fn a_prune_whose_mark_was_taken_for_stale_stops() {
+    let (storage, ..) = two_backups();
+    [10, 20].into_iter().for_each(|index| remove(&*storage, GROUP, index).unwrap());
+    let mut meanwhile = |removed, _| {
+        if removed == 1 {
+            back_up(&storage, 20, LATER_SECONDS).unwrap();
+        }
+    };
+    assert_eq!(prune(&*storage, &mut meanwhile).unwrap_err().code, Code::Timeout);
+    assert_eq!(damage_of(&storage), "");
 }

@@ -1,6 +1,6 @@
 //! Lists, verifies and prunes an archive.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::archive::{block_name, Archive, Place};
 use super::mark::{Mark, Work};
@@ -24,8 +24,8 @@ pub struct ArchivedBackup {
     pub backup: Backup,
 }
 
-/// Lists all backups in an archive, by group and oldest first. A damaged manifest appears as an
-/// error in the list. Overlapping backups of the same state appear once, since
+/// Lists all backups in an archive, by group and oldest first. A damaged or renamed manifest
+/// appears as an error in the list. Overlapping backups of the same state appear once, since
 /// [`remove`](super::remove) removes them together.
 pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
     let archive = Archive::new(archive);
@@ -48,17 +48,21 @@ pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
         }
     }
     backups.reverse();
+    backups.extend(archive.strays()?.into_iter().map(Err));
     Ok(backups)
 }
 
 /// Reads each block that a backup references once, and verifies its hash. Returns an error for each
-/// damaged or missing object: an empty list means that every backup can be restored. An
-/// archive that is empty or missing passes, so check [`list`] too. Calls `progress` with the bytes
-/// read and the total.
+/// damaged, renamed or missing object, and one if there is no backup: an empty list means that there
+/// are backups, and that each can be restored. Calls `progress` with the bytes read and the total.
 pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
     let archive = Archive::new(archive);
-    let (mut damage, mut blocks) = (Vec::new(), BTreeMap::new());
-    for place in archive.all_places()? {
+    let (mut damage, mut blocks) = (archive.strays()?, BTreeSet::new());
+    let places = archive.all_places()?;
+    if places.is_empty() {
+        damage.push(Error::rejected(Code::Corrupted, "the archive has no backup"));
+    }
+    for place in places {
         match archive.read_manifest(&place) {
             Ok(manifest) => {
                 let named = manifest.snapshot.blocks.iter().map(|block| (block.hash, block.bytes));
@@ -67,7 +71,7 @@ pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resu
             Err(error) => damage.push(error),
         }
     }
-    let all: u64 = blocks.values().copied().map(u64::from).sum();
+    let all: u64 = blocks.iter().map(|(_, bytes)| u64::from(*bytes)).sum();
     let (mut content, mut read) = (Vec::new(), 0);
     for (hash, bytes) in blocks {
         damage.extend(
@@ -97,7 +101,9 @@ fn remove_unused(
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<u64> {
     let archive = Archive::new(storage);
-    archive.check_names()?;
+    if let Some(error) = archive.strays()?.pop() {
+        return Err(Error { message: format!("{}. Nothing was pruned", error.message), ..error });
+    }
     // If a backup is removed after its manifest was read, the next prune removes its blocks.
     let mut needed: BTreeSet<BlockHash> = BTreeSet::new();
     for place in archive.all_places()? {
@@ -117,7 +123,8 @@ fn remove_unused(
     unused.retain(|hash| !needed.contains(hash));
     let all = unused.len() as u64;
     for (hash, removed) in unused.iter().zip(1..) {
-        mark.renew(storage, unix_seconds())?;
+        // A process whose clock differs by an hour takes even a new mark for stale.
+        mark.renew(storage, unix_seconds()).and_then(|()| mark.check(storage))?;
         storage.remove(&block_name(hash))?;
         progress(removed, all);
     }

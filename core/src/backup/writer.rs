@@ -52,6 +52,7 @@ impl BackupWriter {
         number: u64,
         context: Box<dyn BackupContext>,
     ) -> Result<BackupWriter> {
+        Archive::new(&*archive).check_cluster(&origin.cluster)?;
         let now = context.unix_seconds();
         let mark =
             Mark::put(&*archive, Work::Backup, id, now).map_err(|error| not_written("", error))?;
@@ -102,6 +103,7 @@ impl BackupWriter {
             self.sync()?;
         }
         let manifest = BackupManifest {
+            number: self.number,
             written_bytes: self.written_bytes,
             snapshot: Manifest {
                 point: self.point.clone(),
@@ -112,6 +114,12 @@ impl BackupWriter {
         };
         let place = Place::new(&self.origin, &self.point, self.number);
         self.check_not_overtaken(&place)?;
+        Archive::new(&*self.archive).check_cluster(&self.origin.cluster)?;
+        if self.mark.has_displaced_another() && !self.has_blocks_of(&manifest)? {
+            let message = "a prune that was presumed dead has removed a block that the backup \
+                           needs: try again";
+            return Err(Error::rejected(Code::Busy, message));
+        }
         self.mark.check(&*self.archive)?;
         let name = place.name();
         self.put_object(&name, &manifest.encode())?;

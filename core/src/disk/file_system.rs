@@ -91,6 +91,13 @@ impl Disk for FileSystem {
         self.resolve(path)?.try_exists()
     }
 
+    fn is_link(&self, path: &Path) -> io::Result<bool> {
+        match fs::symlink_metadata(self.resolve(path)?) {
+            Err(error) if super::is_missing(&error) => Ok(false),
+            found => Ok(found?.is_symlink()),
+        }
+    }
+
     fn inode(&self, path: &Path) -> io::Result<Option<(u64, u64)>> {
         use std::os::unix::fs::MetadataExt;
         fs::metadata(self.resolve(path)?).map(|metadata| Some((metadata.dev(), metadata.ino())))

@@ -67,6 +67,10 @@ pub trait Disk: Send + Sync + 'static {
     /// `NotFound`.
     fn list(&self, path: &Path) -> io::Result<Vec<String>>;
     fn exists(&self, path: &Path) -> io::Result<bool>;
+    /// Whether the last part of the path is a symbolic link.
+    fn is_link(&self, _path: &Path) -> io::Result<bool> {
+        Ok(false)
+    }
     /// Like [`File::inode`], for the file that has this name now. On the real file system it needs
     /// no file descriptor.
     fn inode(&self, path: &Path) -> io::Result<Option<(u64, u64)>> {

@@ -23,7 +23,9 @@ const UNSYNCED_FILES_MAX: usize = 32;
 /// The maximum number of bytes synced together.
 const UNSYNCED_BYTES_MAX: usize = 64 << 20;
 
-/// A storage on a disk. Each object is a file, and each `/` in its name a folder.
+/// A storage on a disk. Each object is a file, and each `/` in its name a folder. The storage's own
+/// path may be a symbolic link, but none of its folders: that could belong to another storage, whose
+/// objects would be deleted as unused.
 pub struct DirectoryStorage {
     disk: Arc<dyn Disk>,
     free_bytes_min: u64,
@@ -95,6 +97,7 @@ impl DirectoryStorage {
         let storage = DirectoryStorage::open(disk, free_bytes_min)?;
         let storage = DirectoryStorage { is_exclusive: true, ..storage };
         for folder in FOLDERS.map(Path::new) {
+            storage.check_not_linked(folder)?;
             for name in storage.list_folder(folder)? {
                 let path = folder.join(&name);
                 if name.ends_with(NEW) {
@@ -251,10 +254,28 @@ impl DirectoryStorage {
         }
     }
 
+    fn is_link(&self, path: &Path) -> Result<bool> {
+        self.on_disk("examine", path, self.disk.is_link(path))
+    }
+
+    fn check_not_linked(&self, folder: &Path) -> Result<()> {
+        for path in folder.ancestors().filter(|path| !path.as_os_str().is_empty()) {
+            if self.is_link(path)? {
+                let message = format!(
+                    "{} is a symbolic link, so its files may belong to another storage: replace \
+                     it with a copy of the folder that it points to",
+                    self.disk.display(path)
+                );
+                return Err(Error::rejected(Code::InvalidArgument, message));
+            }
+        }
+        Ok(())
+    }
+
     /// Whether `path` is a folder. Blocks are numerous and never folders, so they are not checked.
     fn is_folder(&self, path: &Path) -> Result<bool> {
         use io::ErrorKind::{NotADirectory, NotFound, PermissionDenied};
-        if is_block(path) {
+        if is_block(path) || self.is_link(path)? {
             return Ok(false);
         }
         // Any other error must fail the listing, which would otherwise lack the folder's objects.
@@ -318,6 +339,7 @@ impl Storage for DirectoryStorage {
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        self.check_not_linked(Path::new(prefix.trim_end_matches('/')))?;
         let mut names = Vec::new();
         let mut folders = vec![prefix.trim_end_matches('/').to_string()];
         while let Some(folder) = folders.pop() {

@@ -751,3 +751,27 @@ fn an_index_that_two_formations_have_is_removed_only_with_its_formation() {
     assert_eq!(backup::list(&*archive).unwrap().len(), 1);
     assert_eq!(newest_texts(&archive), ["kept"]);
 }
+
+#[test]
+fn links_to_folders_inside_an_archive_are_not_followed() {
+    use std::os::unix::fs::symlink;
+    let folder = Folder::new();
+    let members = cluster(&folder, 1, |_| Behaviour::default());
+    propose(&members[0].group, "kept").unwrap();
+    let (path, other_path) = (folder.node(8), folder.node(9));
+    let (archive, other) = (open_archive(&path), open_archive(&other_path));
+    back_up(&members[0].group, &archive).unwrap();
+
+    symlink(path.join("backup-blocks"), other_path.join("backup-blocks")).unwrap();
+    let error = backup::prune(&*other, &mut |_, _| ()).unwrap_err();
+    assert!(error.message.contains("backup-blocks is a symbolic link"), "{error}");
+    let error = back_up(&members[0].group, &other).unwrap_err();
+    assert!(error.message.contains("backup-blocks is a symbolic link"), "{error}");
+
+    for name in ["backups/a", "backups/b"] {
+        symlink(".", path.join(name)).unwrap();
+    }
+    let listed = backup::list(&*archive).unwrap();
+    assert_eq!(Vec::from_iter(listed.iter().map(Result::is_ok)), [true, false, false]);
+    assert_eq!(newest_texts(&archive), ["kept"]);
+}

@@ -13,7 +13,7 @@ use crate::machine::MachineKind;
 use crate::replica::{restored_snapshot_id, InitialState, Membership};
 use crate::snapshot::{SnapshotBuilder, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, FEATURE_LEVEL};
+use crate::types::ids::GroupId;
 use crate::types::shortage::retry_delay;
 use crate::types::status::Role;
 use crate::types::storage::Storage;
@@ -61,7 +61,7 @@ fn try_fetch(
         let place = archive.restorable(cluster, group_id, group.options.restore_index)?;
         let manifest = archive.read_manifest(&place)?;
         check_kind(&manifest, kind, group_id)?;
-        check_versions(&manifest, group.options.machine_version)?;
+        check_version(&manifest, group.options.machine_version)?;
         let index = manifest.snapshot.point.index;
         tracing::info!(group = group_id, index, "a new group gets the state of a backup");
         copy(backups, group, archive, manifest)
@@ -96,11 +96,9 @@ fn check_kind(manifest: &BackupManifest, kind: MachineKind, group_id: GroupId) -
     Err(Error::rejected(Code::Unsupported, message))
 }
 
-/// Refuses a backup made by a newer program or a newer libraft: this one could misread the state,
-/// or drop part of it.
-fn check_versions(manifest: &BackupManifest, machine_version: u64) -> Result<()> {
+/// Refuses a backup made by a newer program: this one could misread the state, or drop part of it.
+fn check_version(manifest: &BackupManifest, machine_version: u64) -> Result<()> {
     let membership = Membership::from_bytes(&manifest.snapshot.point.membership)?;
-    membership.check_level(FEATURE_LEVEL)?;
     membership.check_machine_version(machine_version)
 }
 
