@@ -11,9 +11,9 @@ use fastcdc::v2020::FastCDC;
 /// The maximum length of a block in bytes.
 pub const BLOCK_BYTES_MAX: u32 = 16 << 20;
 
-/// The minimum length of a chunk in bytes, chosen so that the hashes of an Offer's chunks fit
-/// into one message.
-pub(super) const CHUNK_BYTES_MIN: u32 = 16 << 10;
+/// The average length of a chunk in bytes. Their hashes add 0.4% to a transfer, and a change of one
+/// byte costs about one and a half chunks.
+pub(super) const CHUNK_BYTES: u32 = 4 << 10;
 
 /// The BLAKE3 hash of a block's content.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,7 +70,8 @@ pub struct BlockSizes {
     pub bytes_average: u32,
     /// 1 KiB to [`BLOCK_BYTES_MAX`], and even.
     pub bytes_max: u32,
-    /// The size of the chunks in which a changed block is compared with the receiver's state.
+    /// The average size of the chunks in which a changed block is compared with what the receiver
+    /// has: a power of two from 256 bytes to 8 KiB. Chunks have half to four times that size.
     pub chunk_bytes: u32,
 }
 
@@ -80,7 +81,7 @@ impl Default for BlockSizes {
             bytes_min: 1 << 20,
             bytes_average: 4 << 20,
             bytes_max: BLOCK_BYTES_MAX,
-            chunk_bytes: CHUNK_BYTES_MIN,
+            chunk_bytes: CHUNK_BYTES,
         }
     }
 }
@@ -154,7 +155,7 @@ mod tests {
     use super::*;
 
     const SIZES: BlockSizes =
-        BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
+        BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
 
     /// Deterministic pseudo-random bytes.
     fn content(length: usize, mut seed: u64) -> Vec<u8> {

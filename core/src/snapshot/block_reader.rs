@@ -72,11 +72,6 @@ impl BlockReader {
         self.next_block = position;
     }
 
-    /// The block that was read last.
-    pub(super) fn current(&self) -> &[u8] {
-        &self.block
-    }
-
     /// Skips the next block without reading it.
     pub(crate) fn skip_block(&mut self) {
         self.next_block += 1;

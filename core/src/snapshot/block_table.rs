@@ -61,6 +61,12 @@ impl BlockTable {
         self.blocks.contains_key(hash)
     }
 
+    /// Whether a block was stored or found, and is not known to be damaged.
+    pub(super) fn may_be_intact(&self, hash: &BlockHash) -> bool {
+        let state = self.blocks.get(hash).map(|entry| entry.state);
+        matches!(state, Some(BlockState::Found | BlockState::Stored))
+    }
+
     /// Adds a reference to a block. The block is kept until every reference is released.
     pub(super) fn add_use(&mut self, hash: BlockHash) {
         let new = Entry { uses: 0, state: BlockState::Missing, bytes: 0 };

@@ -456,6 +456,13 @@ impl Catalog {
         self.blocks.release(&replaced);
     }
 
+    /// The blocks that interrupted transfers to a group have stored, the latest transfer first.
+    pub(super) fn partial_blocks(&self, group_id: GroupId) -> Vec<BlockHash> {
+        let partial = self.partial.get(&group_id).into_iter();
+        let offered = partial.flat_map(|it| it.latest.iter().chain(it.furthest.iter()));
+        offered.filter(|hash| self.blocks.may_be_intact(hash)).copied().collect()
+    }
+
     fn partial_of(&mut self, group_id: GroupId, index: Index) -> &mut PartialSnapshot {
         let partial = self.partial.entry(group_id).or_insert_with(|| PartialSnapshot {
             index,

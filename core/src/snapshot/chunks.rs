@@ -1,21 +1,45 @@
-//! Chunks: the parts of a slightly changed block. A chunk is sent only if the receiver's own state
-//! differs at the same offset.
+//! Chunks: the parts of a block, cut by content like the blocks themselves. Of a block that the
+//! receiver lacks, only the chunks that it lacks are sent.
 //!
-//! The pages of a database change throughout its file, so every block gets a new hash even though
-//! most of its bytes are unchanged.
+//! A database changes throughout its stream, so every block gets a new hash even though most of its
+//! bytes are unchanged.
 
-use super::block_reader::BlockReader;
+use fastcdc::v2020::FastCDC;
 
 /// A prefix of a chunk's BLAKE3 hash. The whole block is verified against its own hash afterwards.
 pub(super) type ChunkHash = [u8; 16];
 
-/// The hashes of a block's chunks. The last chunk may be shorter than `chunk_bytes`.
-pub(super) fn hashes(content: &[u8], chunk_bytes: u32) -> impl Iterator<Item = ChunkHash> + '_ {
-    content.chunks(chunk_bytes.max(1) as usize).map(hash)
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Chunk {
+    pub hash: ChunkHash,
+    /// Not 0.
+    pub bytes: u16,
 }
 
-fn hash(chunk: &[u8]) -> ChunkHash {
-    blake3::hash(chunk).as_bytes().first_chunk().copied().unwrap_or_default()
+impl Chunk {
+    pub const ENCODED_BYTES: usize = 18;
+
+    pub fn encode(&self) -> impl Iterator<Item = u8> {
+        self.hash.into_iter().chain(self.bytes.to_le_bytes())
+    }
+
+    pub fn decode(encoded: &[u8]) -> Option<Chunk> {
+        let (hash, bytes) = encoded.split_first_chunk()?;
+        let bytes = u16::from_le_bytes(bytes.try_into().ok()?);
+        (bytes > 0).then_some(Chunk { hash: *hash, bytes })
+    }
+}
+
+/// Splits a block into chunks of about `bytes_average`: see `BlockSizes::chunk_bytes`.
+pub(super) fn cut(content: &[u8], bytes_average: u32) -> Vec<Chunk> {
+    let average = bytes_average as usize;
+    debug_assert!(4 * average <= usize::from(u16::MAX));
+    let chunks = FastCDC::new(content, average / 2, average, 4 * average).map(|found| {
+        let hash = blake3::hash(&content[found.offset..][..found.length]);
+        let hash = hash.as_bytes().first_chunk().copied().unwrap_or_default();
+        Chunk { hash, bytes: found.length as u16 }
+    });
+    chunks.collect()
 }
 
 /// A bitmap of the wanted chunks, in order.
@@ -47,109 +71,17 @@ impl ChunkBits {
     }
 
     /// Returns the wanted chunks of a block, concatenated.
-    pub(super) fn select(&mut self, content: &[u8], chunk_bytes: u32) -> Vec<u8> {
-        let chunks = content.chunks(chunk_bytes.max(1) as usize);
-        chunks.filter(|_| self.take()).flatten().copied().collect()
-    }
-}
-
-/// The state in this node's newest snapshot. It buffers one block.
-pub(super) struct OldState {
-    reader: BlockReader,
-    /// Where each block ends in the stream.
-    ends: Vec<u64>,
-    /// The block that `reader` has read.
-    current: Option<usize>,
-}
-
-impl OldState {
-    pub(super) fn new(reader: BlockReader) -> OldState {
-        let mut end = 0;
-        let ends = reader.manifest().blocks.iter().map(|block| {
-            end += u64::from(block.bytes);
-            end
-        });
-        OldState { ends: ends.collect(), reader, current: None }
-    }
-
-    /// Whether the state's stream extends beyond this offset.
-    pub(super) fn reaches(&self, offset: u64) -> bool {
-        self.ends.last().is_some_and(|end| *end > offset)
-    }
-
-    /// Fills `buffer` starting at `offset`. Returns whether it succeeded.
-    pub(super) fn read(&mut self, mut offset: u64, mut buffer: &mut [u8]) -> bool {
-        while !buffer.is_empty() {
-            let position = self.ends.partition_point(|end| *end <= offset);
-            if self.current != Some(position) {
-                self.current = None;
-                self.reader.seek(position);
-                // A damaged old block only slows the transfer down.
-                if !matches!(self.reader.next_block(), Ok(Some(_))) {
-                    return false;
-                }
-                self.current = Some(position);
+    pub(super) fn select(&mut self, mut content: &[u8], chunks: &[Chunk]) -> Vec<u8> {
+        let mut selected = Vec::new();
+        for chunk in chunks {
+            let (own, rest) = content.split_at(chunk.bytes.into());
+            if self.take() {
+                selected.extend_from_slice(own);
             }
-            let block = self.reader.current();
-            let Some(end) = self.ends.get(position) else { return false };
-            let start = (offset + block.len() as u64).saturating_sub(*end) as usize;
-            let count = buffer.len().min(block.len() - start);
-            buffer[..count].copy_from_slice(&block[start..start + count]);
-            buffer = &mut buffer[count..];
-            offset += count as u64;
+            content = rest;
         }
-        true
+        selected
     }
-
-    /// For each chunk of the block at `offset`, whether this state lacks it at that position.
-    pub(super) fn missing(
-        &mut self,
-        offset: u64,
-        block_bytes: u32,
-        chunk_bytes: u32,
-        hashes: &[ChunkHash],
-    ) -> Vec<bool> {
-        let (mut buffer, mut missing) = (Vec::new(), Vec::with_capacity(hashes.len()));
-        for (chunk, wanted) in chunks(offset, block_bytes, chunk_bytes).zip(hashes) {
-            buffer.resize(chunk.1, 0);
-            missing.push(!self.read(chunk.0, &mut buffer) || hash(&buffer) != *wanted);
-        }
-        missing
-    }
-
-    /// Assembles a block from the chunks that were sent and those in this state. `None` on failure.
-    pub(super) fn assemble(
-        &mut self,
-        offset: u64,
-        block_bytes: u32,
-        chunk_bytes: u32,
-        missing: &[bool],
-        mut sent: &[u8],
-    ) -> Option<Vec<u8>> {
-        let mut content = vec![0; block_bytes as usize];
-        let mut rest = content.as_mut_slice();
-        for ((offset, length), is_missing) in chunks(offset, block_bytes, chunk_bytes).zip(missing)
-        {
-            let (chunk, after) = rest.split_at_mut(length);
-            rest = after;
-            if *is_missing {
-                let (own, others) = sent.split_at_checked(length)?;
-                chunk.copy_from_slice(own);
-                sent = others;
-            } else if !self.read(offset, chunk) {
-                return None;
-            }
-        }
-        sent.is_empty().then_some(content)
-    }
-}
-
-/// The stream offset and length of each chunk of a block.
-fn chunks(offset: u64, block_bytes: u32, chunk_bytes: u32) -> impl Iterator<Item = (u64, usize)> {
-    let starts = (0..block_bytes).step_by(chunk_bytes.max(1) as usize);
-    starts.map(move |start| {
-        (offset + u64::from(start), (block_bytes - start).min(chunk_bytes) as usize)
-    })
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //! Begin  (which snapshot)         ->
 //! Offer  (names of blocks)        ->
 //!                                 <-  Want (which of them; or all, now and later)
-//! Chunks (hashes of their parts)  ->      only if the receiver has something at their places
+//! Chunks (hashes of their parts)  ->      only if the receiver has blocks to compare with
 //!                                 <-  WantChunks
 //! Data   (a block)  ...           ->
 //! Offer, Data  ...                ->
@@ -19,21 +19,21 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use super::block::{Block, BLOCK_BYTES_MAX, CHUNK_BYTES_MIN};
-use super::chunks::{ChunkBits, ChunkHash};
+use super::block::{Block, BLOCK_BYTES_MAX, CHUNK_BYTES};
+use super::chunks::{Chunk, ChunkBits};
 use super::framed_stream::broken;
 use super::manifest::{decode_blocks, encode_blocks, SnapshotPoint, MEMBERSHIP_BYTES_MAX};
 use crate::diagnostics::printable::printable;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{RaftId, Term, Uuid, NUMBER_LIMIT};
 
-/// The maximum length in bytes of any message except Data.
+/// The maximum length in bytes of any message except Data and Chunks.
 pub(super) const CONTROL_BYTES_MAX: usize = MEMBERSHIP_BYTES_MAX + 256;
 
-// The hashes of all chunks of an Offer fit into one message.
+// The chunks of an Offer fit into one message.
 const _: () = assert!(
-    OFFER_BLOCKS_MAX * (BLOCK_BYTES_MAX / CHUNK_BYTES_MIN) as usize * size_of::<ChunkHash>()
-        <= MEMBERSHIP_BYTES_MAX
+    OFFER_BLOCKS_MAX * (1 + 2 * BLOCK_BYTES_MAX / CHUNK_BYTES) as usize * Chunk::ENCODED_BYTES
+        < DATA_BYTES_MAX
 );
 /// The maximum number of blocks in one Offer.
 pub(super) const OFFER_BLOCKS_MAX: usize = 64;
@@ -83,11 +83,8 @@ pub(super) enum Message<'a> {
     Begin(Begin),
     Offer(Vec<Block>),
     Want(Want),
-    /// The chunk hashes of all changed blocks of the offer, in order.
-    Chunks {
-        chunk_bytes: u32,
-        hashes: Vec<ChunkHash>,
-    },
+    /// The chunks of all changed blocks of the offer, in order.
+    Chunks(Vec<Chunk>),
     WantChunks(ChunkBits),
     Data {
         number: u64,
@@ -108,8 +105,8 @@ const DATA: u8 = 4;
 const END: u8 = 5;
 const DONE: u8 = 6;
 const REFUSED: u8 = 7;
-const CHUNKS: u8 = 8;
 const WANT_CHUNKS: u8 = 9;
+const CHUNKS: u8 = 10;
 
 /// The maximum length of a Data message in bytes, including its 9-byte header.
 pub(super) const DATA_BYTES_MAX: usize = 9 + BLOCK_BYTES_MAX as usize;
@@ -150,16 +147,14 @@ struct WireWant {
     all: bool,
     #[prost(fixed64, tag = "2")]
     blocks: u64,
-    #[prost(fixed64, tag = "3")]
+    #[prost(fixed64, tag = "4")]
     changed: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct WireChunks {
-    #[prost(uint32, tag = "1")]
-    chunk_bytes: u32,
-    #[prost(bytes = "bytes", tag = "2")]
-    hashes: Bytes,
+    #[prost(bytes = "bytes", tag = "1")]
+    chunks: Bytes,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -198,9 +193,9 @@ impl Message<'_> {
             Message::Want(Want::Some { blocks, changed }) => {
                 (WANT, WireWant { all: false, blocks: *blocks, changed: *changed }.encode_to_vec())
             }
-            Message::Chunks { chunk_bytes, hashes } => {
-                let (chunk_bytes, hashes) = (*chunk_bytes, hashes.concat().into());
-                (CHUNKS, WireChunks { chunk_bytes, hashes }.encode_to_vec())
+            Message::Chunks(chunks) => {
+                let chunks = chunks.iter().flat_map(Chunk::encode).collect();
+                (CHUNKS, WireChunks { chunks }.encode_to_vec())
             }
             Message::WantChunks(bits) => {
                 (WANT_CHUNKS, WireWantChunks { chunks: bits.bytes.clone() }.encode_to_vec())
@@ -282,10 +277,9 @@ fn decode(body: &[u8]) -> Option<Message<'_>> {
             WireWant { blocks, changed, .. } => Message::Want(Want::Some { blocks, changed }),
         },
         CHUNKS => {
-            let WireChunks { chunk_bytes, hashes } = WireChunks::decode(rest).ok()?;
-            let hashes = hashes.chunks(size_of::<ChunkHash>()).map(ChunkHash::try_from);
-            let hashes = hashes.collect::<std::result::Result<_, _>>().ok()?;
-            Message::Chunks { chunk_bytes, hashes }
+            let WireChunks { chunks } = WireChunks::decode(rest).ok()?;
+            let chunks = chunks.chunks(Chunk::ENCODED_BYTES).map(Chunk::decode);
+            Message::Chunks(chunks.collect::<Option<_>>()?)
         }
         WANT_CHUNKS => {
             Message::WantChunks(ChunkBits::new(WireWantChunks::decode(rest).ok()?.chunks))

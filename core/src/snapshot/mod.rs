@@ -11,6 +11,7 @@ use std::io;
 
 use crate::types::error::{Code, Error};
 
+mod base;
 pub mod block;
 pub mod block_reader;
 mod block_table;

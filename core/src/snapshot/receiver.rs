@@ -4,9 +4,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::base::{Base, Recipe};
 use super::block::Block;
 use super::builder::{not_stored, SnapshotBuilder};
-use super::chunks::{ChunkBits, ChunkHash, OldState};
+use super::chunks::{Chunk, ChunkBits};
 use super::exchange::{
     Begin, BlocksDigest, Message, Want, CONTROL_BYTES_MAX, DATA_BYTES_MAX, OFFER_BLOCKS_MAX,
 };
@@ -21,7 +22,7 @@ use crate::types::error::{Code, Error, Result};
 /// [`SnapshotStore::installed`] is called; if the replica does not use it, call
 /// [`SnapshotStore::remove`].
 ///
-/// Blocks that the store already has are not sent. After an error, the store keeps the received
+/// Blocks that the store already has are not sent, nor the chunks that it has of the others. After an error, the store keeps the received
 /// blocks so that the next transfer can resume, unless the disk is full.
 ///
 /// `accept` checks the announced snapshot; if it returns an error, the peer receives it. Streams of
@@ -30,7 +31,8 @@ use crate::types::error::{Code, Error, Result};
 ///
 /// **Threads**: blocks for as long as the transfer makes progress, and aborts when nothing arrives
 /// for `stall_max`.
-/// **Memory**: three blocks, and the hashes and lengths of all blocks (36 bytes each).
+/// **Memory**: three blocks, 36 bytes for each block of the snapshot, and up to 1 KiB for each of the
+/// [`Base`].
 /// **Errors**: `Timeout`; `Unreachable`; the error of `accept`; the peer's reason if it aborted;
 /// `TooLarge`; `NoSpace`, `Io` and other errors from the store.
 pub fn receive_snapshot(
@@ -70,11 +72,9 @@ fn receive(
     if let Some(manifest) = store.complete(&begin.point) {
         return Ok((begin, manifest));
     }
-    let newest = store.newest(begin.point.group_id).ok().flatten();
-    let newest = newest
-        .and_then(|newest| store.open_reader(begin.point.group_id, newest.point.snapshot).ok());
     let receiver = Receiver {
-        old_state: newest.map(OldState::new),
+        base: Base::of(store, begin.point.group_id),
+        hint: None,
         wants_all: store.has_no_blocks(),
         builder: SnapshotBuilder::begin(store.clone(), begin.point.clone(), true)?,
         bytes_max,
@@ -97,8 +97,9 @@ struct Receiver<P> {
     /// to each offer.
     wants_all: bool,
     answered: bool,
-    /// This node's current state, which may contain most of a changed block.
-    old_state: Option<OldState>,
+    base: Option<Base>,
+    /// The result of [`Base::pass`] for the last block that was offered.
+    hint: Option<usize>,
     /// Blocks that the peer will send next.
     due: VecDeque<DueBlock>,
     due_bytes: u64,
@@ -110,8 +111,6 @@ struct DueBlock {
     block: Block,
     /// Its number in the stream.
     number: u64,
-    /// Its offset in the stream.
-    offset: u64,
     parts: Parts,
 }
 
@@ -119,9 +118,11 @@ enum Parts {
     /// The whole block is sent.
     All,
     /// Only the chunks that this node lacks are sent. The peer has yet to send their hashes.
-    Unknown,
-    /// These chunks are sent.
-    Some { chunk_bytes: u32, missing: Vec<bool> },
+    /// An older one sends the whole block instead.
+    Unknown {
+        hint: Option<usize>,
+    },
+    Some(Recipe),
 }
 
 impl<P: FnMut(u64)> Receiver<P> {
@@ -135,8 +136,8 @@ impl<P: FnMut(u64)> Receiver<P> {
                         self.answered = self.wants_all;
                     }
                 }
-                Message::Chunks { chunk_bytes, hashes } => {
-                    let wanted = self.take_chunks(chunk_bytes, &hashes)?;
+                Message::Chunks(chunks) => {
+                    let wanted = self.take_chunks(&chunks)?;
                     framed.send(&Message::WantChunks(wanted).encode(), &[])?;
                 }
                 Message::Data { number, content } => self.take_block(number, content)?,
@@ -158,7 +159,7 @@ impl<P: FnMut(u64)> Receiver<P> {
         self.digest.add(blocks);
         let (mut wanted, mut changed, mut requested) = (0, 0, BTreeSet::new());
         for (position, block) in blocks.iter().enumerate() {
-            let (number, offset) = (self.offered, self.builder.stream_bytes());
+            let (number, hint) = (self.offered, self.hint.take());
             self.offered += 1;
             if self.builder.stream_bytes() + u64::from(block.bytes) > self.bytes_max {
                 let message =
@@ -172,12 +173,13 @@ impl<P: FnMut(u64)> Receiver<P> {
             // A stream may contain the same block several times.
             if self.wants_all || !is_here && requested.insert(block.hash) {
                 wanted |= 1 << position;
-                let old_state = self.old_state.as_ref().filter(|_| !self.wants_all);
-                let has_something = old_state.is_some_and(|old_state| old_state.reaches(offset));
-                changed |= u64::from(has_something) << position;
-                let parts = if has_something { Parts::Unknown } else { Parts::All };
-                self.due.push_back(DueBlock { block: *block, number, offset, parts });
+                let has_base = self.base.is_some() && !self.wants_all;
+                changed |= u64::from(has_base) << position;
+                let parts = if has_base { Parts::Unknown { hint } } else { Parts::All };
+                self.due.push_back(DueBlock { block: *block, number, parts });
                 self.due_bytes += u64::from(block.bytes);
+            } else if let Some(base) = &mut self.base {
+                self.hint = base.pass(&block.hash);
             }
         }
         if self.due.is_empty() {
@@ -187,20 +189,24 @@ impl<P: FnMut(u64)> Receiver<P> {
     }
 
     /// Determines which chunks of the changed blocks this node lacks.
-    fn take_chunks(&mut self, chunk_bytes: u32, mut hashes: &[ChunkHash]) -> Result<ChunkBits> {
+    fn take_chunks(&mut self, mut chunks: &[Chunk]) -> Result<ChunkBits> {
         let mut wanted = ChunkBits::default();
-        let Some(old_state) = self.old_state.as_mut().filter(|_| chunk_bytes > 0) else {
+        let Some(base) = &mut self.base else {
             return Err(broken("chunks were announced that were not requested"));
         };
-        for due in self.due.iter_mut().filter(|due| matches!(due.parts, Parts::Unknown)) {
-            let count = due.block.bytes.div_ceil(chunk_bytes) as usize;
-            let Some((own, others)) = hashes.split_at_checked(count) else {
-                return Err(broken("the hashes of some chunks are missing"));
-            };
-            hashes = others;
-            let missing = old_state.missing(due.offset, due.block.bytes, chunk_bytes, own);
-            missing.iter().for_each(|is_missing| wanted.push(*is_missing));
-            due.parts = Parts::Some { chunk_bytes, missing };
+        for due in &mut self.due {
+            let Parts::Unknown { hint } = due.parts else { continue };
+            let mut end = 0;
+            let last = chunks.iter().position(|chunk| {
+                end += u64::from(chunk.bytes);
+                end == u64::from(due.block.bytes)
+            });
+            let last = last.ok_or_else(|| broken("the chunks do not add up to their block"))?;
+            let (own, others) = chunks.split_at(last + 1);
+            chunks = others;
+            let recipe = base.search(own, hint);
+            recipe.missing().for_each(|is_missing| wanted.push(is_missing));
+            due.parts = Parts::Some(recipe);
         }
         Ok(wanted)
     }
@@ -209,10 +215,12 @@ impl<P: FnMut(u64)> Receiver<P> {
         let Some(due) = self.due.pop_front().filter(|due| due.number == number) else {
             return Err(broken(&format!("block {number} arrived, but was not expected")));
         };
-        let DueBlock { block, offset, parts, .. } = due;
-        let assembled = match (parts, &mut self.old_state) {
-            (Parts::Some { chunk_bytes, missing }, Some(old_state)) => {
-                old_state.assemble(offset, block.bytes, chunk_bytes, &missing, sent)
+        let DueBlock { block, parts, .. } = due;
+        let assembled = match (parts, &mut self.base) {
+            (Parts::Some(recipe), Some(base)) => {
+                Some(base.assemble(&recipe, sent).ok_or_else(|| {
+                    broken(&format!("block {number} cannot be assembled from its chunks"))
+                })?)
             }
             _ => None,
         };

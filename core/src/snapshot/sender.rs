@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::block::{Block, BlockSizes};
 use super::block_reader::BlockReader;
-use super::chunks::{self, ChunkBits, ChunkHash};
+use super::chunks::{self, Chunk, ChunkBits};
 use super::exchange::{Begin, BlocksDigest, Message, Want, CONTROL_BYTES_MAX, OFFER_BLOCKS_MAX};
 use super::framed_stream::{broken, FramedStream};
 use super::manifest::BLOCKS_MAX;
@@ -123,26 +123,24 @@ impl<P: FnMut(Position) + Send> Sender<P> {
             if self.done {
                 break;
             }
-            let mut hashes = Vec::new();
+            let mut chunks = vec![Vec::new(); offer.len()];
             for position in (0..offer.len()).filter(|position| want.is_changed(*position)) {
                 reader.seek(first as usize + position);
                 let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
-                hashes.extend(chunks::hashes(content, self.chunk_bytes));
+                chunks[position] = chunks::cut(content, self.chunk_bytes);
             }
-            let mut wanted = self.ask_for_chunks(hashes)?;
+            let mut wanted = self.ask_for_chunks(chunks.concat())?;
             reader.seek(first as usize);
-            for (position, block) in offer.iter().enumerate() {
-                if want.is_changed(position) {
+            for (position, (block, chunks)) in offer.iter().zip(&chunks).enumerate() {
+                let mut sent_bytes = 0;
+                if want.includes(position) {
                     let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
-                    let changed = wanted.select(content, self.chunk_bytes);
-                    self.data(first + position as u64, &changed)?;
-                } else if want.includes(position) {
-                    let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
-                    self.data(first + position as u64, content)?;
+                    sent_bytes =
+                        self.data(first + position as u64, content, chunks, &mut wanted)?;
                 } else {
                     reader.skip_block();
                 }
-                self.moved(block, want.includes(position));
+                self.moved(block, sent_bytes);
             }
         }
         Ok(())
@@ -176,33 +174,42 @@ impl<P: FnMut(Position) + Send> Sender<P> {
 
     /// Sends the chunk hashes of the changed blocks, if there are any. Returns which chunks
     /// the peer wants.
-    fn ask_for_chunks(&mut self, hashes: Vec<ChunkHash>) -> Result<ChunkBits> {
-        if hashes.is_empty() {
+    fn ask_for_chunks(&mut self, chunks: Vec<Chunk>) -> Result<ChunkBits> {
+        if chunks.is_empty() {
             return Ok(ChunkBits::default());
         }
-        self.send_message(&Message::Chunks { chunk_bytes: self.chunk_bytes, hashes })?;
+        self.send_message(&Message::Chunks(chunks))?;
         match self.answer()? {
             Message::WantChunks(wanted) => Ok(wanted),
             _ => Err(broken("the peer did not say which chunks it wants")),
         }
     }
 
-    fn data(&mut self, number: u64, content: &[u8]) -> Result<()> {
+    /// Sends the wanted chunks of a block, or all of it if it has no `chunks`. Returns their length.
+    fn data(
+        &mut self,
+        number: u64,
+        content: &[u8],
+        chunks: &[Chunk],
+        wanted: &mut ChunkBits,
+    ) -> Result<usize> {
         // A peer that cannot continue reports that immediately. Stop then instead of
         // sending the rest.
         if self.framed.has_input() {
             self.answer()?;
             return Err(broken("the peer sent a message while blocks were being sent to it"));
         }
+        let selected = (!chunks.is_empty()).then(|| wanted.select(content, chunks));
+        let content = selected.as_deref().unwrap_or(content);
         let head = Message::Data { number, content }.encode();
-        let sent = self.framed.send(&head, content);
+        let sent = self.framed.send(&head, content).map(|()| content.len());
         sent.map_err(|error| self.underlying_refusal(error))
     }
 
-    /// Counts a block as done: it was sent, or the peer did not want it.
-    fn moved(&mut self, block: &Block, was_wanted: bool) {
+    /// Counts a block as done. The peer had what was not sent.
+    fn moved(&mut self, block: &Block, sent_bytes: usize) {
         self.sent.bytes += u64::from(block.bytes);
-        self.sent.held_bytes += if was_wanted { 0 } else { u64::from(block.bytes) };
+        self.sent.held_bytes += u64::from(block.bytes) - sent_bytes as u64;
         (self.progress)(self.sent);
     }
 
@@ -259,15 +266,12 @@ impl<P: FnMut(Position) + Send> BlockSink for Sender<P> {
         }
         let (number, block) = (self.blocks as u64, Block::of(content));
         let want = self.offer(&[block])?;
-        if want.is_changed(0) {
-            let hashes = chunks::hashes(content, self.chunk_bytes).collect();
-            let mut wanted = self.ask_for_chunks(hashes)?;
-            let changed = wanted.select(content, self.chunk_bytes);
-            self.data(number, &changed)?;
-        } else if want.includes(0) {
-            self.data(number, content)?;
-        }
-        self.moved(&block, want.includes(0));
+        let is_changed = want.is_changed(0);
+        let chunks = if is_changed { chunks::cut(content, self.chunk_bytes) } else { Vec::new() };
+        let mut wanted = self.ask_for_chunks(chunks.clone())?;
+        let sent_bytes =
+            if want.includes(0) { self.data(number, content, &chunks, &mut wanted)? } else { 0 };
+        self.moved(&block, sent_bytes);
         Ok(())
     }
 

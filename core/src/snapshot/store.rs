@@ -321,6 +321,12 @@ impl SnapshotStore {
         Err(Error::rejected(Code::Corrupted, message))
     }
 
+    /// Reads a block that nothing relies on. Returns whether it is there and intact.
+    pub(super) fn read_if_intact(&self, hash: &BlockHash, content: &mut Vec<u8>) -> bool {
+        let is_read = self.storage().get(&block_name(hash), content).is_ok_and(|found| found);
+        is_read && BlockHash::of(content) == *hash
+    }
+
     /// Records which of these blocks the storage has lost, for example to the expiry rule of a
     /// bucket. Unchanged blocks would otherwise be trusted until the next start.
     pub(super) fn find_lost_blocks(&self, blocks: &[Block]) -> Result<()> {

@@ -27,7 +27,7 @@ pub const CLUSTER: &str = "simulated";
 const FRAME_BYTES_MAX: usize = 4 << 20;
 /// Small, so that snapshots consist of many blocks.
 const BLOCK_SIZES: BlockSizes =
-    BlockSizes { bytes_min: 512, bytes_average: 2048, bytes_max: 8192, chunk_bytes: 128 };
+    BlockSizes { bytes_min: 512, bytes_average: 2048, bytes_max: 8192, chunk_bytes: 256 };
 /// How long the production code's worker waits for a barrier before the standby thread takes over.
 const STANDBY_AFTER: Time = 20 * MS;
 /// More threads for state machines than a world has groups.

@@ -29,7 +29,7 @@ use crate::Bytes;
 const ADDRESS: &str = "127.0.0.1:1";
 /// So that a small state has several blocks.
 const SMALL_BLOCKS: BlockSizes =
-    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
+    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
 /// Far more turns than anything here needs. None sleeps longer than a tick.
 const TURNS_MAX: usize = 10_000;
 

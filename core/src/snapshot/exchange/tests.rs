@@ -23,7 +23,7 @@ use crate::types::storage::Storage;
 use crate::wire::frame::HEADER_BYTES;
 
 const SMALL: BlockSizes =
-    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
+    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
 const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// The two ends of a connection.
@@ -321,40 +321,100 @@ fn a_stored_snapshot_that_is_damaged_is_not_sent_on() {
     assert!(to.list(3).is_empty());
 }
 
+/// Blocks of 64 chunks.
+const CHUNKED: BlockSizes = BlockSizes {
+    bytes_min: 4 << 10,
+    bytes_average: 16 << 10,
+    bytes_max: 64 << 10,
+    chunk_bytes: 256,
+};
+
+fn open_chunked(disk: &MemoryDisk) -> SnapshotStore {
+    let storage = DirectoryStorage::open_exclusively(Arc::new(disk.clone()), 0).unwrap();
+    SnapshotStore::open(Arc::new(storage), &[], CHUNKED).unwrap()
+}
+
+fn chunked(point: SnapshotPoint, content: &[u8]) -> (MemoryDisk, SnapshotStore, Arc<Manifest>) {
+    let disk = MemoryDisk::new();
+    let store = open_chunked(&disk);
+    let mut writer = store.begin(point).unwrap();
+    writer.write_all(content).unwrap();
+    let manifest = writer.finish(Ok(())).unwrap();
+    (disk, store, manifest)
+}
+
+fn older() -> SnapshotPoint {
+    SnapshotPoint { snapshot: Uuid([4; 16]), index: 50, ..point() }
+}
+
+/// Inserts a byte after every 12 kB, so that nearly every block gets a new hash, and no chunk stays
+/// at its offset.
+fn with_insertions(content: &[u8]) -> Vec<u8> {
+    Vec::from_iter(content.chunks(12_000)).join(&b'+')
+}
+
 #[test]
 fn of_a_state_that_has_changed_in_many_places_only_the_changed_parts_are_sent() {
-    let sizes = BlockSizes {
-        bytes_min: 4 << 10,
-        bytes_average: 16 << 10,
-        bytes_max: 64 << 10,
-        chunk_bytes: 256,
-    };
-    let store_with = |point: SnapshotPoint, content: &[u8]| {
-        let disk = MemoryDisk::new();
-        let storage = DirectoryStorage::open_exclusively(Arc::new(disk.clone()), 0).unwrap();
-        let store = SnapshotStore::open(Arc::new(storage), &[], sizes).unwrap();
-        let mut writer = store.begin(point).unwrap();
-        writer.write_all(content).unwrap();
-        let manifest = writer.finish(Ok(())).unwrap();
-        (disk, store, manifest)
-    };
-    let old = content(1_000_000);
-    let mut new = old.clone();
-    // Change one byte in each of 125 places, so that nearly every block gets a new hash.
-    (0..new.len()).step_by(8_000).for_each(|place| new[place] ^= 1);
-    new.extend(b"and a little more");
-    let (_, from, kept) = store_with(point(), &new);
-    let older = || SnapshotPoint { snapshot: Uuid([4; 16]), index: 50, ..point() };
-    for damages_the_old_state in [false, true] {
-        let (disk, to, manifest) = store_with(older(), &old);
-        if damages_the_old_state {
+    let old = content(2_000_000);
+    let mut updated = old.clone();
+    updated.iter_mut().step_by(12_000).for_each(|byte| *byte ^= 1);
+    let inserted = with_insertions(&old);
+    let moved = [&inserted[400_000..], &inserted[..400_000]].concat();
+    for (new, damages_the_base) in [(&updated, true), (&inserted, false), (&moved, false)] {
+        let (_, from, kept) = chunked(point(), new);
+        let (disk, to, manifest) = chunked(older(), &old);
+        if damages_the_base {
             let changed = manifest.blocks.iter().find(|block| !kept.blocks.contains(block));
             let path = PathBuf::from(format!("blocks/{}", changed.unwrap().hash));
             disk.damage(&path, 3, 1).unwrap();
         }
         let (sent, has_arrived) = transfer_cut(&from, &to, usize::MAX);
-        assert!(has_arrived && read(&to) == new);
-        assert!(sent < 250_000, "{sent} bytes were sent");
+        assert!(has_arrived && read(&to) == *new);
+        // With such small chunks, their hashes are a third of this.
+        assert!(sent < 330_000, "{sent} bytes were sent");
+    }
+}
+
+#[test]
+fn what_has_arrived_is_the_base_of_the_next_transfer_although_the_state_has_changed() {
+    let first = content(1_000_000);
+    let second = with_insertions(&first);
+    let ((_, before, _), (_, after, _)) = (chunked(point(), &first), chunked(point(), &second));
+    for restarts in [false, true] {
+        let disk = MemoryDisk::new();
+        let to = open_chunked(&disk);
+        assert!(!transfer_cut(&before, &to, 700_000).1);
+        let to = if restarts { open_chunked(&disk.image()) } else { to };
+        let (sent, has_arrived) = transfer_cut(&after, &to, usize::MAX);
+        assert!(has_arrived && read(&to) == second);
+        assert!(sent < 480_000, "{sent} bytes were sent");
+    }
+}
+
+#[test]
+fn a_sender_whose_chunks_are_not_those_of_its_block_is_refused() {
+    let old = content(20_000);
+    let new = &old[1..];
+    let chunks = crate::snapshot::chunks::cut(new, CHUNKED.chunk_bytes);
+    let reversed = Vec::from_iter(chunks.iter().rev().copied());
+    let missing = &new[..chunks[0].bytes.into()];
+    let cases = [
+        ("do not add up", chunks[1..].to_vec(), missing),
+        ("cannot be assembled", chunks.clone(), new),
+        ("not the one that was offered", reversed, missing),
+    ];
+    for (reason, chunks, sent) in cases {
+        let (_, to, _) = chunked(older(), &old[..]);
+        let (_framed, received) = against_receiver(&to, |stream| {
+            let mut framed = FramedStream::new(stream, STALL_MAX).unwrap();
+            for message in [Message::Begin(begin()), offer(&[new]), Message::Chunks(chunks)] {
+                framed.send(&message.encode(), &[]).unwrap();
+            }
+            framed.send(&data(0).encode(), sent).unwrap();
+            framed
+        });
+        let error = received.unwrap_err();
+        assert!(error.message.contains(reason), "{error} instead of {reason}");
     }
 }
 
@@ -666,7 +726,7 @@ fn messages_cut_or_made_of_noise_are_errors_and_nothing_worse() {
         offer(&[&chunk, &chunk]),
         Message::Want(Want::All),
         Message::Want(Want::Some { blocks: 5, changed: 4 }),
-        Message::Chunks { chunk_bytes: 32, hashes: vec![[7; 16], [8; 16]] },
+        Message::Chunks(vec![Chunk { hash: [7; 16], bytes: 9 }, Chunk { hash: [8; 16], bytes: 1 }]),
         Message::WantChunks(ChunkBits::new(vec![3])),
         Message::End { stream_bytes: 7, digest: [1; 32] },
         Message::Done,
@@ -686,7 +746,7 @@ fn messages_cut_or_made_of_noise_are_errors_and_nothing_worse() {
         let length = random() as usize % 150;
         let mut noise: Vec<u8> = (0..length).map(|_| random() as u8).collect();
         if let Some(kind) = noise.first_mut() {
-            *kind %= 9;
+            *kind %= 11;
         }
         if let Ok(Message::Begin(begin)) = Message::decode(&noise) {
             begin.point.check().unwrap();

@@ -18,7 +18,7 @@ use crate::types::storage::Storage;
 
 const GROUP: u64 = 3;
 const SMALL: BlockSizes =
-    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
+    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
 /// Only a failing test waits this long.
 const TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -15,7 +15,7 @@ use crate::types::ids::Term;
 const GROUP: GroupId = 3;
 /// Small, so that damage and crashes can be tried at every byte and step.
 const SMALL: BlockSizes =
-    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 32 };
+    BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
 
 /// A log that can continue from any snapshot of the group in term 1 with an index from 1 to
 /// `last_index`.
