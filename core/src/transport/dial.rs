@@ -2,7 +2,7 @@
 //! it is added to a group.
 
 use std::io;
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use super::resolver;
@@ -17,48 +17,86 @@ use crate::wire::{FrameReader, Hello, Intent, PeerInfo};
 /// Dials `address` and performs the handshake. The peer must have the id `expected_node_id`; 0
 /// accepts any. With `security` the connection uses TLS.
 ///
-/// `connected` is called with the connection before the handshake, so that another thread can shut
-/// it down. Its result is returned as well.
+/// As for Raft's connections, the socket addresses of a name are tried in turn. Each has `timeout`
+/// for connecting and the handshake, and any failure leads to the next.
+///
+/// `connected` is called with each connection before its handshake, so that another thread can
+/// shut it down. Its error ends the call.
 ///
 /// Returns the stream, which has no timeouts of its own, and the identity of the peer. After
 /// [`Intent::Identity`] the peer closes the connection; after [`Intent::Snapshot`] the caller owns
 /// the stream.
 ///
-/// **Threads**: blocks for up to `timeout`, so never call it on the event loop. **Errors**:
+/// **Threads**: blocks, so never call it on the event loop. **Errors**:
 /// `AddressInvalid`; `Unreachable`; `ResourceExhausted`; `HandshakeRefused` with the reason, from
 /// either end.
-pub fn dial_blocking<K>(
+pub fn dial_blocking(
     own: &PeerInfo,
     security: Option<&Security>,
     address: &str,
     intent: Intent,
     expected_node_id: NodeId,
     timeout: Duration,
-    connected: impl FnOnce(&TcpStream) -> Result<K>,
-) -> Result<(Box<dyn Stream>, PeerIdentity, K)> {
-    let deadline = Instant::now() + timeout;
-    let mut failure = io::Error::from(io::ErrorKind::TimedOut);
-    for candidate in resolver::resolve_within(address, timeout)? {
-        let Some(left) = time_left(deadline) else { break };
-        match TcpStream::connect_timeout(&candidate, left) {
-            Ok(stream) => {
-                let known = connected(&stream)?;
-                stream.set_nodelay(true).map_err(|error| unreachable(address, &error))?;
-                let (mut stream, proven) = secure(stream, security, address, deadline)?;
-                let expected = PeerIdentity { node_id: expected_node_id, incarnation: Uuid::NIL };
-                let hello = Hello::new(own.clone(), intent, expected);
-                let welcome = introduce(&mut *stream, &hello, address, deadline)?;
-                let peer = welcome.peer_info.identity;
-                if security.is_some() {
-                    handshake::check_proof(proven, peer.node_id).map_err(Error::from)?;
+    connected: impl FnMut(&TcpStream) -> Result<()>,
+) -> Result<(Box<dyn Stream>, PeerIdentity)> {
+    let expected = PeerIdentity { node_id: expected_node_id, incarnation: Uuid::NIL };
+    let dialer = Dialer { own, security, address, intent, expected, timeout };
+    dialer.dial(&resolver::resolve_within(address, timeout)?, connected)
+}
+
+pub(super) struct Dialer<'a> {
+    pub own: &'a PeerInfo,
+    pub security: Option<&'a Security>,
+    /// As it was given, for messages.
+    pub address: &'a str,
+    pub intent: Intent,
+    pub expected: PeerIdentity,
+    pub timeout: Duration,
+}
+
+impl Dialer<'_> {
+    pub fn dial(
+        &self,
+        remotes: &[SocketAddr],
+        mut connected: impl FnMut(&TcpStream) -> Result<()>,
+    ) -> Result<(Box<dyn Stream>, PeerIdentity)> {
+        let mut failure = unreachable(self.address, &io::ErrorKind::AddrNotAvailable.into());
+        for remote in remotes {
+            let deadline = Instant::now() + self.timeout;
+            let error = match TcpStream::connect_timeout(remote, self.timeout) {
+                Ok(stream) => {
+                    match connected(&stream).map(|()| self.shake_hands(stream, deadline))? {
+                        Ok(dialed) => return Ok(dialed),
+                        Err(error) => error,
+                    }
                 }
-                welcome.check(own, expected).map_err(Error::from)?;
-                return Ok((stream, peer, known));
+                Err(error) => unreachable(self.address, &error),
+            };
+            // A refusal says more than a silence.
+            if failure.code == Code::Unreachable {
+                failure = error;
             }
-            Err(error) => failure = error,
         }
+        Err(failure)
     }
-    Err(unreachable(address, &failure))
+
+    fn shake_hands(
+        &self,
+        stream: TcpStream,
+        deadline: Instant,
+    ) -> Result<(Box<dyn Stream>, PeerIdentity)> {
+        let Dialer { own, security, address, intent, expected, .. } = *self;
+        stream.set_nodelay(true).map_err(|error| unreachable(address, &error))?;
+        let (mut stream, proven) = secure(stream, security, address, deadline)?;
+        let hello = Hello::new(own.clone(), intent, expected);
+        let welcome = introduce(&mut *stream, &hello, address, deadline)?;
+        let peer = welcome.peer_info.identity;
+        if security.is_some() {
+            handshake::check_proof(proven, peer.node_id).map_err(Error::from)?;
+        }
+        welcome.check(own, expected).map_err(Error::from)?;
+        Ok((stream, peer))
+    }
 }
 
 /// The error text for dialing a plaintext node with TLS.

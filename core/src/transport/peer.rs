@@ -229,6 +229,12 @@ impl Transport {
             .map(|advertised| &*advertised.address)
     }
 
+    /// The socket address of the established connection on which a node is sent its messages.
+    pub fn connected_address(&self, identity: PeerIdentity) -> Option<SocketAddr> {
+        let connection = self.slots[self.peers.get(&identity.node_id)?.connection?].as_ref()?;
+        (connection.phase == Phase::Sending { peer: identity }).then_some(connection.remote)
+    }
+
     /// The address at which a node was last dialed.
     pub fn dialed_address(&self, node_id: NodeId) -> Option<&str> {
         self.peers.get(&node_id).map(|peer| &*peer.resolved_from)

@@ -386,7 +386,7 @@ fn a_snapshot_connection_is_handed_over_blocking_after_its_handshake() {
     let mut two = Node::new(2);
     let (own, address) = (Node::new(1).transport.peer_info(), two.address());
     let sender = std::thread::spawn(move || {
-        let (mut stream, peer, ()) =
+        let (mut stream, peer) =
             dial_blocking(&own, None, &address, Intent::Snapshot, 2, TIMEOUT, |_| Ok(())).unwrap();
         assert_eq!(peer, identity(2));
         assert_eq!(stream.write(b"a snapshot", TIMEOUT).unwrap(), 10);

@@ -157,7 +157,9 @@ impl EventLoop {
         // The address that the peer advertised is newer than the one in the membership, if the peer
         // has moved.
         let advertised = self.network.advertised_address(order.peer);
-        let mut addresses: Vec<String> = advertised.map(str::to_string).into_iter().collect();
+        // The first is known to work, whereas a name may have socket addresses that are dead.
+        let mut addresses = Vec::from_iter(self.network.connected_address(order.peer));
+        addresses.extend(advertised.map(str::to_string));
         addresses.extend(listed.map(|(_, address)| address.clone()));
         addresses.dedup();
         let status = hosted.group.status();

@@ -90,6 +90,10 @@ pub trait Network: Send {
     fn set_peers(&mut self, peers: &[(PeerIdentity, String)]);
     /// The address that a connected peer advertised.
     fn advertised_address(&self, peer: PeerIdentity) -> Option<&str>;
+    /// The socket address at which messages reach a peer at present, if that is known.
+    fn connected_address(&self, _peer: PeerIdentity) -> Option<String> {
+        None
+    }
     /// A node's last seen incarnation and address, if it was authenticated.
     fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)>;
     /// Like `proven`, but also without TLS.
@@ -190,8 +194,6 @@ impl System for OperatingSystem {
         let connected = |stream: &TcpStream| connected(stream);
         let Dial { address, intent, node_id, timeout } = *dial;
         let security = self.security.as_deref();
-        let (stream, peer, ()) =
-            dial_blocking(own, security, address, intent, node_id, timeout, connected)?;
-        Ok((stream, peer))
+        dial_blocking(own, security, address, intent, node_id, timeout, connected)
     }
 }

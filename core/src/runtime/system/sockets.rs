@@ -140,6 +140,10 @@ impl Network for Sockets {
         self.transport.advertised_address(peer)
     }
 
+    fn connected_address(&self, peer: PeerIdentity) -> Option<String> {
+        self.transport.connected_address(peer).map(|remote| remote.to_string())
+    }
+
     fn shortage(&self) -> Option<&Error> {
         self.poll_failure.as_ref().or(self.transport.accept_failure())
     }

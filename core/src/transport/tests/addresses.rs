@@ -16,6 +16,35 @@ fn a_node_whose_address_does_not_answer_is_unreachable() {
     assert_eq!(dial(&address, Duration::from_millis(50)).code, Code::Unreachable);
 }
 
+#[test]
+fn each_socket_address_of_a_name_gets_its_own_timeout_and_a_failure_leads_to_the_next() {
+    let mute = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut nodes = [Node::new(2), Node::new(3)];
+    let [right, wrong] = nodes.each_ref().map(|node| node.address().parse().unwrap());
+    let remotes = [mute.local_addr().unwrap(), wrong, "127.0.0.1:1".parse().unwrap(), right];
+    let own = Node::new(1).transport.peer_info();
+    let dialing = std::thread::spawn(move || {
+        let expected = PeerIdentity { node_id: 2, incarnation: Uuid::NIL };
+        let (intent, timeout) = (Intent::Identity, Duration::from_secs(2));
+        let dialer = dial::Dialer {
+            own: &own,
+            security: None,
+            address: "name:1",
+            intent,
+            expected,
+            timeout,
+        };
+        [&remotes[..], &remotes[1..3]]
+            .map(|remotes| dialer.dial(remotes, |_| Ok(())).map(|it| it.1))
+    });
+    while !dialing.is_finished() {
+        nodes.iter_mut().for_each(|node| node.turn());
+    }
+    let [found, refused] = dialing.join().unwrap();
+    assert_eq!(found.unwrap(), identity(2));
+    assert_eq!(refused.unwrap_err().code, Code::HandshakeRefused);
+}
+
 fn bind_error(change: impl FnOnce(&mut TransportOptions)) -> crate::types::error::Error {
     let mut options = TransportOptions::new("orchard", identity(1));
     change(&mut options);

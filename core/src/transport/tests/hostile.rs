@@ -56,11 +56,15 @@ fn forger_as(node: &mut Node, node_id: NodeId) -> TcpStream {
     own.advertised_address = String::new();
     let address = node.address();
     let dial = std::thread::spawn(move || {
-        let keep = |stream: &TcpStream| Ok(stream.try_clone().unwrap());
-        dial_blocking(&own, None, &address, Intent::Messages, 0, TIMEOUT, keep)
+        let mut kept = None;
+        let keep = |stream: &TcpStream| {
+            kept = stream.try_clone().ok();
+            Ok(())
+        };
+        dial_blocking(&own, None, &address, Intent::Messages, 0, TIMEOUT, keep).map(|_| kept)
     });
     drive(&mut [node], "the forger's handshake", |_| dial.is_finished());
-    dial.join().unwrap().unwrap().2
+    dial.join().unwrap().unwrap().unwrap()
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn a_snapshot_connection_keeps_its_session() {
     let sender = std::thread::spawn(move || {
         let security = security(&key, 1);
         let intent = Intent::Snapshot;
-        let (mut stream, peer, ()) =
+        let (mut stream, peer) =
             dial_blocking(&own, Some(&security), &address, intent, 2, TIMEOUT, |_| Ok(())).unwrap();
         assert_eq!(peer, identity(2));
         let mut sent = 0;
