@@ -762,6 +762,7 @@ fn links_to_folders_inside_an_archive_are_not_followed() {
     let (archive, other) = (open_archive(&path), open_archive(&other_path));
     back_up(&members[0].group, &archive).unwrap();
 
+    std::fs::create_dir(&other_path).unwrap();
     symlink(path.join("backup-blocks"), other_path.join("backup-blocks")).unwrap();
     let error = backup::prune(&*other, &mut |_, _| ()).unwrap_err();
     assert!(error.message.contains("backup-blocks is a symbolic link"), "{error}");

@@ -6,7 +6,7 @@
 //! nothing before that has arrived: with one more member away, the group would stop.
 
 use crate::replica::context::Context;
-use crate::replica::data::clock::Tick;
+use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::members::Roster;
 use crate::types::ids::{Index, RaftId};
@@ -15,6 +15,12 @@ use crate::types::message::PeerMessage;
 /// A silent member may be busy sending. The next one is asked after this many election timeouts,
 /// doubling each time, so that a long transfer is not duplicated repeatedly.
 const PATIENCE_ELECTIONS: u64 = 5;
+/// The pauses after states that could not be restored, in election timeouts. The last is repeated.
+const UNUSABLE_PAUSE_ELECTIONS: [u64; 3] = [2, 8, 32];
+/// From the second on, a pause is at least this many times as long as the attempt before it, up to
+/// this many election timeouts. So a large state takes only a part of the link.
+const PAUSE_PER_ATTEMPT: u64 = 3;
+const PAUSE_ELECTIONS_MAX: u64 = 600;
 
 #[derive(Debug, Default)]
 pub struct StateSearch {
@@ -26,6 +32,8 @@ pub struct StateSearch {
     /// How many members were given up because they were silent.
     silent_count: u32,
     ask_at: Tick,
+    /// How many states in a row could not be restored, and the end of the pause after the last.
+    unusable: Option<(usize, Tick)>,
     /// A snapshot that has arrived, and waits until the log is known to be committed up to it.
     offer: Option<SnapshotMeta>,
 }
@@ -47,6 +55,20 @@ impl StateSearch {
         self.silent_count = 0;
     }
 
+    /// A state has arrived, and could not be restored. The next one probably cannot either.
+    pub fn on_unusable(&mut self, clock: &Clock) {
+        let (count, attempt_ticks) =
+            self.unusable.map_or((0, 0), |(count, until)| (count, clock.now().saturating_sub(until)));
+        let elections = UNUSABLE_PAUSE_ELECTIONS[count.min(UNUSABLE_PAUSE_ELECTIONS.len() - 1)];
+        let pause_ticks = (PAUSE_PER_ATTEMPT * attempt_ticks)
+            .clamp(clock.elections(elections), clock.elections(PAUSE_ELECTIONS_MAX));
+        self.unusable = Some((count + 1, clock.now() + pause_ticks));
+    }
+
+    pub fn on_restored(&mut self) {
+        self.unusable = None;
+    }
+
     /// The member that was asked has no state either. The next one is asked at the next tick.
     pub fn on_refused(&mut self, now: Tick, from: RaftId) {
         if self.asked == from {
@@ -56,7 +78,8 @@ impl StateSearch {
 
     /// Asks once per election timeout.
     pub fn ask<C>(&mut self, cx: &mut Context<C>, roster: &Roster<'_>) {
-        if self.offer.is_some() || cx.now() < self.ask_at {
+        let is_paused = self.unusable.is_some_and(|(_, until)| cx.now() < until);
+        if self.offer.is_some() || cx.now() < self.ask_at || is_paused {
             return;
         }
         let Some(to) = self.choose(roster) else { return };

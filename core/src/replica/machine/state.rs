@@ -159,6 +159,9 @@ impl Machine {
         if let Some(consensus) = consensus {
             consensus.log_mut().drop_snapshot();
         }
+        if matches!(self.restore, Restore::Running { .. }) {
+            self.search.on_unusable(&cx.clock);
+        }
         self.search_state(format!("{WAITS}: {}", error.message));
         Ok(())
     }
@@ -270,6 +273,7 @@ impl Machine {
         self.restored_with = cx.outbox.record_synced(Record::Restored { snapshot });
         let snapshot_wanted = self.check_skipped(cx, meta.index)?;
         self.restore.enter(Restore::Idle);
+        self.search.on_restored();
         self.on_synced(meta.index);
         self.queue.on_restored(cx.meta.last_user_index.unwrap_or(0));
         cx.outbox.emit(GroupEvent::SnapshotInstalled { index: meta.index });

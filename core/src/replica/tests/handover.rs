@@ -4,7 +4,7 @@ use raft::eraftpb::MessageType;
 
 use super::world::{learner, options, options_with, space, Packet, World};
 use crate::log::Admission;
-use crate::replica::{Event, PeerMessage};
+use crate::replica::{Event, MachineWork, PeerMessage};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::NodeId;
@@ -510,6 +510,33 @@ fn a_leader_that_sends_a_snapshot_hands_over_late_and_after_a_slow_preparation_l
     assert_eq!(leader_after(&[4, 4], false), Some(1));
     assert_eq!(leader_after(&[4, 7], true), Some(1));
     assert_ne!(leader_after(&[1, 7], true), Some(1));
+}
+
+#[test]
+fn a_member_that_cannot_restore_what_it_receives_asks_ever_less_often() {
+    let mut world = World::formed(3);
+    world.propose(1, "a");
+    world.settle();
+    for node_id in 1..=3 {
+        let completion = world.call(node_id);
+        world.step(node_id, Event::TakeSnapshot { completion });
+    }
+    world.settle();
+    world.crash(3);
+    world.node_mut(3).store.clear();
+    world.restart(3).unwrap();
+    let (election_ticks, mut restores) = (world.node(3).options.node.election_ticks, 0);
+    for _ in 0..40 * election_ticks {
+        live(&mut world, 1, &[], &[3]);
+        while let Some(MachineWork::Restore { .. }) = world.node_mut(3).work.pop_front() {
+            restores += 1;
+            let error = crate::Error::rejected(Code::Corrupted, "a block is damaged");
+            world.step(3, Event::StateLost { error, is_begun: false });
+        }
+    }
+    assert_eq!(restores, 3);
+    live(&mut world, 10 * election_ticks, &[], &[]);
+    assert_eq!(world.applied(3), ["a"]);
 }
 
 #[test]

@@ -396,12 +396,11 @@ fn a_sender_whose_chunks_are_not_those_of_its_block_is_refused() {
     let old = content(20_000);
     let new = &old[1..];
     let chunks = crate::snapshot::chunks::cut(new, CHUNKED.chunk_bytes);
-    let reversed = Vec::from_iter(chunks.iter().rev().copied());
-    let missing = &new[..chunks[0].bytes.into()];
+    let unknown = Vec::from_iter(chunks.iter().map(|chunk| Chunk { hash: [0; 16], ..*chunk }));
     let cases = [
-        ("do not add up", chunks[1..].to_vec(), missing),
-        ("cannot be assembled", chunks.clone(), new),
-        ("not the one that was offered", reversed, missing),
+        ("do not add up", chunks[1..].to_vec(), new),
+        ("cannot be assembled", chunks, new),
+        ("not the one that was offered", unknown, &old[..new.len()]),
     ];
     for (reason, chunks, sent) in cases {
         let (_, to, _) = chunked(older(), &old[..]);
