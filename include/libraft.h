@@ -981,6 +981,13 @@ typedef struct {
    * NULL by default. You may free the handle after the call.
    */
   libraft_checkpoint_store *checkpoint_store;
+  /**
+   * How many snapshots this node sends at a time, and how many it receives. Each takes a thread
+   * and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state.
+   * One peer gets at most half of them, or three quarters for groups that need it for their
+   * quorum. By default 8; from 1 to 256.
+   */
+  uint64_t snapshot_transfers_max;
 } libraft_node_options;
 
 /**
@@ -1080,6 +1087,14 @@ typedef struct {
    * does, as with `cluster_key`.
    */
   uint64_t certificate_expires_seconds;
+  /**
+   * How many snapshots this node is sending.
+   */
+  uint64_t sending_snapshots;
+  /**
+   * How many more wait for their turn: see `snapshot_transfers_max`.
+   */
+  uint64_t waiting_snapshots;
 } libraft_node_status;
 
 /**

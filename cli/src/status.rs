@@ -61,6 +61,11 @@ pub fn print(status: &Value) {
         size(number(&node["journal_bytes"]) + number(&node["checkpoint_bytes"])),
         size(number(&node["snapshot_bytes"]))
     );
+    let (sending, waiting) =
+        (number(&node["sending_snapshots"]), number(&node["waiting_snapshots"]));
+    if sending + waiting > 0 {
+        println!("snapshots: {sending} being sent, {waiting} waiting for their turn");
+    }
     let mut rows = vec![[
         "GROUP",
         "ROLE",

@@ -118,6 +118,11 @@ struct NodeOptions {
   /// needs its own. It must be empty at the first start, and the same one at every later start.
   /// None by default.
   SharedCheckpointStore checkpoint_store;
+  /// How many snapshots this node sends at a time, and how many it receives. Each takes a thread
+  /// and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One
+  /// peer gets at most half of them, or three quarters for groups that need it for their quorum. By
+  /// default 8; from 1 to 256.
+  std::uint64_t snapshot_transfers_max = detail::default_node_options().snapshot_transfers_max;
 
   /// The same for the C API; it points into this object, and into the arguments, which it fills.
   libraft_node_options to_c(std::vector<const char *> &c_cluster_keys) const {
@@ -152,6 +157,7 @@ struct NodeOptions {
     options.cluster_keys = c_cluster_keys.data();
     options.cluster_keys_count = c_cluster_keys.size();
     options.checkpoint_store = checkpoint_store.handle();
+    options.snapshot_transfers_max = snapshot_transfers_max;
     return options;
   }
 };

@@ -83,6 +83,10 @@ struct NodeStatus {
   /// When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
   /// does, as with `cluster_key`.
   std::uint64_t certificate_expires_seconds = 0;
+  /// How many snapshots this node is sending.
+  std::uint64_t sending_snapshots = 0;
+  /// How many more wait for their turn: see `snapshot_transfers_max`.
+  std::uint64_t waiting_snapshots = 0;
 };
 
 /// The status of a group's replica on this node.
@@ -218,6 +222,8 @@ inline NodeStatus node_status(const libraft_node_status &raw) {
   status.snapshot_bytes = raw.snapshot_bytes;
   status.disk_wait_ms = raw.disk_wait_ms;
   status.certificate_expires_seconds = raw.certificate_expires_seconds;
+  status.sending_snapshots = raw.sending_snapshots;
+  status.waiting_snapshots = raw.waiting_snapshots;
   return status;
 }
 

@@ -166,6 +166,8 @@ fn node_metrics(text: &mut Text, node: &NodeStatus, times: &NodeTimes<'_>) {
             node.journal_bytes + node.checkpoint_bytes,
         ),
         ("snapshot_bytes", "gauge", "Size of the snapshots.", node.snapshot_bytes),
+        ("sending_snapshots", "gauge", "Snapshots that are being sent.", node.sending_snapshots),
+        ("waiting_snapshots", "gauge", "Snapshots that wait to be sent.", node.waiting_snapshots),
         ("disk_free_bytes", "gauge", "Free space on the disk of the log.", node.free_bytes),
         (
             "disk_free_bytes_min",

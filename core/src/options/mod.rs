@@ -108,6 +108,10 @@ pub struct NodeOptions {
     /// The store for the part of the log that has outlived the journal, instead of sled. Each node
     /// needs its own. It must be empty at the first start, and the same one at every later start.
     pub checkpoint_store: Option<Arc<dyn CheckpointStore>>,
+    /// How many snapshots this node sends at a time, and how many it receives. Each takes a thread
+    /// and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One
+    /// peer gets at most half of them, or three quarters for groups that need it for their quorum.
+    pub snapshot_transfers_max: u64,
 }
 
 impl NodeOptions {
@@ -185,6 +189,7 @@ impl Default for NodeOptions {
             certificate_name: String::new(),
             cluster_keys: Vec::new(),
             checkpoint_store: None,
+            snapshot_transfers_max: 8,
         }
     }
 }
@@ -376,6 +381,7 @@ ranges!(NodeOptions {
     apply_threads: 1..=1024,
     segment_bytes: 1 << 20..=1 << 30,
     segments_max: 2..=4096,
+    snapshot_transfers_max: 1..=256,
 });
 
 ranges!(GroupOptions {

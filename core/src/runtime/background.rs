@@ -44,14 +44,14 @@ pub(in crate::runtime) struct Background {
 }
 
 impl Background {
-    pub(in crate::runtime) fn new(system: &Arc<dyn System>) -> Background {
+    pub(in crate::runtime) fn new(system: &Arc<dyn System>, transfers_max: usize) -> Background {
         Background {
             log_reads: Jobs::new(system, "libraft-reader", 1),
             replica_openings: Jobs::new(system, "libraft-opener", 2),
             log_maintenance: Jobs::new(system, "libraft-journal", 1),
             snapshots_saved: Jobs::new(system, "libraft-save", 4),
-            snapshots_out: Jobs::new(system, "libraft-snap-tx", 4),
-            snapshots_in: Jobs::new(system, "libraft-snap-rx", 4),
+            snapshots_out: Jobs::new(system, "libraft-snap-tx", transfers_max),
+            snapshots_in: Jobs::new(system, "libraft-snap-rx", transfers_max),
             backups: Jobs::new(system, "libraft-backup", 2),
             identify: Jobs::new(system, "libraft-peer-id", 2),
             control: Jobs::new(system, "libraft-control", request_slots::THREADS_MAX),

@@ -67,6 +67,10 @@ pub struct NodeStatus {
     /// When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
     /// does, as with `cluster_key`.
     pub certificate_expires_seconds: u64,
+    /// How many snapshots this node is sending.
+    pub sending_snapshots: u64,
+    /// How many more wait for their turn: see `snapshot_transfers_max`.
+    pub waiting_snapshots: u64,
 }
 
 /// The status of a group's replica on this node.

@@ -1,6 +1,7 @@
 //! Tests of progress reports: what the leader reports about each member, and the events during a
 //! snapshot transfer.
 
+use crate::support::file_machine::FileMachine;
 use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
 use crate::support::{
@@ -9,7 +10,7 @@ use crate::support::{
     recorder, start, status, take_snapshot, Behaviour, Folder, Hook, TIMEOUT,
 };
 use libraft::machine::MachineKind;
-use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions};
+use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions, NodeStatus};
 
 #[test]
 fn both_sides_hear_how_far_a_snapshot_is_and_the_newcomer_when_it_is_installed() {
@@ -144,7 +145,7 @@ fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
     let sender = cluster_to_grow(&folder, concurrent(), patient).remove(0);
     propose(&sender.group, &large(1)).unwrap();
     take_snapshot(&sender.group).unwrap();
-    // Each occupies one of the four sender threads until the test ends.
+    // Each occupies one of the sender threads until the test ends.
     let slow = [2, 3, 4, 5].map(|node_id| {
         let proxy =
             Proxy::holding(&folder.address(100 + node_id), &folder.address(node_id), 900 << 10);
@@ -167,6 +168,49 @@ fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
     let index = take_snapshot(&other).unwrap();
     eventually("the compaction", || (status(&other).first_index > index).then_some(()));
     assert!(slow.iter().all(|(_, peer)| peer.probe.restores() == 0), "a peer was not slow");
+}
+
+#[test]
+fn a_slow_receiver_of_many_groups_does_not_delay_the_snapshot_of_another_node() {
+    for kind in [MachineKind::InMemory, MachineKind::OnDisk] {
+        let folder = Folder::new();
+        let [sender, slow, healthy] = [1, 2, 3].map(|node_id| {
+            let snapshot_receive_bytes_per_second = u64::from(node_id == 2);
+            let options = node_options(&folder, node_id);
+            Node::open(NodeOptions { snapshot_receive_bytes_per_second, ..options }).unwrap()
+        });
+        let start = |node: &Node, options: GroupOptions| match kind {
+            MachineKind::OnDisk => {
+                let name = format!("state-{}-{}", node.status().unwrap().node_id, options.group_id);
+                node.start_group(options, FileMachine::open(&folder.node(9).with_file_name(name)).0)
+            }
+            _ => node.start_group(options, recorder(Behaviour::default()).0),
+        };
+        let add = |group_id, node: &Node| {
+            let options = GroupOptions { group_id, ..keeping_nothing(group_options(&[])) };
+            let group = start(&sender, form_alone(&sender, options)).unwrap();
+            group.wait_ready(TIMEOUT).wait().unwrap();
+            let joined = start(node, GroupOptions { group_id, ..waiting() }).unwrap();
+            let NodeStatus { node_id, address, .. } = node.status().unwrap();
+            change(&group, vec![Change::add_learner(node_id, address)]).unwrap();
+            (group, joined)
+        };
+        let counts = || {
+            let status = sender.status().unwrap();
+            (status.sending_snapshots, status.waiting_snapshots)
+        };
+        let late = Vec::from_iter((1..=10).map(|group_id| add(group_id, &slow)));
+        eventually("the slow peer to have its share", || (counts() == (4, 6)).then_some(()));
+        add(11, &healthy).1.wait_ready(TIMEOUT).wait().unwrap();
+
+        // The waiting transfers send the state as it is when their turn comes.
+        let indexes = Vec::from_iter(late.iter().map(|it| propose(&it.0, "later").unwrap().index));
+        slow.limit_snapshots(0, 0);
+        for ((_, joined), index) in late.iter().zip(indexes) {
+            eventually("the state", || (status(joined).applied_index >= index).then_some(()));
+        }
+        eventually("no transfer to be left", || (counts() == (0, 0)).then_some(()));
+    }
 }
 
 #[test]

@@ -105,6 +105,11 @@ pub struct libraft_node_options {
     /// needs its own. It must be empty at the first start, and the same one at every later start.
     /// NULL by default. You may free the handle after the call.
     pub checkpoint_store: *mut libraft_checkpoint_store,
+    /// How many snapshots this node sends at a time, and how many it receives. Each takes a thread
+    /// and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state.
+    /// One peer gets at most half of them, or three quarters for groups that need it for their
+    /// quorum. By default 8; from 1 to 256.
+    pub snapshot_transfers_max: u64,
 }
 
 // SAFETY: pointers and integers, for which zero is a value; the size first.
@@ -143,6 +148,7 @@ unsafe impl SizeFirst for libraft_node_options {
             cluster_keys: std::ptr::null(),
             cluster_keys_count: 0,
             checkpoint_store: std::ptr::null_mut(),
+            snapshot_transfers_max: default.snapshot_transfers_max,
         }
     }
 }
@@ -198,6 +204,7 @@ impl libraft_node_options {
                     "`cluster_keys`",
                 )?,
                 checkpoint_store: read_checkpoint_store(self.checkpoint_store)?,
+                snapshot_transfers_max: self.snapshot_transfers_max,
             })
         }
     }

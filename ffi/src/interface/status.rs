@@ -79,6 +79,10 @@ pub struct libraft_node_status {
     /// When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
     /// does, as with `cluster_key`.
     pub certificate_expires_seconds: u64,
+    /// How many snapshots this node is sending.
+    pub sending_snapshots: u64,
+    /// How many more wait for their turn: see `snapshot_transfers_max`.
+    pub waiting_snapshots: u64,
 }
 
 // SAFETY: integers only, the size first.
@@ -110,6 +114,8 @@ impl From<&NodeStatus> for libraft_node_status {
             snapshot_bytes: status.snapshot_bytes,
             disk_wait_ms: status.disk_wait_ms,
             certificate_expires_seconds: status.certificate_expires_seconds,
+            sending_snapshots: status.sending_snapshots,
+            waiting_snapshots: status.waiting_snapshots,
         }
     }
 }

@@ -126,6 +126,13 @@ export interface NodeOptions {
    * first, and accepts nodes that have any of them.
    */
   clusterKeys?: readonly string[] | undefined;
+  /**
+   * How many snapshots this node sends at a time, and how many it receives. Each takes a thread and
+   * up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One peer
+   * gets at most half of them, or three quarters for groups that need it for their quorum. By
+   * default 8; from 1 to 256.
+   */
+  snapshotTransfersMax?: number | undefined;
 }
 
 /**
@@ -304,6 +311,7 @@ export const NODE_OPTIONS: Shape<NodeOptions> = {
     authorities: 'text',
     certificateName: 'text',
     clusterKeys: 'texts',
+    snapshotTransfersMax: 'number',
   },
   required: ['cluster', 'nodeId', 'directory'],
 };

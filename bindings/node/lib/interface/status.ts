@@ -56,6 +56,10 @@ export interface NodeStatus {
    * as with `clusterKey`.
    */
   certificateExpiresSeconds: number;
+  /** How many snapshots this node is sending. */
+  sendingSnapshots: number;
+  /** How many more wait for their turn: see `snapshotTransfersMax`. */
+  waitingSnapshots: number;
 }
 
 /** The status of a group's replica on this node. */

@@ -31,6 +31,7 @@ pub fn node_options(given: &Object<'_>) -> Result<NodeOptions> {
     read(given, "authorities", &mut options.authorities)?;
     read(given, "certificateName", &mut options.certificate_name)?;
     read(given, "clusterKeys", &mut options.cluster_keys)?;
+    read(given, "snapshotTransfersMax", &mut options.snapshot_transfers_max)?;
     Ok(options)
 }
 
@@ -86,6 +87,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "private_key" => "privateKey",
         "certificate_name" => "certificateName",
         "cluster_keys" => "clusterKeys",
+        "snapshot_transfers_max" => "snapshotTransfersMax",
         "group_id" => "groupId",
         "initial_members" => "initialMembers",
         "proposal_bytes_max" => "proposalBytesMax",

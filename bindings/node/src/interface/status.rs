@@ -27,6 +27,8 @@ pub struct NativeNodeStatus {
     pub snapshot_bytes: f64,
     pub disk_wait_ms: f64,
     pub certificate_expires_seconds: f64,
+    pub sending_snapshots: f64,
+    pub waiting_snapshots: f64,
 }
 
 impl From<NodeStatus> for NativeNodeStatus {
@@ -51,6 +53,8 @@ impl From<NodeStatus> for NativeNodeStatus {
             snapshot_bytes: value.snapshot_bytes as f64,
             disk_wait_ms: value.disk_wait_ms as f64,
             certificate_expires_seconds: value.certificate_expires_seconds as f64,
+            sending_snapshots: value.sending_snapshots as f64,
+            waiting_snapshots: value.waiting_snapshots as f64,
         }
     }
 }

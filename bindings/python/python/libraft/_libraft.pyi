@@ -220,6 +220,7 @@ class Node:
         authorities: str | bytes | os.PathLike[str] = "",
         certificate_name: str = "",
         cluster_keys: Sequence[str] = (),
+        snapshot_transfers_max: int = 8,
     ) -> Node:
         """Opens a node: its data directory, its log, and its address.
 
@@ -290,6 +291,11 @@ class Node:
                 `libraft://{cluster}/node/{node_id}`.
             cluster_keys: Replaces `cluster_key` during key rotation: up to 16 keys. The node
                 authenticates with the first, and accepts nodes that have any of them.
+            snapshot_transfers_max: How many snapshots this node sends at a time, and how many
+                it receives. Each takes a thread and up to 64 MiB, and each that an on-disk state
+                machine sends holds a view of its state. One peer gets at most half of them, or
+                three quarters for groups that need it for their quorum. By default 8; from 1 to
+                256.
 
         Raises:
             UsageError: An option is missing or wrong; the message says which.

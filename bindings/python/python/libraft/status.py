@@ -100,6 +100,10 @@ class NodeStatus:
 
     0 if it never does, as with `cluster_key`.
     """
+    sending_snapshots: int
+    """How many snapshots this node is sending."""
+    waiting_snapshots: int
+    """How many more wait for their turn: see `snapshot_transfers_max`."""
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,7 @@ macro_rules! open_signature {
         free_bytes_min=67108864, insecure_transport=False, snapshot_storage=None, \
         snapshot_send_bytes_per_second=0, snapshot_receive_bytes_per_second=0, log_directory=None, \
         cluster_key='', certificate='', private_key='', authorities='', certificate_name='', \
-        cluster_keys=())\n--\n"
+        cluster_keys=(), snapshot_transfers_max=8)\n--\n"
 };
 }
 pub(crate) use open_signature;
@@ -91,7 +91,12 @@ macro_rules! open_options {
         `spiffe://example.org/database/{node_id}`. By default it is
         `libraft://{cluster}/node/{node_id}`.
     cluster_keys: Replaces `cluster_key` during key rotation: up to 16 keys. The node
-        authenticates with the first, and accepts nodes that have any of them."
+        authenticates with the first, and accepts nodes that have any of them.
+    snapshot_transfers_max: How many snapshots this node sends at a time, and how many
+        it receives. Each takes a thread and up to 64 MiB, and each that an on-disk state
+        machine sends holds a view of its state. One peer gets at most half of them, or
+        three quarters for groups that need it for their quorum. By default 8; from 1 to
+        256."
     };
 }
 pub(crate) use open_options;
@@ -132,6 +137,7 @@ pub fn node_options(py: Python<'_>, keywords: Option<&Bound<'_, PyDict>>) -> PyR
             "authorities" => options.authorities = pem(&value, &what)?,
             "certificate_name" => options.certificate_name = text(&value, &what)?,
             "cluster_keys" => options.cluster_keys = texts(&value, &what)?,
+            "snapshot_transfers_max" => options.snapshot_transfers_max = number(&value, &what)?,
             _ => return Err(unknown(py, "Node.open", &name)),
         }
     }

@@ -57,6 +57,8 @@ pub fn node_status<'py>(py: Python<'py>, value: &NodeStatus) -> PyResult<Bound<'
     fields.set_item("snapshot_bytes", value.snapshot_bytes)?;
     fields.set_item("disk_wait_ms", value.disk_wait_ms)?;
     fields.set_item("certificate_expires_seconds", value.certificate_expires_seconds)?;
+    fields.set_item("sending_snapshots", value.sending_snapshots)?;
+    fields.set_item("waiting_snapshots", value.waiting_snapshots)?;
     CLASS.import(py, "libraft.status", "NodeStatus")?.call((), Some(&fields))
 }
 

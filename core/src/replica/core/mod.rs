@@ -135,6 +135,16 @@ impl<C> Replica<C> {
         })
     }
 
+    /// Whether this replica leads a group that lacks a quorum of up-to-date voters, and `member` is
+    /// a voter.
+    pub(crate) fn is_needed_for_quorum(&self, member: RaftId) -> bool {
+        self.diagnosis().roster().filter(|roster| roster.leads()).is_some_and(|roster| {
+            let voters = || roster.membership().voters().map(Member::raft_id);
+            let up_to_date = voters().filter(|voter| roster.is_up_to_date(*voter)).count();
+            2 * up_to_date <= voters().count() && voters().any(|voter| voter == member)
+        })
+    }
+
     pub(crate) fn is_taking_snapshot(&self) -> bool {
         self.snapshots.is_taking()
     }

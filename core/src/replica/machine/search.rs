@@ -57,8 +57,9 @@ impl StateSearch {
 
     /// A state has arrived, and could not be restored. The next one probably cannot either.
     pub fn on_unusable(&mut self, clock: &Clock) {
-        let (count, attempt_ticks) =
-            self.unusable.map_or((0, 0), |(count, until)| (count, clock.now().saturating_sub(until)));
+        let (count, attempt_ticks) = self
+            .unusable
+            .map_or((0, 0), |(count, until)| (count, clock.now().saturating_sub(until)));
         let elections = UNUSABLE_PAUSE_ELECTIONS[count.min(UNUSABLE_PAUSE_ELECTIONS.len() - 1)];
         let pause_ticks = (PAUSE_PER_ATTEMPT * attempt_ticks)
             .clamp(clock.elections(elections), clock.elections(PAUSE_ELECTIONS_MAX));

@@ -76,7 +76,7 @@ impl EventLoop {
             self.read_entries(key, low, high, bytes_max);
         }
         for order in effects.send_snapshots.drain(..) {
-            self.send_snapshot(key, order);
+            self.send_snapshot(key, order, None);
         }
         if let Some(peers) = effects.peers.take() {
             if let Some(hosted) = self.groups.get_mut(&key) {
@@ -138,12 +138,9 @@ impl EventLoop {
                 hosted.queue.push(Work::task(move |queue| snapshots.hash_state(queue)));
             }
             MachineWork::Stream { send, index, term, membership } => {
-                let (queue, snapshots) = (hosted.queue.clone(), snapshots.clone());
-                let (group_id, snapshot) = (queue.group_id, send.snapshot);
+                let (group_id, snapshot) = (hosted.queue.group_id, send.snapshot);
                 let point = SnapshotPoint { group_id, snapshot, index, term, membership };
-                if let Some(transfer) = self.snapshot_transfer(key, send) {
-                    queue.push(Work::task(move |queue| snapshots.stream(queue, transfer, point)));
-                }
+                self.send_snapshot(key, send, Some(point));
             }
             MachineWork::Restore { snapshot, .. } => {
                 let restore = snapshots.restore(Restore::Installed(snapshot));

@@ -212,7 +212,10 @@ impl EventLoop {
             MachineAnswer::StreamPreparing => Event::StreamPreparing,
             MachineAnswer::StreamPrepared => Event::StreamPrepared,
             MachineAnswer::StreamFailed(error) => Event::StreamFailed { error },
-            MachineAnswer::SnapshotSent { to, succeeded } => Event::SnapshotSent { to, succeeded },
+            MachineAnswer::SnapshotSent { to, succeeded } => {
+                self.step(key, Event::SnapshotSent { to, succeeded });
+                return self.begin_sendings();
+            }
         };
         self.step(key, event);
     }

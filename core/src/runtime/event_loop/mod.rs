@@ -15,6 +15,7 @@ mod identify;
 pub(super) mod lock;
 mod messages;
 mod missed_groups;
+mod sendings;
 mod shortages;
 mod shutdown;
 mod snapshots;
@@ -29,12 +30,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use self::snapshots::Sending;
+use self::sendings::Sending;
 use super::calls::completions::{Call, Delivered};
 use super::calls::inbox::{Command, Taken};
 use super::calls::GroupKey;
 use super::node::NodeHandle;
 use super::snapshots::progress::Progress;
+use super::snapshots::turns::Turns;
 use super::system::random::Random;
 use super::system::Network;
 use crate::directory::Presence;
@@ -90,6 +92,7 @@ pub(super) struct EventLoop {
     shortages: Shortages,
     /// The snapshot transfers to and from peers that may not have ended.
     sendings: Vec<Sending>,
+    turns: Turns,
     receptions: Vec<Weak<Progress>>,
     peers: Peers,
     /// Groups with commit updates to send at the end of the turn.
@@ -127,6 +130,7 @@ struct Parts {
 impl EventLoop {
     fn new(parts: Parts) -> EventLoop {
         let Parts { node, network, data, presence, log, own_records, recovered, random } = parts;
+        let turns = Turns::new(node.options.snapshot_transfers_max as usize);
         let now = node.system.now();
         let mut event_loop = EventLoop {
             node,
@@ -142,6 +146,7 @@ impl EventLoop {
             space: Space::default(),
             shortages: Shortages::default(),
             sendings: Vec::new(),
+            turns,
             receptions: Vec::new(),
             peers: Peers::default(),
             with_commit_updates: Vec::new(),
@@ -254,8 +259,10 @@ impl EventLoop {
         let free_bytes_min = self.log.free_bytes_min();
         let (groups, failure) = (self.groups.len() as u64, self.failure.clone());
         let disk_wait = self.disk.waiting_for(self.now()).unwrap_or_default();
+        let sendings = self.count_sendings();
         self.node.publish(|status| {
             status.groups = groups;
+            (status.sending_snapshots, status.waiting_snapshots) = sendings;
             status.connected_peers = network.connected_peers;
             status.refused_frames = network.refused_frames;
             status.refused_connections = network.refused_connections;

@@ -1,4 +1,4 @@
-//! Starts backups and snapshot transfers. Each transfer has its own connection and background
+//! Starts backups, and receives snapshots. Each transfer has its own connection and background
 //! thread.
 
 use std::sync::{Arc, Weak};
@@ -10,34 +10,20 @@ use super::super::calls::saving_state::SavingState;
 use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
 use super::super::snapshots::progress::{Direction, Progress, Wait};
-use super::super::snapshots::{receive, send::SnapshotTransfer};
+use super::super::snapshots::receive;
 use super::groups::{HostedGroup, Stage};
 use super::EventLoop;
 use crate::machine::MachineKind;
 use crate::os::stream::Stream;
-use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
+use crate::replica::Event;
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error};
-use crate::types::ids::{RaftId, Uuid};
+use crate::types::ids::Uuid;
 use crate::types::message::PeerIdentity;
 
 /// A transfer is aborted when its peer has neither accepted data nor answered a heartbeat for this
 /// many election timeouts, after the first. It would hold one of the few threads until its timeout.
-const SILENT_ELECTIONS_MAX: u32 = 2;
-/// How often a state machine that writes slowly shows that it is alive. At a shorter interval, a
-/// receiver could not tell that a former leader supplies no data.
-const KEEPALIVE_ELECTIONS: u32 = 2;
-
-/// A transfer to a peer that has been ordered, and may not have ended.
-pub(super) struct Sending {
-    key: GroupKey,
-    peer: PeerIdentity,
-    to: RaftId,
-    progress: Weak<Progress>,
-    stall_max: Duration,
-    local_wait_max: Duration,
-    silent_since: Option<Instant>,
-}
+pub(super) const SILENT_ELECTIONS_MAX: u32 = 2;
 
 impl EventLoop {
     /// Aborts the incoming transfers that wait for a sender which has no further use: the term of
@@ -64,131 +50,15 @@ impl EventLoop {
         });
     }
 
-    /// Looks after the outgoing transfers that make no progress. Called at every tick.
-    pub(super) fn check_sendings(&mut self, now: Instant) {
-        let mut sendings = std::mem::take(&mut self.sendings);
-        let running = sendings.iter().filter_map(|sending| sending.progress.upgrade());
-        let moved_at = running.filter_map(|progress| match progress.wait() {
-            (Wait::Thread, _) => None,
-            (Wait::Local, since) => Some(since),
-            (Wait::Peer | Wait::RateLimit, _) => Some(now),
-        });
-        let any_moved_at = moved_at.max();
-        let is_crowded = sendings.iter().any(|sending| waits_for_thread(&sending.progress));
-        sendings.retain_mut(|sending| {
-            let Some(progress) = sending.progress.upgrade() else { return false };
-            let (wait, since) = progress.wait();
-            // A former leader cannot tell whether the peer is silent, and others need the thread.
-            let is_stale = || progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);
-            let is_useless = is_crowded && matches!(wait, Wait::Peer | Wait::Local) && is_stale();
-            let waited = now.saturating_duration_since(since);
-            let is_idle = match wait {
-                // The peer may be back before the next block, unless others need the thread.
-                Wait::Local => is_crowded,
-                _ => waited >= self.node.options.election_timeout(),
-            };
-            let is_lost = is_idle && (is_useless || self.has_lost_peer(sending));
-            sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
-            let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
-            if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
-                progress.abort();
-            }
-            if wait != Wait::Thread {
-                self.step(sending.key, progress.event(sending.to));
-            }
-            let local_since = match wait {
-                // A transfer that is queued behind others is as stuck as they are.
-                Wait::Thread => any_moved_at.map_or(since, |at| at.max(since)),
-                Wait::Local => since,
-                Wait::Peer | Wait::RateLimit => now,
-            };
-            let waited = now.saturating_duration_since(local_since);
-            self.report_local_wait(sending, waited, wait == Wait::Thread);
-            true
-        });
-        self.sendings.append(&mut sendings);
-    }
-
-    /// Whether the peer was removed, or is silent. Only a leader expects to hear from a member.
-    fn has_lost_peer(&self, sending: &Sending) -> bool {
-        self.groups.get(&sending.key).is_some_and(|hosted| {
-            let Stage::Running(replica) = &hosted.stage else { return false };
-            !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
-                || replica.silent_members().any(|member| member == sending.peer)
-        })
-    }
-
-    fn report_local_wait(&mut self, sending: &Sending, waited: Duration, is_queued: bool) {
-        if waited < sending.stall_max.min(sending.local_wait_max) {
-            return;
-        }
-        let seconds = waited.as_secs();
-        let is_live = |hosted: &HostedGroup| hosted.queue.kind == MachineKind::OnDisk;
-        let source = match self.groups.get(&sending.key).is_some_and(is_live) {
-            true => "state machine",
-            false => "snapshot storage",
-        };
-        let message = match is_queued {
-            true => format!("the transfers ahead of this one have had no data for {seconds} s"),
-            false => format!("its {source} has supplied no data for {seconds} s"),
-        };
-        let wait = StreamWait {
-            to: sending.to,
-            error: Error::rejected(Code::Timeout, message),
-            multiple: waited.div_duration_f64(sending.local_wait_max) as u32,
-            is_late: waited >= sending.stall_max,
-        };
-        self.step(sending.key, Event::StreamWaits(wait));
-    }
-
-    /// Sends a stored snapshot to a peer.
-    pub(super) fn send_snapshot(&mut self, key: GroupKey, order: SendSnapshot) {
-        let Some(transfer) = self.snapshot_transfer(key, order) else { return };
-        self.node.background.snapshots_out.run(move || transfer.send_stored());
-    }
-
-    pub(super) fn snapshot_transfer(
-        &mut self,
-        key: GroupKey,
-        order: SendSnapshot,
-    ) -> Option<SnapshotTransfer> {
-        let hosted = self.groups.get(&key)?;
-        let listed = hosted.peers.iter().filter(|(peer, _)| *peer == order.peer);
-        // The address that the peer advertised is newer than the one in the membership, if the peer
-        // has moved.
-        let advertised = self.network.advertised_address(order.peer);
-        // The first is known to work, whereas a name may have socket addresses that are dead.
-        let mut addresses = Vec::from_iter(self.network.connected_address(order.peer));
-        addresses.extend(advertised.map(str::to_string));
-        addresses.extend(listed.map(|(_, address)| address.clone()));
-        addresses.dedup();
-        let status = hosted.group.status();
-        let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
-        let stall_max = Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms);
-        let is_live = hosted.queue.kind == MachineKind::OnDisk;
-        let elections = if is_live { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
-        let election = self.node.options.election_timeout();
-        self.sendings.push(Sending {
-            key,
-            peer: order.peer,
-            to: order.to,
-            progress: Arc::downgrade(&progress),
-            stall_max,
-            local_wait_max: elections * election,
-            silent_since: None,
-        });
-        Some(SnapshotTransfer {
-            transfers: self.node.transfers.clone(),
-            key,
-            group_id: status.group_id,
-            formation: status.formation,
-            from: RaftId::new(status.raft_id),
-            stall_max,
-            keepalive: (KEEPALIVE_ELECTIONS * election).min(stall_max / 4),
-            addresses,
-            order,
-            progress,
-        })
+    /// Identifies the state that a group's state machine reaches with the work that it has now.
+    pub(super) fn current_point(&mut self, key: GroupKey) -> Option<SnapshotPoint> {
+        // The replica assumes that all work it has produced is already in the state machine's
+        // queue.
+        self.execute_effects();
+        let hosted = self.groups.get_mut(&key)?;
+        let Stage::Running(replica) = &mut hosted.stage else { return None };
+        let (snapshot, index, term, membership) = replica.next_snapshot()?;
+        Some(SnapshotPoint { group_id: hosted.queue.group_id, snapshot, index, term, membership })
     }
 
     /// Continues a backup after its archive has been read.
@@ -254,20 +124,15 @@ impl EventLoop {
 
     /// Asks an on-disk state machine to save its current state, unless that is already saved.
     pub(super) fn save_state(&mut self, key: GroupKey, saving: SavingState) {
-        // The replica assumes that all work it has produced is already in the state machine's
-        // queue.
-        self.execute_effects();
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
-        let Stage::Running(replica) = &mut hosted.stage else { return };
-        if !replica.has_open_machine() {
+        let point = self.current_point(key);
+        let Some(hosted) = self.groups.get(&key) else { return };
+        if matches!(&hosted.stage, Stage::Running(replica) if !replica.has_open_machine()) {
             return saving.end_too_early();
         }
-        let Some((snapshot, index, term, membership)) = replica.next_snapshot() else { return };
-        let group_id = hosted.queue.group_id;
-        let newest = self.node.snapshots.newest(group_id).ok().flatten();
-        let is_saved = newest.is_some_and(|newest| newest.point.index >= index);
+        let Some(point) = point else { return };
+        let newest = self.node.snapshots.newest(point.group_id).ok().flatten();
+        let is_saved = newest.is_some_and(|newest| newest.point.index >= point.index);
         if hosted.queue.kind == MachineKind::OnDisk && !is_saved {
-            let point = SnapshotPoint { group_id, snapshot, index, term, membership };
             let snapshots = self.node.machine_snapshots.clone();
             hosted.queue.push(Work::task(move |queue| snapshots.save_state(queue, saving, point)));
         }
@@ -327,6 +192,6 @@ impl EventLoop {
     }
 }
 
-fn waits_for_thread(progress: &Weak<Progress>) -> bool {
+pub(super) fn waits_for_thread(progress: &Weak<Progress>) -> bool {
     progress.upgrade().is_some_and(|progress| progress.wait().0 == Wait::Thread)
 }

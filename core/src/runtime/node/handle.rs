@@ -145,7 +145,7 @@ impl NodeHandle {
             address: advertised_address.clone(),
             ..NodeStatus::default()
         };
-        let background = Background::new(&system);
+        let background = Background::new(&system, options.snapshot_transfers_max as usize);
         let completions = Arc::<Completions>::default();
         let events = Arc::new(Events::new(completions.clone(), system.clone()));
         let own = peer_info(&identity, &advertised_address);

@@ -34,6 +34,7 @@ mod saves;
 pub(super) mod send;
 mod take;
 pub(super) mod transfers;
+pub(super) mod turns;
 pub(super) mod watched_storage;
 
 /// The snapshot facilities that the state machines of a node share.

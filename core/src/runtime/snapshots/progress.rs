@@ -37,6 +37,15 @@ pub(in crate::runtime) enum Wait {
     RateLimit,
 }
 
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::runtime) enum TransferStage {
+    #[default]
+    Ordered,
+    /// The snapshot is identified.
+    Begun,
+    Ended,
+}
+
 /// The progress of one transfer.
 pub(in crate::runtime) struct Progress {
     events: Arc<Events>,
@@ -50,6 +59,7 @@ pub(in crate::runtime) struct Progress {
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     is_aborted: AtomicBool,
+    stage: Mutex<TransferStage>,
 }
 
 struct Transfer {
@@ -71,8 +81,8 @@ impl Progress {
         now: Instant,
     ) -> Progress {
         let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
-        let (sent, is_aborted) = Default::default();
-        Progress { events, inbox, peer, direction, transfer, wait, sent, is_aborted }
+        let (sent, is_aborted, stage) = Default::default();
+        Progress { events, inbox, peer, direction, transfer, wait, sent, is_aborted, stage }
     }
 
     pub(in crate::runtime) fn wait(&self) -> (Wait, Instant) {
@@ -90,8 +100,16 @@ impl Progress {
         self.is_aborted.store(true, Ordering::Relaxed);
     }
 
+    pub(in crate::runtime) fn is_aborted(&self) -> bool {
+        self.is_aborted.load(Ordering::Relaxed)
+    }
+
+    pub(in crate::runtime) fn stage(&self) -> TransferStage {
+        *self.stage.lock()
+    }
+
     pub(super) fn check_not_aborted(&self) -> io::Result<()> {
-        match self.is_aborted.load(Ordering::Relaxed) {
+        match self.is_aborted() {
             true => Err(io::Error::other(match self.direction {
                 Direction::Out => "the peer is silent, or no longer a member",
                 Direction::In => "the peer is silent, and does not lead in this term",
@@ -127,6 +145,7 @@ impl Progress {
         // Publish now: on a slow link the first block takes seconds.
         self.publish(&transfer, Some(moved));
         *self.transfer.lock() = Some(transfer);
+        *self.stage.lock() = TransferStage::Begun;
     }
 
     /// Reports that the receiver now has this many bytes of the snapshot.
@@ -173,6 +192,7 @@ impl Progress {
 
     /// Ends the transfer, and returns its final progress.
     pub(super) fn ended(&self, failure: Option<&Error>) -> Moved {
+        *self.stage.lock() = TransferStage::Ended;
         let Some(transfer) = self.transfer.lock().take() else { return Moved::default() };
         self.publish(&transfer, None);
         let Transfer { index, moved: Moved { bytes, total_bytes }, .. } = transfer;

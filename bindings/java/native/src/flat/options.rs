@@ -35,6 +35,7 @@ pub fn node_options(reader: &mut Reader, storages: &[Arc<dyn Storage>]) -> Resul
             22 => options.authorities = reader.text()?,
             23 => options.certificate_name = reader.text()?,
             24 => options.cluster_keys = reader.texts()?,
+            25 => options.snapshot_transfers_max = reader.long()?,
             other => return Err(unknown("option of NodeOptions", other)),
         }
     }
@@ -101,6 +102,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "private_key" => "privateKey",
         "certificate_name" => "certificateName",
         "cluster_keys" => "clusterKeys",
+        "snapshot_transfers_max" => "snapshotTransfersMax",
         "group_id" => "groupId",
         "initial_members" => "initialMembers",
         "proposal_bytes_max" => "proposalBytesMax",

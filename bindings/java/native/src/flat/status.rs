@@ -25,6 +25,8 @@ pub fn node_status(writer: &mut Writer, status: &NodeStatus) {
     writer.long(status.snapshot_bytes);
     writer.long(status.disk_wait_ms);
     writer.long(status.certificate_expires_seconds);
+    writer.long(status.sending_snapshots);
+    writer.long(status.waiting_snapshots);
 }
 
 pub fn group_status(writer: &mut Writer, status: &GroupStatus) {

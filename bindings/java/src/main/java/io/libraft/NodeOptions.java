@@ -290,6 +290,19 @@ public final class NodeOptions {
         return this;
     }
 
+    /**
+     * How many snapshots this node sends at a time, and how many it receives. Each takes a thread
+     * and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One
+     * peer gets at most half of them, or three quarters for groups that need it for their quorum.
+     *
+     * @param snapshotTransfersMax By default 8; from 1 to 256.
+     * @return this
+     */
+    public NodeOptions snapshotTransfersMax(long snapshotTransfersMax) {
+        options.number(25, "snapshotTransfersMax", snapshotTransfersMax);
+        return this;
+    }
+
     long nodeId() {
         return nodeId;
     }

@@ -33,6 +33,8 @@ import java.util.UUID;
  *     there is none.
  * @param certificateExpiresSeconds When the certificate of this node expires, in seconds since the
  *     Unix epoch. 0 if it never does, as with {@code clusterKey}.
+ * @param sendingSnapshots How many snapshots this node is sending.
+ * @param waitingSnapshots How many more wait for their turn: see {@code snapshotTransfersMax}.
  */
 public record NodeStatus(
         String cluster,
@@ -53,7 +55,9 @@ public record NodeStatus(
         long freeBytesMin,
         long snapshotBytes,
         long diskWait,
-        long certificateExpiresSeconds) {
+        long certificateExpiresSeconds,
+        long sendingSnapshots,
+        long waitingSnapshots) {
 
     static NodeStatus read(FlatReader reader) {
         return new NodeStatus(
@@ -71,6 +75,8 @@ public record NodeStatus(
                 reader.readLong(),
                 reader.readBoolean(),
                 reader.readOptional(LibraftException::read),
+                reader.readLong(),
+                reader.readLong(),
                 reader.readLong(),
                 reader.readLong(),
                 reader.readLong(),

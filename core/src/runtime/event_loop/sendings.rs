@@ -1,0 +1,279 @@
+//! The snapshots that a node sends: when each begins, and when it is aborted.
+
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use super::super::calls::GroupKey;
+use super::super::machine::queue::Work;
+use super::super::snapshots::progress::{Direction, Progress, TransferStage, Wait};
+use super::super::snapshots::send::SnapshotTransfer;
+use super::super::snapshots::turns::Urgency;
+use super::groups::Stage;
+use super::snapshots::{waits_for_thread, SILENT_ELECTIONS_MAX};
+use super::EventLoop;
+use crate::machine::MachineKind;
+use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
+use crate::snapshot::SnapshotPoint;
+use crate::types::error::{Code, Error};
+use crate::types::ids::{NodeId, RaftId};
+use crate::types::message::PeerIdentity;
+
+/// How often a state machine that writes slowly shows that it is alive. At a shorter interval, a
+/// receiver could not tell that a former leader supplies no data.
+const KEEPALIVE_ELECTIONS: u32 = 2;
+
+/// A transfer to a peer that has been ordered, and may not have ended.
+pub(super) struct Sending {
+    key: GroupKey,
+    peer: PeerIdentity,
+    to: RaftId,
+    progress: Weak<Progress>,
+    stall_max: Duration,
+    local_wait_max: Duration,
+    silent_since: Option<Instant>,
+    /// As of the last tick.
+    urgency: Urgency,
+    turn: Turn,
+}
+
+enum Turn {
+    /// It holds neither a thread nor a view of the state.
+    Awaited(Box<SnapshotTransfer>),
+    GivenAt(Instant),
+}
+
+impl EventLoop {
+    /// Looks after the outgoing transfers that make no progress. Called at every tick.
+    pub(super) fn check_sendings(&mut self, now: Instant) {
+        let mut sendings = std::mem::take(&mut self.sendings);
+        let running = sendings.iter().filter_map(|sending| sending.progress.upgrade());
+        let moved_at = running.filter_map(|progress| match progress.wait() {
+            (Wait::Thread, _) => None,
+            (Wait::Local, since) => Some(since),
+            (Wait::Peer | Wait::RateLimit, _) => Some(now),
+        });
+        let any_moved_at = moved_at.max();
+        let is_crowded = sendings.iter().any(|sending| waits_for_thread(&sending.progress));
+        sendings.retain_mut(|sending| {
+            let Some(progress) = sending.progress.upgrade() else { return false };
+            let (wait, since) = progress.wait();
+            // A former leader cannot tell whether the peer is silent, and others need the thread.
+            let is_stale = || progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);
+            let is_useless = is_crowded && matches!(wait, Wait::Peer | Wait::Local) && is_stale();
+            let waited = now.saturating_duration_since(since);
+            let is_idle = match wait {
+                // The peer may be back before the next block, unless others need the thread.
+                Wait::Local => is_crowded,
+                _ => waited >= self.node.options.election_timeout(),
+            };
+            let is_lost = is_idle && (is_useless || self.has_lost_peer(sending));
+            sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
+            let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
+            if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
+                progress.abort();
+            }
+            if matches!(sending.turn, Turn::Awaited(_)) {
+                sending.urgency = self.urgency(sending.key, sending.to);
+            }
+            if wait != Wait::Thread {
+                self.step(sending.key, progress.event(sending.to));
+            }
+            let local_since = match wait {
+                // A transfer that is queued behind others is as stuck as they are.
+                Wait::Thread => any_moved_at.map_or(since, |at| at.max(since)),
+                Wait::Local => since,
+                Wait::Peer | Wait::RateLimit => now,
+            };
+            let waited = now.saturating_duration_since(local_since);
+            self.report_local_wait(sending, waited, wait == Wait::Thread);
+            true
+        });
+        self.sendings.append(&mut sendings);
+        self.drop_useless_sendings();
+        self.begin_sendings();
+    }
+
+    /// Fails the waiting transfers whose peer is lost, or whose term is over.
+    fn drop_useless_sendings(&mut self) {
+        let is_useless = |sending: &Sending| {
+            let Turn::Awaited(transfer) = &sending.turn else { return false };
+            let term = self.groups.get(&sending.key).map(|hosted| hosted.group.status().term);
+            transfer.progress.is_aborted() || term.is_none_or(|term| transfer.order.term < term)
+        };
+        let (useless, others): (Vec<_>, _) =
+            std::mem::take(&mut self.sendings).into_iter().partition(is_useless);
+        self.sendings = others;
+        for Sending { key, to, .. } in useless {
+            self.step(key, Event::SnapshotSent { to, succeeded: false });
+        }
+        if self.sendings.is_empty() {
+            self.turns.clear();
+        }
+    }
+
+    /// Begins the waiting transfers whose turn has come. Called at every tick, and when one ends.
+    pub(super) fn begin_sendings(&mut self) {
+        while let Some(transfer) = self.take_turn(0) {
+            let (key, to) = (transfer.key, transfer.order.to);
+            let point = match self.is_live(key) {
+                // The state machine has moved on since the order.
+                true => self.current_point(key).map(Some),
+                false => Some(None),
+            };
+            match point {
+                Some(point) => self.begin_sending(transfer, point),
+                None => self.step(key, Event::SnapshotSent { to, succeeded: false }),
+            }
+        }
+    }
+
+    /// Gives the turn to one of the transfers from position `first` on.
+    fn take_turn(&mut self, first: usize) -> Option<SnapshotTransfer> {
+        let (now, running) = (self.now(), self.peers_with_slots());
+        let sendings = self.sendings.iter().enumerate().skip(first);
+        let waiting = sendings.filter(|(_, sending)| matches!(sending.turn, Turn::Awaited(_)));
+        let waiting = waiting.map(|(at, sending)| (at, sending.peer.node_id, sending.urgency));
+        let at = self.turns.next(&running, waiting)?;
+        match std::mem::replace(&mut self.sendings[at].turn, Turn::GivenAt(now)) {
+            Turn::Awaited(transfer) => Some(*transfer),
+            Turn::GivenAt(_) => None,
+        }
+    }
+
+    /// The peer of each running transfer. One that waits for its state machine to return a view
+    /// counts only for an election timeout: a callback that blocks delays only its own group.
+    fn peers_with_slots(&self) -> Vec<NodeId> {
+        let (now, election) = (self.now(), self.node.options.election_timeout());
+        let has_slot = |sending: &&Sending| match (&sending.turn, sending.progress.upgrade()) {
+            (Turn::GivenAt(at), Some(progress)) => match progress.stage() {
+                TransferStage::Ordered => now < *at + election,
+                TransferStage::Begun => true,
+                TransferStage::Ended => false,
+            },
+            _ => false,
+        };
+        self.sendings.iter().filter(has_slot).map(|sending| sending.peer.node_id).collect()
+    }
+
+    /// How many transfers are running, and how many wait for their turn.
+    pub(super) fn count_sendings(&self) -> (u64, u64) {
+        let waiting = self.sendings.iter().filter(|it| matches!(it.turn, Turn::Awaited(_)));
+        (self.peers_with_slots().len() as u64, waiting.count() as u64)
+    }
+
+    /// Whether a group sends its current state instead of a stored snapshot.
+    fn is_live(&self, key: GroupKey) -> bool {
+        self.groups.get(&key).is_some_and(|hosted| hosted.queue.kind == MachineKind::OnDisk)
+    }
+
+    fn urgency(&self, key: GroupKey, to: RaftId) -> Urgency {
+        match self.groups.get(&key).map(|hosted| &hosted.stage) {
+            Some(Stage::Running(replica)) if replica.is_needed_for_quorum(to) => Urgency::Quorum,
+            _ => Urgency::Routine,
+        }
+    }
+
+    fn begin_sending(&self, mut transfer: SnapshotTransfer, point: Option<SnapshotPoint>) {
+        transfer.addresses = self.addresses_of(transfer.key, transfer.order.peer);
+        let Some(point) = point else {
+            return self.node.background.snapshots_out.run(move || transfer.send_stored());
+        };
+        let Some(hosted) = self.groups.get(&transfer.key) else { return };
+        let snapshots = self.node.machine_snapshots.clone();
+        hosted.queue.push(Work::task(move |queue| snapshots.stream(queue, transfer, point)));
+    }
+
+    /// Whether the peer was removed, or is silent. Only a leader expects to hear from a member.
+    fn has_lost_peer(&self, sending: &Sending) -> bool {
+        self.groups.get(&sending.key).is_some_and(|hosted| {
+            let Stage::Running(replica) = &hosted.stage else { return false };
+            !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
+                || replica.silent_members().any(|member| member == sending.peer)
+        })
+    }
+
+    fn report_local_wait(&mut self, sending: &Sending, waited: Duration, is_queued: bool) {
+        if waited < sending.stall_max.min(sending.local_wait_max) {
+            return;
+        }
+        let seconds = waited.as_secs();
+        let source = if self.is_live(sending.key) { "state machine" } else { "snapshot storage" };
+        let message = match is_queued {
+            true => format!("the transfers ahead of this one have had no data for {seconds} s"),
+            false => format!("its {source} has supplied no data for {seconds} s"),
+        };
+        let wait = StreamWait {
+            to: sending.to,
+            error: Error::rejected(Code::Timeout, message),
+            multiple: waited.div_duration_f64(sending.local_wait_max) as u32,
+            is_late: waited >= sending.stall_max,
+        };
+        self.step(sending.key, Event::StreamWaits(wait));
+    }
+
+    /// Sends a snapshot to a peer, when that has its turn: a stored one, or the state of an on-disk
+    /// state machine, which is now at `point`.
+    pub(super) fn send_snapshot(
+        &mut self,
+        key: GroupKey,
+        order: SendSnapshot,
+        point: Option<SnapshotPoint>,
+    ) {
+        let Some(sending) = self.sending(key, order) else { return };
+        // Otherwise it could overtake a transfer whose turn has just come.
+        let is_first = !self.sendings.iter().any(|other| {
+            matches!(other.turn, Turn::Awaited(_)) && other.peer.node_id == sending.peer.node_id
+        });
+        self.sendings.push(sending);
+        if let Some(transfer) = is_first.then(|| self.take_turn(self.sendings.len() - 1)).flatten()
+        {
+            self.begin_sending(transfer, point);
+        }
+    }
+
+    /// The addresses at which to try a peer, best first.
+    fn addresses_of(&self, key: GroupKey, peer: PeerIdentity) -> Vec<String> {
+        // The first is known to work, whereas a name may have socket addresses that are dead.
+        let mut addresses = Vec::from_iter(self.network.connected_address(peer));
+        // The address that the peer advertised is newer than the one in the membership, if the peer
+        // has moved.
+        addresses.extend(self.network.advertised_address(peer).map(str::to_string));
+        let listed = self.groups.get(&key).into_iter().flat_map(|hosted| &hosted.peers);
+        addresses.extend(listed.filter(|(it, _)| *it == peer).map(|(_, address)| address.clone()));
+        addresses.dedup();
+        addresses
+    }
+
+    fn sending(&self, key: GroupKey, order: SendSnapshot) -> Option<Sending> {
+        let hosted = self.groups.get(&key)?;
+        let status = hosted.group.status();
+        let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
+        let stall_max = Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms);
+        let elections = if self.is_live(key) { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
+        let election = self.node.options.election_timeout();
+        let (peer, to, weak) = (order.peer, order.to, Arc::downgrade(&progress));
+        let transfer = SnapshotTransfer {
+            transfers: self.node.transfers.clone(),
+            key,
+            group_id: status.group_id,
+            formation: status.formation,
+            from: RaftId::new(status.raft_id),
+            stall_max,
+            keepalive: (KEEPALIVE_ELECTIONS * election).min(stall_max / 4),
+            addresses: Vec::new(),
+            order,
+            progress,
+        };
+        Some(Sending {
+            key,
+            peer,
+            to,
+            progress: weak,
+            stall_max,
+            local_wait_max: elections * election,
+            silent_since: None,
+            urgency: self.urgency(key, to),
+            turn: Turn::Awaited(Box::new(transfer)),
+        })
+    }
+}
