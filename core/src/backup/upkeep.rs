@@ -53,8 +53,9 @@ pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
 }
 
 /// Reads each block that a backup references once, and verifies its hash. Returns an error for each
-/// damaged, renamed or missing object, and one if there is no backup: an empty list means that there
-/// are backups, and that each can be restored. Calls `progress` with the bytes read and the total.
+/// damaged, renamed or missing object, and one if there is no backup: an empty list means that
+/// there are backups, and that each can be restored. Calls `progress` with the bytes read and the
+/// total.
 pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
     let archive = Archive::new(archive);
     let (mut damage, mut blocks) = (archive.strays()?, BTreeSet::new());

@@ -59,7 +59,8 @@ pub(super) struct Maintenance {
     /// The free bytes when that last made a renewal due. It does again when more are free, or the
     /// store has been written to.
     renewal_tried_at: Option<u64>,
-    /// Entries were deleted since the last checkpoint was planned, so a new plan may need less room.
+    /// Entries were deleted since the last checkpoint was planned, so a new plan may need less
+    /// room.
     is_plan_outdated: bool,
     /// Checkpoints and renewals since the last successful checkpoint that have found damage, and
     /// those in which a system call has failed.
@@ -263,8 +264,8 @@ impl Log {
         (self.allocatable_bytes() / 2).max(bytes_min).min(EXCESS_BYTES_MAX)
     }
 
-    /// Continues in the spare segment if the only other one is nearly full, and the disk has no room
-    /// for a third. Entries may not use the spare space, and the last segment cannot be
+    /// Continues in the spare segment if the only other one is nearly full, and the disk has no
+    /// room for a third. Entries may not use the spare space, and the last segment cannot be
     /// checkpointed, so the log would otherwise stay full however few entries it needs.
     fn leave_only_segment(&mut self) {
         let spare_bytes = self.spare_bytes();

@@ -615,8 +615,8 @@ impl Log {
         (capacity_bytes / 8).max(self.first_bytes / 2).min(self.options.journal_bytes_max() / 4)
     }
 
-    /// Fits the options to the disk again if it has a quarter more room. The log may have been opened
-    /// while another program had filled it.
+    /// Fits the options to the disk again if it has a quarter more room. The log may have been
+    /// opened while another program had filled it.
     fn grow_with_disk(&mut self) {
         let Maintenance { available_bytes, disk_bytes, .. } = self.maintenance;
         let all_bytes = available_bytes + self.journal_bytes() + disk_bytes;

@@ -122,8 +122,8 @@ impl SledCheckpoints {
         Ok(true)
     }
 
-    /// Stands in for a copy: an unreadable block fails this call, and sled's reads then hit the page
-    /// cache.
+    /// Stands in for a copy: an unreadable block fails this call, and sled's reads then hit the
+    /// page cache.
     fn read_through(&self, name: &Path) -> io::Result<()> {
         let mut file = File::open(self.folder.join(name).join(DATABASE))?;
         io::copy(&mut file, &mut io::sink()).map(drop)

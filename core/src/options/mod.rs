@@ -109,8 +109,9 @@ pub struct NodeOptions {
     /// needs its own. It must be empty at the first start, and the same one at every later start.
     pub checkpoint_store: Option<Arc<dyn CheckpointStore>>,
     /// How many snapshots this node sends at a time, and how many it receives. Each takes a thread
-    /// and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One
-    /// peer gets at most half of them, or three quarters for groups that need it for their quorum.
+    /// and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state.
+    /// One peer gets at most half of them, or three quarters for groups that need it for their
+    /// quorum.
     pub snapshot_transfers_max: u64,
 }
 

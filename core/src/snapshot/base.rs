@@ -1,9 +1,10 @@
-//! The *base* of a transfer: the blocks of the receiver in which it looks for the chunks of a changed
-//! block. They are those of its newest snapshot, and those that interrupted transfers have left.
+//! The *base* of a transfer: the blocks of the receiver in which it looks for the chunks of a
+//! changed block. They are those of its newest snapshot, and those that interrupted transfers have
+//! left.
 //!
 //! An index of all chunks would take 1% of the state's size in memory. So each block has only a
-//! *sketch*, its smallest chunk hashes (Broder's MinHash), and a block is searched if the changed one
-//! has a chunk of its sketch. That finds a chunk wherever it has moved in the stream.
+//! *sketch*, its smallest chunk hashes (Broder's MinHash), and a block is searched if the changed
+//! one has a chunk of its sketch. That finds a chunk wherever it has moved in the stream.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,8 +26,8 @@ const SOURCES_MAX: usize = 4;
 
 pub(super) struct Base {
     store: SnapshotStore,
-    /// The blocks of interrupted transfers are not pinned, since a snapshot may need their space. If
-    /// one is deleted between its search and the assembly, the transfer fails and is repeated.
+    /// The blocks of interrupted transfers are not pinned, since a snapshot may need their space.
+    /// If one is deleted between its search and the assembly, the transfer fails and is repeated.
     _pin: Option<SnapshotPin>,
     /// In the order of their streams, as far as that is known. They are named by their position.
     blocks: Vec<BlockHash>,
@@ -48,7 +49,8 @@ pub(super) struct Recipe(Vec<Part>);
 
 struct Part {
     bytes: usize,
-    /// The position of a block of the base, and the offset in it. `None` if the peer sends the chunk.
+    /// The position of a block of the base, and the offset in it. `None` if the peer sends the
+    /// chunk.
     source: Option<(usize, usize)>,
 }
 

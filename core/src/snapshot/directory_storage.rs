@@ -24,8 +24,8 @@ const UNSYNCED_FILES_MAX: usize = 32;
 const UNSYNCED_BYTES_MAX: usize = 64 << 20;
 
 /// A storage on a disk. Each object is a file, and each `/` in its name a folder. The storage's own
-/// path may be a symbolic link, but none of its folders: that could belong to another storage, whose
-/// objects would be deleted as unused.
+/// path may be a symbolic link, but none of its folders: that could belong to another storage,
+/// whose objects would be deleted as unused.
 pub struct DirectoryStorage {
     disk: Arc<dyn Disk>,
     free_bytes_min: u64,

@@ -22,8 +22,9 @@ use crate::types::error::{Code, Error, Result};
 /// [`SnapshotStore::installed`] is called; if the replica does not use it, call
 /// [`SnapshotStore::remove`].
 ///
-/// Blocks that the store already has are not sent, nor the chunks that it has of the others. After an error, the store keeps the received
-/// blocks so that the next transfer can resume, unless the disk is full.
+/// Blocks that the store already has are not sent, nor the chunks that it has of the others. After
+/// an error, the store keeps the received blocks so that the next transfer can resume, unless the
+/// disk is full.
 ///
 /// `accept` checks the announced snapshot; if it returns an error, the peer receives it. Streams of
 /// more than `bytes_max` bytes are refused. `progress` is called after each block with the number
@@ -31,8 +32,8 @@ use crate::types::error::{Code, Error, Result};
 ///
 /// **Threads**: blocks for as long as the transfer makes progress, and aborts when nothing arrives
 /// for `stall_max`.
-/// **Memory**: three blocks, 36 bytes for each block of the snapshot, and up to 1 KiB for each of the
-/// [`Base`].
+/// **Memory**: three blocks, 36 bytes for each block of the snapshot, and up to 1 KiB for each of
+/// the [`Base`].
 /// **Errors**: `Timeout`; `Unreachable`; the error of `accept`; the peer's reason if it aborted;
 /// `TooLarge`; `NoSpace`, `Io` and other errors from the store.
 pub fn receive_snapshot(

@@ -185,7 +185,8 @@ impl<P: FnMut(Position) + Send> Sender<P> {
         }
     }
 
-    /// Sends the wanted chunks of a block, or all of it if it has no `chunks`. Returns their length.
+    /// Sends the wanted chunks of a block, or all of it if it has no `chunks`. Returns their
+    /// length.
     fn data(
         &mut self,
         number: u64,

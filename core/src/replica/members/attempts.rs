@@ -4,8 +4,8 @@
 //! fails at the same place, or whose snapshot can never be restored, must not do so for ever.
 //!
 //! An *attempt* is a transfer and the restore that follows it, or the repetition of a restore. It
-//! either *gets further* than all earlier ones, or is *wasted*. That is known only when its transfer
-//! is over, since an on-disk state machine begins each transfer at its first byte.
+//! either *gets further* than all earlier ones, or is *wasted*. That is known only when its
+//! transfer is over, since an on-disk state machine begins each transfer at its first byte.
 
 use crate::replica::data::event::Position;
 

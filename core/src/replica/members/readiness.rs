@@ -39,8 +39,8 @@ pub struct Readiness {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     None,
-    /// One of them receives or restores a snapshot, and not in vain (see `attempts.rs`), or applies a
-    /// long batch.
+    /// One of them receives or restores a snapshot, and not in vain (see `attempts.rs`), or applies
+    /// a long batch.
     Working,
     /// They are closer to being ready than ever before.
     Gained,

@@ -2,8 +2,9 @@
 //!
 //! A leader whose state machine is stuck hands over, which ends its transfers. If it was only
 //! preparing its state, for the transfer or for a backup, its successor must do the same and would
-//! hand back, so that no transfer is ever finished. A slow `prepare_snapshot` cannot be told from one
-//! that hangs, so a leader whose transfer has not succeeded bears twice as long as its last one took.
+//! hand back, so that no transfer is ever finished. A slow `prepare_snapshot` cannot be told from
+//! one that hangs, so a leader whose transfer has not succeeded bears twice as long as its last one
+//! took.
 
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::SAVE_WAIT_ELECTIONS_MAX;
