@@ -206,7 +206,8 @@ fn keeping_the_last_rows_of_the_list_keeps_that_many_states() {
 /// An archive with backups at the indexes 10 and 20, and the name and manifest of the latter.
 fn two_backups() -> (Arc<dyn Storage>, String, BackupManifest) {
     let storage = open(&MemoryDisk::new());
-    [10, 20].into_iter().for_each(|index| drop(back_up(&storage, index, 0).unwrap()));
+    back_up(&storage, 10, 0).unwrap();
+    back_up(&storage, 20, 0).unwrap();
     let place = Archive::new(&*storage).places(GROUP).unwrap().remove(1);
     let manifest = Archive::new(&*storage).read_manifest(&place).unwrap();
     (storage, place.name(), manifest)

@@ -14,6 +14,8 @@ use crate::wire::{FrameKind, WireError};
 const LINGER: Duration = Duration::from_secs(2);
 
 const LINGER_BYTES: usize = 64 << 10;
+/// How often a write that waits checks whether the peer has closed the connection.
+const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct FramedStream {
     stream: Box<dyn Stream>,
@@ -112,11 +114,15 @@ impl FramedStream {
         let mut deadline = self.deadline();
         while !bytes.is_empty() {
             let remaining = self.until(deadline)?;
-            match self.stream.write(bytes, remaining) {
+            match self.stream.write(bytes, remaining.min(CLOSE_POLL_INTERVAL)) {
                 Ok(0) => return Err(lost(&io::ErrorKind::WriteZero.into())),
                 Ok(count) => {
                     bytes = &bytes[count..];
                     deadline = self.deadline();
+                }
+                // A peer that closes with a full window may send no reset for a minute.
+                Err(error) if error.kind() != io::ErrorKind::Interrupted && self.has_input() => {
+                    return Err(lost(&io::ErrorKind::BrokenPipe.into()));
                 }
                 Err(error) => tolerate(&error)?,
             }

@@ -813,6 +813,16 @@ fn a_peer_that_stops_reading_is_given_up() {
 }
 
 #[test]
+fn a_peer_that_has_closed_without_a_reset_is_not_waited_for() {
+    let (ours, theirs) = connection();
+    theirs.shutdown(Shutdown::Write).unwrap();
+    let mut framed = FramedStream::new(ours, STALL_MAX).unwrap();
+    // More than the kernel's socket buffers hold.
+    let error = (0..50).find_map(|_| framed.send(&[], &vec![0; 1 << 20]).err());
+    assert_eq!(error.unwrap().code, Code::Unreachable);
+}
+
+#[test]
 fn a_transfer_that_moves_takes_as_long_as_it_needs() {
     /// Writes only a few bytes per call, and reports that a long time has passed.
     struct Slow {
