@@ -442,9 +442,8 @@ impl Log {
     fn add_ready(&mut self, file: SegmentFile) {
         // A full disk has no room for a file to replace it.
         let is_needed = self.ready.is_empty() && self.allocatable_bytes() == 0;
-        if self.options.suits(&file, self.first_bytes)
-            || is_needed && file.bytes >= self.first_bytes
-        {
+        if self.options.suits(&file, self.first_bytes) || is_needed {
+            self.first_bytes = self.first_bytes.min(file.bytes);
             self.ready_bytes += file.bytes;
             self.ready.push_back(file);
         } else {

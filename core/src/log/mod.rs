@@ -515,6 +515,7 @@ impl Log {
         }
         let mut writer = self.writer.take()?;
         writer.ready.append(&mut self.ready);
+        writer.segment_bytes = self.first_bytes;
         let oldest = self.live.front().map(|live| live.segment.header.sequence);
         writer.checkpoint = CheckpointMark {
             generation: self.maintenance.generation,
@@ -624,6 +625,7 @@ impl Log {
             let fitted =
                 self.given_options.clone().fitted(all_bytes, self.checkpoint.spare_bytes());
             (self.all_bytes, self.options.segment_bytes) = (all_bytes, fitted.segment_bytes);
+            self.options.free_bytes_min = self.options.free_bytes_min.max(fitted.free_bytes_min);
         }
     }
 

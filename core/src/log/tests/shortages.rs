@@ -881,3 +881,17 @@ fn a_checkpoint_without_room_is_planned_again_if_its_entries_were_compacted_mean
     tick(&mut log, 10);
     assert!(log.admits(2000), "{:?}", log.status());
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_disk_that_fills_right_after_a_start_keeps_a_segment_that_is_now_too_small() {
+    let mut shared = SharedDisk::new("too-small");
+    let mut log = shared.open(1 << 20);
+    let log_id = log.create_group(1);
+    shared.write(&mut log, log_id, 1..3);
+    log.close().unwrap();
+    let mut log = shared.open(2 << 20);
+    log.maintenance.available_bytes = 0;
+    shared.leave(&mut log, 20);
+    shared.write(&mut log, log_id, 3..80);
+}
