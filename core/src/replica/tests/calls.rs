@@ -569,11 +569,7 @@ fn a_read_that_waits_for_a_machine_to_open_completes_though_no_entry_follows() {
     let mut world = World::formed(3);
     world.propose(1, "last");
     world.settle();
-    for node_id in 1..=3 {
-        let completion = world.call(node_id);
-        world.step(node_id, Event::TakeSnapshot { completion });
-    }
-    world.settle();
+    world.snapshot_all();
     world.crash(3);
     let applied_index = world.restart_without_machine(3).unwrap();
     world.settle();

@@ -462,11 +462,7 @@ fn a_member_that_has_lost_its_state_gets_it_from_a_follower_if_the_leader_cannot
     let mut world = World::formed(3);
     world.propose(1, "a");
     world.settle();
-    for node_id in 1..=3 {
-        let completion = world.call(node_id);
-        world.step(node_id, Event::TakeSnapshot { completion });
-    }
-    world.settle();
+    world.snapshot_all();
     world.crash(3);
     for node_id in [1, 3] {
         world.node_mut(node_id).store.clear();
@@ -517,11 +513,7 @@ fn a_member_that_cannot_restore_what_it_receives_asks_ever_less_often() {
     let mut world = World::formed(3);
     world.propose(1, "a");
     world.settle();
-    for node_id in 1..=3 {
-        let completion = world.call(node_id);
-        world.step(node_id, Event::TakeSnapshot { completion });
-    }
-    world.settle();
+    world.snapshot_all();
     world.crash(3);
     world.node_mut(3).store.clear();
     world.restart(3).unwrap();

@@ -421,6 +421,15 @@ impl World {
         true
     }
 
+    /// Makes every node take a snapshot.
+    pub fn snapshot_all(&mut self) {
+        for node_id in Vec::from_iter(self.nodes.keys().copied()) {
+            let completion = self.call(node_id);
+            self.step(node_id, Event::TakeSnapshot { completion });
+        }
+        self.settle();
+    }
+
     /// Makes the state of an on-disk state machine durable.
     pub fn sync_machine(&mut self, node_id: NodeId) {
         let node = self.node_mut(node_id);
