@@ -42,6 +42,10 @@ impl ChangeKind {
         matches!(self, ChangeKind::AddLearner | ChangeKind::AddVoter)
     }
 
+    pub(crate) fn adds_voter(self) -> bool {
+        matches!(self, ChangeKind::AddVoter | ChangeKind::Promote)
+    }
+
     /// Whether the step needs an address.
     pub fn has_address(self) -> bool {
         self.adds() || self == ChangeKind::SetAddress

@@ -144,8 +144,8 @@ impl<C> Diagnosis<'_, C> {
             (self.machine.has_failed(), Impairment::MachineFailed),
             (self.machine.loss().is_some(), Impairment::LostState),
             (self.has(Problem::RestoreDelayed), Impairment::RestoreDelayed),
-            (self.is_restoring(), Impairment::Restoring),
             (!self.machine.is_open(), Impairment::Opening),
+            (self.is_restoring(), Impairment::Restoring),
             (self.health.handover.is_stopping(), Impairment::Stopping),
             (self.has(Problem::LogFull), Impairment::LogFull),
             (self.has(Problem::DiskHangs), Impairment::DiskHangs),
@@ -227,7 +227,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::Stalled => roster.leader_report().is_some_and(|report| report.is_stalled),
             Problem::Unheard => roster.leader_report().is_some_and(|report| report.is_unheard),
             Problem::Unlinked => links::are_missing(roster),
-            Problem::Restoring => self.is_restoring() && !is_stuck(),
+            Problem::Restoring => machine.is_open() && self.is_restoring() && !is_stuck(),
             Problem::Opening => !machine.is_open() && !is_stuck(),
             Problem::Lags => machine.has_state() && self.lags(roster) && !is_stuck(),
             Problem::ProposalsWait => {

@@ -73,9 +73,9 @@ impl Quorum<'_> {
 
     /// This leader's diagnosis of a member, worded to follow "node 3".
     pub fn problem_of(&self, reports: &Reports<'_>, member: RaftId) -> Option<String> {
-        let (node_id, peers) = (reports.membership().get(member)?.node_id, reports.peers());
+        let (listed, peers) = (reports.membership().get(member)?, reports.peers());
         if !reports.answers(member) || peers.get(member).is_some_and(|peer| peer.is_disconnected) {
-            return Some(format!("does not answer{}", peers.describe_silence(member, node_id)));
+            return Some(reports.silence_of(listed));
         }
         let refuses = || reports.report_of(member).is_some_and(|report| report.refuses_entries);
         let description = match reports.impairment_of(member) {
@@ -84,6 +84,8 @@ impl Quorum<'_> {
             None if !self.stores_entries(member) => Impairment::Lags.description(),
             None => return None,
         };
-        Some(description.to_string())
+        let is_returning =
+            reports.membership().of_node(listed.node_id).any(|old| old.raft_id() < member);
+        Some(format!("{}{description}", if is_returning { "was emptied, and " } else { "" }))
     }
 }

@@ -61,8 +61,7 @@ impl<C> PendingChange<C> {
     }
 
     fn adds_voters(&self) -> bool {
-        let adds = |step: &Change| matches!(step.kind, ChangeKind::AddVoter | ChangeKind::Promote);
-        self.steps.iter().any(adds)
+        self.steps.iter().any(|step| step.kind.adds_voter())
     }
 
     fn is_committed(&self) -> bool {
@@ -461,6 +460,9 @@ impl<C> ChangeHandler<'_, C> {
         for position in (0..self.changes.count()).rev() {
             let change = &mut self.changes.pending[position];
             let waits = change.stage == Stage::Waiting;
+            if waits && change.call.is_some() && !self.cx.options.group.refuse_emptied_nodes {
+                change.readiness.follow_emptied_nodes(&roster, &mut change.steps);
+            }
             let target = change.target(reports.membership()).filter(|_| waits);
             let timeout_ticks = change.timeout_ticks;
             let measure = |next| change.readiness.measure(&reports, snapshots, next, timeout_ticks);

@@ -36,6 +36,9 @@ const OTHER_LIST: &str = "the nodes were given different lists of initial member
 const OTHER_STATE: &str = "not all initial members begin with the same backup: start the group on \
     each of them with the same `restore_from` and `restore_index`";
 
+/// Sorts after every listed node.
+const UNLISTED: NodeId = NodeId::MAX;
+
 type Incarnations = BTreeMap<RaftId, Uuid>;
 
 /// How a replica begins whose group has not formed on this node.
@@ -57,8 +60,8 @@ pub struct Forming {
     /// The other members that have stored the incarnations of all.
     complete: BTreeSet<RaftId>,
     next_round_at: Tick,
-    /// Why another initial member has refused this one, or this one another.
-    refusal: Option<Error>,
+    /// Why another initial member has refused this one, or this one the other.
+    refusals: BTreeMap<NodeId, Error>,
 }
 
 /// Begins to form the group, or continues where the node stopped.
@@ -88,7 +91,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         writing: None,
         complete: BTreeSet::new(),
         next_round_at: 0,
-        refusal: None,
+        refusals: BTreeMap::new(),
     };
     if is_resumed {
         cx.meta.formation = Uuid::NIL;
@@ -124,7 +127,7 @@ pub fn listed_nodes<C>(cx: &Context<C>) -> Vec<NodeId> {
 
 impl Forming {
     pub fn refusal(&self) -> Option<&Error> {
-        self.refusal.as_ref()
+        self.refusals.values().next()
     }
 
     fn node_of(&self, raft_id: RaftId) -> Option<NodeId> {
@@ -175,7 +178,7 @@ impl Forming {
         if cx.meta.stored.get(&from).is_some_and(|known| *known != peer.incarnation) {
             let reason = format!("the data directory of node {} {WIPED}", peer.node_id);
             cx.refuse(peer, from, code, &reason);
-            self.refusal = Some(Error::rejected(code, reason));
+            self.refusals.insert(peer.node_id, Error::rejected(code, reason));
             return;
         }
         let is_new = cx.meta.stored.insert(from, peer.incarnation).is_none();
@@ -189,6 +192,9 @@ impl Forming {
         }
         // Their number is not enough: all members must have stored the same incarnations.
         let theirs: Incarnations = stored.iter().copied().collect();
+        if theirs.get(&cx.raft_id()) == Some(&cx.options.incarnation) {
+            self.refusals.remove(&peer.node_id);
+        }
         if theirs.len() == self.members.len() && theirs == cx.meta.stored {
             self.complete.insert(from);
         }
@@ -199,10 +205,13 @@ impl Forming {
 
     pub fn on_refused<C>(&mut self, cx: &Context<C>, peer: PeerIdentity, reason: &str) {
         let message = format!("node {} refuses this member: {reason}", peer.node_id);
-        if self.refusal.is_none() {
+        if self.refusals.is_empty() {
             tracing::warn!(group = cx.group_id(), "{message}");
         }
-        self.refusal = Some(Error::rejected(Code::InitialMembersConflict, message));
+        // Any node may send a refusal, so those of unlisted nodes share one place.
+        let is_listed = self.members.iter().any(|member| member.node_id == peer.node_id);
+        let key = if is_listed { peer.node_id } else { UNLISTED };
+        self.refusals.insert(key, Error::rejected(Code::InitialMembersConflict, message));
     }
 
     /// A peer has sent a message in `formation`. If that follows from the incarnations stored here,
@@ -263,12 +272,20 @@ impl Forming {
             .filter(|(id, _)| !cx.meta.stored.contains_key(id));
         let unmet = unmet.map(|(_, InitialMember { node_id, address })| {
             let cause = members.peers().describe_dial_failure(*node_id);
+            if cause.is_empty() && self.refusals.contains_key(node_id) {
+                return format!("node {node_id} at {address} refuses this member");
+            }
             format!("node {node_id} at {address} has not been reached{cause}")
         });
         let mut causes: Vec<String> = unmet.collect();
         if causes.is_empty() {
             causes.extend(self.incomplete(cx.raft_id()).map(|(_, node)| {
-                format!("node {node} has not reached all the others (its health says why)")
+                match self.refusals.contains_key(&node) {
+                    true => format!("node {node} and this member are in conflict"),
+                    false => {
+                        format!("node {node} has not reached all the others (its health says why)")
+                    }
+                }
             }));
         }
         causes.extend(self.describe_wrong_address(&cx.options.node));

@@ -111,10 +111,28 @@ impl<'a> Roster<'a> {
             && self.is_up_to_date(voter)
     }
 
+    /// The other member of the same node, if that answers and `member` does not.
+    pub fn stand_in(&self, member: &Member) -> Option<&'a Member> {
+        let mut of_node = self.membership().of_node(member.node_id);
+        of_node.find(|it| self.answers(it.raft_id())).filter(|_| !self.answers(member.raft_id()))
+    }
+
+    /// Why a member is silent, worded to follow "node 3".
+    pub fn silence_of(&self, member: &Member) -> String {
+        let raft_id = member.raft_id();
+        match self.stand_in(member) {
+            Some(other) if other.raft_id() > raft_id => {
+                "was emptied, and is returning as a new member".to_string()
+            }
+            Some(_) => "runs with its earlier data directory again".to_string(),
+            None => {
+                format!("does not answer{}", self.peers().describe_silence(raft_id, member.node_id))
+            }
+        }
+    }
+
     pub fn describe_silence(&self, member: &Member) -> String {
-        let Member { node_id, address, .. } = member;
-        let cause = self.peers().describe_silence(member.raft_id(), *node_id);
-        format!("node {node_id} at {address} does not answer{cause}")
+        format!("node {} at {} {}", member.node_id, member.address, self.silence_of(member))
     }
 
     /// Adds what this replica would report about itself, which only the highest part can tell.

@@ -127,6 +127,8 @@ fn a_member_that_was_wiped_after_the_group_formed_is_refused_and_the_rest_contin
     }
     assert_eq!(world.status(3).role, Role::Forming);
     assert_eq!(world.status(3).warning.unwrap().code, Code::InitialMembersConflict);
+    let problems = world.node(3).replica.as_ref().unwrap().condition().problems.join("\n");
+    assert!(!problems.contains("not been reached"), "{problems}");
     let call = world.propose(2, "goes on");
     world.settle();
     assert!(world.outcome(call).is_ok());
@@ -144,6 +146,19 @@ fn members_with_different_lists_refuse_each_other() {
         assert_eq!(world.status(node_id).role, Role::Forming);
         assert_eq!(world.status(node_id).warning.unwrap().code, Code::InitialMembersConflict);
     }
+}
+
+#[test]
+fn a_refusal_ends_when_the_other_member_has_the_same_list() {
+    let mut world = World::default();
+    world.add(options(1, &[1, 2, 3])).unwrap();
+    world.add(options(2, &[1, 2])).unwrap();
+    (0..5).for_each(|_| world.settle());
+    assert!(world.status(1).warning.is_some());
+    world.add(options(2, &[1, 2, 3])).unwrap();
+    (0..5).for_each(|_| world.settle());
+    let problems = world.node(1).replica.as_ref().unwrap().condition().problems;
+    assert_eq!(problems, ["the group is still forming: node 3 at host3:1 has not been reached"]);
 }
 
 #[test]

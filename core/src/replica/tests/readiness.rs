@@ -2,10 +2,11 @@
 
 use super::problems::stream_waits;
 use super::world::{learner, options, options_with, World};
-use crate::replica::{Event, MachineWork, Position};
+use crate::replica::{Event, MachineWork, Position, ReplicaOptions};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome};
-use crate::types::ids::{NodeId, RaftId};
+use crate::types::ids::{NodeId, RaftId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::types::status::MemberRole;
 
 fn voters(world: &World) -> Vec<NodeId> {
@@ -353,4 +354,70 @@ fn a_removal_is_not_undone_by_an_earlier_change_that_waits_for_the_node() {
     assert!(world.has_succeeded(removed));
     assert_eq!(world.code(added), (Code::UnknownMember, Outcome::Rejected));
     assert_eq!(world.node(1).replica.as_ref().unwrap().members().len(), 3);
+}
+
+/// Adds node 4, whose transfer begins and never ends. Returns the call.
+fn add_with_endless_transfer(world: &mut World) -> u64 {
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    while world.node(1).sends.is_empty() {
+        run_with(world, 1, |world, id| while world.work(id) {});
+    }
+    added
+}
+
+/// Ticks, while the leader learns that node 4 runs as `peer`. No transfer ends.
+fn run_returned(world: &mut World, peer: PeerIdentity, ticks: u64) {
+    for _ in 0..ticks {
+        world.step(1, Event::NodeReturned { peer, address: learner(4).address });
+        run_with(world, 1, |world, id| while world.work(id) {});
+    }
+}
+
+#[test]
+fn a_change_waits_for_a_new_voter_that_is_emptied_and_receives_the_state_again() {
+    let mut world = World::formed(3);
+    let added = add_with_endless_transfer(&mut world);
+    world.crash(4);
+    let to = world.node_mut(1).sends.remove(0).to;
+    world.step(1, Event::SnapshotSent { to, succeeded: false });
+    let peer = PeerIdentity { node_id: 4, incarnation: Uuid([44; 16]) };
+    world.add(ReplicaOptions { incarnation: peer.incarnation, ..options(4, &[]) }).unwrap();
+    run_returned(&mut world, peer, 150);
+    assert!(!world.is_done(added), "{:?}", world.outcome(added));
+    let leader = world.node(1).replica.as_ref().unwrap();
+    let mut members = leader.members();
+    leader.fill_in_progress(&mut members);
+    assert!(members[3..].iter().all(|it| it.problem.contains("was emptied")), "{members:?}");
+    run_without_machines(&mut world, 40, &[]);
+    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+    let members = world.node(1).replica.as_ref().unwrap().members();
+    let rest = Vec::from_iter(members[3..].iter().map(|it| (it.incarnation, it.role)));
+    assert_eq!(rest, [(peer.incarnation, MemberRole::Voter)]);
+}
+
+#[test]
+fn a_change_that_names_one_of_two_learners_of_a_node_does_not_promote_the_other() {
+    let mut world = World::formed(3);
+    let (absent, present) = (learner(4).of(Uuid([44; 16])), learner(4));
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![absent.clone(), present]);
+    world.run_until(|world| world.has_succeeded(added));
+    let promoted = world.change(1, vec![Change::promote(4).of(absent.incarnation)]);
+    run_without_machines(&mut world, 60, &[]);
+    assert_eq!(world.code(promoted), (Code::Timeout, Outcome::Rejected));
+    assert_eq!(voters(&world), [1, 2, 3]);
+}
+
+#[test]
+fn a_change_ends_although_its_new_voter_has_a_snapshot_and_never_opens() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    world.crash(4);
+    world.restart_without_machine(4).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    run_without_machines(&mut world, 120, &[4]);
+    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
+    let message = &world.outcome(added).as_ref().unwrap_err().message;
+    assert!(message.contains("node 4 is still opening"), "{message}");
 }
