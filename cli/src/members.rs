@@ -188,13 +188,24 @@ pub fn remove(
     force: bool,
 ) -> Outcome<()> {
     let steps = [step("remove", node, "", incarnation.unwrap_or(""), force)];
-    change(group, &steps, &format!("node {node} is not a member"))
+    let done = match incarnation {
+        Some(incarnation) => format!("incarnation {incarnation} of node {node} is not a member"),
+        None => format!("node {node} is not a member"),
+    };
+    change(group, &steps, &done)
 }
 
 pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcome<()> {
     let found = of_group(group)?;
     let members = found["members"].as_array().cloned().unwrap_or_default();
-    let leaving = members.iter().find(|member| member["node_id"] == old);
+    let of_node: Vec<_> = members.iter().filter(|member| member["node_id"] == old).collect();
+    if let [earlier, later] = of_node[..] {
+        if old == new && later["role"] != "learner" {
+            let incarnation = text(&earlier["incarnation"]);
+            return Err(format!("node {old} votes with its new data directory already: if that is the one that runs, `raftctl remove {old} --incarnation {incarnation}` removes its earlier member").into());
+        }
+    }
+    let leaving = of_node.iter().find(|member| member["role"] != "learner").or(of_node.first());
     let leaving = leaving.ok_or_else(|| match found["status"]["leader"].is_null() {
         true => "this node knows no leader of the group: `raftctl health` says why. Run the command on a healthy member".to_string(),
         false => format!("node {old} is not a member of the group"),
@@ -209,10 +220,14 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
             format!("node {old} is a learner, and has no vote to hand over: run {steps}").into()
         );
     }
-    // The node may be replacing itself after its directory was emptied, so its id is ambiguous.
-    let incarnation = text(&leaving["incarnation"]);
-    let steps =
-        [step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)];
+    // The id of a node that was emptied is ambiguous. Any other is removed whatever it becomes.
+    let incarnations = match of_node[..] {
+        _ if old == new => vec![text(&leaving["incarnation"])],
+        [_] => vec![""],
+        _ => of_node.iter().map(|member| text(&member["incarnation"])).collect(),
+    };
+    let mut steps = vec![step("add_voter", new, address, "", false)];
+    steps.extend(incarnations.iter().map(|it| step("remove", old, "", it, false)));
     change(group, &steps, &format!("node {new} has taken the place of node {old}"))
 }
 

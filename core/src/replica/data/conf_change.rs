@@ -233,8 +233,8 @@ fn check_replacement(current: &Membership, next: &Membership) -> Result<()> {
 pub fn name_members(current: &Membership, steps: &mut [Change]) -> Result<()> {
     for step in steps.iter_mut().filter(|step| !step.kind.adds() && step.incarnation.is_nil()) {
         let of_node: Vec<&Member> = current.of_node(step.node_id).collect();
-        // Only one of a node's two members can be a learner that waits for its promotion.
-        let learner = of_node.iter().find(|member| member.role() == ConfiguredRole::Learner);
+        // Of two learners, the newer one is usually the one that runs: see `members/targets.rs`.
+        let learner = of_node.iter().rfind(|member| member.role() == ConfiguredRole::Learner);
         let meant = match (&of_node[..], learner) {
             ([], _) => return Err(unknown(step.node_id)),
             ([only], _) => only,

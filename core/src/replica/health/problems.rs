@@ -318,10 +318,7 @@ impl<C> Diagnosis<'_, C> {
                     format!("proposals have waited for more than {seconds:.1} s: {cause}");
                 said(Code::Busy, &message)
             }
-            Problem::Returning => said(
-                Code::MembershipBusy,
-                "this node was emptied, and has not taken the place of its earlier member yet",
-            ),
+            Problem::Returning => said(Code::MembershipBusy, &self.describe_return(roster)?),
             _ => None,
         }
     }
@@ -341,6 +338,25 @@ impl<C> Diagnosis<'_, C> {
             ": `initial_members` does not name it"
         };
         format!("this node waits to be added to the group by its leader{why}")
+    }
+
+    fn describe_return(&self, roster: &Roster<'_>) -> Option<String> {
+        let own = roster.own_member()?;
+        let Member { node_id, address, .. } = own;
+        let earlier = roster.membership().of_node(*node_id).next()?;
+        let votes = |member: &Member| member.role() == ConfiguredRole::Voter;
+        let advice = match self.cx.options.group.refuse_emptied_nodes {
+            false => String::new(),
+            true if votes(earlier) && !votes(own) => {
+                format!(": run `raftctl replace {node_id} {node_id} {address}`")
+            }
+            true => {
+                format!(": run `raftctl remove {node_id} --incarnation {}`", earlier.incarnation())
+            }
+        };
+        Some(format!(
+            "this node was emptied, and has not taken the place of its earlier member yet{advice}"
+        ))
     }
 
     fn describe_stuck_machine(&self) -> Option<String> {

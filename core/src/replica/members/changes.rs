@@ -6,6 +6,7 @@ use super::initial_members;
 use super::readiness::{Progress, Readiness, SnapshotActivity};
 use super::removal::Removal;
 use super::roster::{Reports, Roster};
+use super::targets::Targets;
 use super::Members;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::consensus::Consensus;
@@ -13,7 +14,7 @@ use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::{name_members, plan, ConfChange, Plan};
 use crate::replica::data::event::Position;
-use crate::replica::data::membership::{ConfiguredRole, Membership};
+use crate::replica::data::membership::{ConfiguredRole, Member, Membership};
 use crate::replica::data::report::MemberReport;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome, Result};
@@ -33,6 +34,7 @@ pub struct Changes<C> {
 struct PendingChange<C> {
     /// Empty for an entry that keeps the members, such as a skip.
     steps: Vec<Change>,
+    targets: Targets,
     /// `None` for an automatic change.
     call: Option<C>,
     timeout_ticks: u64,
@@ -163,10 +165,15 @@ impl<C> Changes<C> {
         self.pending.is_empty()
     }
 
-    /// Whether a caller has asked for a change of this node that is not complete yet.
-    pub(super) fn concerns(&self, node_id: NodeId) -> bool {
+    /// Whether a caller has asked for a change of the node of a `silent` member, and that is not
+    /// complete yet. The promotion of that member does not count, since it would wait in vain.
+    pub(super) fn concerns(&self, silent: &Member) -> bool {
         let requested = self.pending.iter().filter(|change| change.call.is_some());
-        requested.flat_map(|change| &change.steps).any(|step| step.node_id == node_id)
+        requested.flat_map(|change| &change.steps).any(|step| {
+            let is_futile =
+                step.kind == ChangeKind::Promote && step.incarnation == silent.incarnation();
+            step.node_id == silent.node_id && !is_futile
+        })
     }
 
     /// A human-readable list of the incomplete changes and what each waits for.
@@ -357,11 +364,12 @@ impl<C> ChangeHandler<'_, C> {
     /// Begins a change that this leader was asked for.
     pub fn request(&mut self, mut steps: Vec<Change>, call: C, timeout_ticks: u64) {
         let membership = self.members.membership();
+        let targets = Targets::of(&steps);
         let checked = (self.changes.check_idle(membership))
             .and_then(|()| initial_members::check_change(&self.cx.options.group, &steps))
             .and_then(|()| name_members(membership, &mut steps));
         match checked {
-            Ok(()) => self.begin(steps, Some(call), timeout_ticks, Stage::Queued),
+            Ok(()) => self.begin(steps, Some(call), timeout_ticks, Stage::Queued).targets = targets,
             Err(error) => self.cx.outbox.fail(call, error),
         }
     }
@@ -385,11 +393,20 @@ impl<C> ChangeHandler<'_, C> {
         self.begin(Vec::new(), Some(call), self.cx.clock.elections(CHANGE_ELECTIONS), stage);
     }
 
-    fn begin(&mut self, steps: Vec<Change>, call: Option<C>, timeout_ticks: u64, stage: Stage) {
+    fn begin(
+        &mut self,
+        steps: Vec<Change>,
+        call: Option<C>,
+        timeout_ticks: u64,
+        stage: Stage,
+    ) -> &mut PendingChange<C> {
         let (deadline, readiness) =
             (self.cx.clock.deadline(timeout_ticks), Readiness::new(&self.reports()));
-        let change = PendingChange { steps, call, timeout_ticks, deadline, readiness, stage };
+        let (targets, position) = (Targets::default(), self.changes.count());
+        let change =
+            PendingChange { steps, targets, call, timeout_ticks, deadline, readiness, stage };
         self.changes.pending.push(change);
+        &mut self.changes.pending[position]
     }
 
     /// Proposes the next configuration entry, if one is due, and returns whether it did. The entry
@@ -403,6 +420,12 @@ impl<C> ChangeHandler<'_, C> {
         let membership = self.members.membership();
         if membership.is_joint() && !is_on(Bug::StayInTheJointConfiguration) {
             return consensus.propose_configuration(&ConfChange::leave(membership)).is_some();
+        }
+        let roster = Roster::new(self.cx, consensus, self.members);
+        for change in self.changes.pending.iter_mut().filter(|it| it.stage == Stage::Waiting) {
+            if change.targets.follow(&roster, &mut change.steps) {
+                change.readiness.on_new_voter();
+            }
         }
         (0..self.changes.count()).any(|position| self.propose(position))
     }
@@ -460,9 +483,6 @@ impl<C> ChangeHandler<'_, C> {
         for position in (0..self.changes.count()).rev() {
             let change = &mut self.changes.pending[position];
             let waits = change.stage == Stage::Waiting;
-            if waits && change.call.is_some() && !self.cx.options.group.refuse_emptied_nodes {
-                change.readiness.follow_emptied_nodes(&roster, &mut change.steps);
-            }
             let target = change.target(reports.membership()).filter(|_| waits);
             let timeout_ticks = change.timeout_ticks;
             let measure = |next| change.readiness.measure(&reports, snapshots, next, timeout_ticks);

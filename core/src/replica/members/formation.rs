@@ -62,6 +62,8 @@ pub struct Forming {
     next_round_at: Tick,
     /// Why another initial member has refused this one, or this one the other.
     refusals: BTreeMap<NodeId, Error>,
+    /// When the last conflict with a node that is not listed was seen.
+    unlisted_at: Tick,
 }
 
 /// Begins to form the group, or continues where the node stopped.
@@ -92,6 +94,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         complete: BTreeSet::new(),
         next_round_at: 0,
         refusals: BTreeMap::new(),
+        unlisted_at: 0,
     };
     if is_resumed {
         cx.meta.formation = Uuid::NIL;
@@ -152,6 +155,9 @@ impl Forming {
 
     /// Repeats this member's message to those that may still need it, once per heartbeat.
     pub fn repeat<C>(&mut self, cx: &mut Context<C>) {
+        if cx.clock.has_lasted(self.unlisted_at) {
+            self.refusals.remove(&UNLISTED);
+        }
         if cx.now() < self.next_round_at || self.durable.is_empty() {
             return;
         }
@@ -210,6 +216,9 @@ impl Forming {
         }
         // Any node may send a refusal, so those of unlisted nodes share one place.
         let is_listed = self.members.iter().any(|member| member.node_id == peer.node_id);
+        if !is_listed {
+            self.unlisted_at = cx.now();
+        }
         let key = if is_listed { peer.node_id } else { UNLISTED };
         self.refusals.insert(key, Error::rejected(Code::InitialMembersConflict, message));
     }

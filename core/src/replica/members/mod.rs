@@ -15,6 +15,7 @@ pub mod recovery;
 pub mod removal;
 mod returning;
 mod roster;
+mod targets;
 pub mod tombstone;
 
 use std::collections::VecDeque;

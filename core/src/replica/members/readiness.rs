@@ -13,9 +13,8 @@ use super::roster::{Reports, Roster};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::effect::BATCH_ENTRIES_MAX;
-use crate::replica::data::membership::{ConfiguredRole, Member, Membership};
+use crate::replica::data::membership::{Member, Membership};
 use crate::replica::data::report::Impairment;
-use crate::types::change::Change;
 use crate::types::ids::{Index, RaftId};
 
 /// How long a new voter may take for each entry of a batch, before it counts as making no progress.
@@ -28,8 +27,6 @@ pub struct Readiness {
     index: Index,
     /// How many heartbeat responses had arrived by then.
     report_count: u64,
-    /// Members with this raft id or a higher one were added since.
-    next_raft_id: RaftId,
     /// The smallest backlog of the new voters so far, in entries.
     backlog_min: u64,
     /// Of each member that has been sent a snapshot since the change was requested.
@@ -63,27 +60,12 @@ impl Readiness {
     pub fn new(roster: &Roster<'_>) -> Readiness {
         let (index, report_count) = (roster.consensus.last_index(), roster.peers().report_count());
         let (attempts, batches) = Default::default();
-        let next_raft_id = roster.membership().next_raft_id();
-        Readiness { index, report_count, next_raft_id, backlog_min: u64::MAX, attempts, batches }
+        Readiness { index, report_count, backlog_min: u64::MAX, attempts, batches }
     }
 
-    /// Redirects each step that promotes a learner to the other learner of its node, if the node
-    /// has changed its data directory since the request. The caller has asked for the node's vote,
-    /// and `returning.rs` would give that to the other member anyway once the change is made.
-    pub fn follow_emptied_nodes(&mut self, roster: &Roster<'_>, steps: &mut [Change]) {
-        for position in 0..steps.len() {
-            let step = &steps[position];
-            let is_learner = |member: &&Member| member.role() == ConfiguredRole::Learner;
-            let mut learners = roster.membership().of_node(step.node_id).filter(is_learner);
-            let named = learners.find(|learner| learner.incarnation() == step.incarnation);
-            let Some(named) = named.filter(|_| step.kind.adds_voter()) else { continue };
-            let Some(other) = roster.stand_in(named).filter(is_learner) else { continue };
-            let is_named = steps.iter().any(|step| step.incarnation == other.incarnation());
-            if !is_named && named.raft_id().max(other.raft_id()) >= self.next_raft_id {
-                steps[position].incarnation = other.incarnation();
-                self.backlog_min = u64::MAX;
-            }
-        }
+    /// Another member is to become a voter, and begins with the whole backlog.
+    pub fn on_new_voter(&mut self) {
+        self.backlog_min = u64::MAX;
     }
 
     pub fn attempts_of(&mut self, member: RaftId) -> &mut Attempts {

@@ -31,22 +31,30 @@ impl<C> ChangeHandler<'_, C> {
         if !is_allowed || is_known || answers {
             return;
         }
-        let step = match &members[..] {
+        let add = Change::add_learner(node_id, address).of(incarnation);
+        let steps = match &members[..] {
             [] => return,
-            [_] => Change::add_learner(node_id, address).of(incarnation),
+            [_] => vec![add],
             // It was emptied again while it had two members. Keep the vote for its next
             // incarnation.
             [old, new, ..] => {
                 let votes = |member: &Member| member.role() == ConfiguredRole::Voter;
                 let spare = if !votes(old) && votes(new) { old } else { new };
-                Change::remove(node_id).of(spare.incarnation())
+                let remove = Change::remove(node_id).of(spare.incarnation());
+                // A voter keeps its place until the joint configuration ends. A learner gives way
+                // at once, so a change that waits for the node always has a member to follow.
+                if votes(spare) {
+                    vec![remove]
+                } else {
+                    vec![remove, add]
+                }
             }
         };
-        if step.kind.adds() && self.changes.is_empty() {
+        if steps.iter().any(|step| step.kind.adds()) && self.changes.is_empty() {
             let group = self.cx.group_id();
             tracing::info!(group, node = node_id, "a node with an emptied directory is taken back");
         }
-        self.decide(vec![step]);
+        self.decide(steps);
     }
 
     /// A member's node has forgotten the group: see `tombstone.rs`. It repeats that at every
@@ -84,8 +92,7 @@ impl<C> ChangeHandler<'_, C> {
         let (node_id, roster) = (live.node_id, self.reports());
         let mut of_node = roster.membership().of_node(node_id);
         let gone = of_node.find(|other| other.raft_id() != live.raft_id())?;
-        let is_manual =
-            self.cx.options.group.refuse_emptied_nodes || self.changes.concerns(node_id);
+        let is_manual = self.cx.options.group.refuse_emptied_nodes || self.changes.concerns(gone);
         if is_manual || roster.answers(gone.raft_id()) || !roster.is_up_to_date(live.raft_id()) {
             return None;
         }

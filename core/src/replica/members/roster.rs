@@ -122,7 +122,7 @@ impl<'a> Roster<'a> {
         let raft_id = member.raft_id();
         match self.stand_in(member) {
             Some(other) if other.raft_id() > raft_id => {
-                "was emptied, and is returning as a new member".to_string()
+                "was emptied, and is listed again as a new member".to_string()
             }
             Some(_) => "runs with its earlier data directory again".to_string(),
             None => {

@@ -162,6 +162,18 @@ fn a_refusal_ends_when_the_other_member_has_the_same_list() {
 }
 
 #[test]
+fn a_refusal_of_an_unlisted_node_ends_when_that_has_stopped() {
+    let mut world = World::default();
+    world.add(options(1, &[1, 2, 3])).unwrap();
+    world.add(options(5, &[1, 5])).unwrap();
+    (0..5).for_each(|_| world.settle());
+    assert!(world.status(1).warning.is_some());
+    world.crash(5);
+    (0..30).for_each(|_| world.tick(1));
+    assert!(world.status(1).warning.is_none());
+}
+
+#[test]
 fn formation_survives_a_power_cut_at_every_step() {
     for crash_at in 0..40 {
         let mut world = World::of(3);

@@ -366,10 +366,10 @@ fn add_with_endless_transfer(world: &mut World) -> u64 {
     added
 }
 
-/// Ticks, while the leader learns that node 4 runs as `peer`. No transfer ends.
+/// Ticks, while the leader learns that a node runs as `peer`. No transfer ends.
 fn run_returned(world: &mut World, peer: PeerIdentity, ticks: u64) {
     for _ in 0..ticks {
-        world.step(1, Event::NodeReturned { peer, address: learner(4).address });
+        world.step(1, Event::NodeReturned { peer, address: learner(peer.node_id).address });
         run_with(world, 1, |world, id| while world.work(id) {});
     }
 }
@@ -405,8 +405,61 @@ fn a_change_that_names_one_of_two_learners_of_a_node_does_not_promote_the_other(
     world.run_until(|world| world.has_succeeded(added));
     let promoted = world.change(1, vec![Change::promote(4).of(absent.incarnation)]);
     run_without_machines(&mut world, 60, &[]);
-    assert_eq!(world.code(promoted), (Code::Timeout, Outcome::Rejected));
+    assert_eq!(world.code(promoted), (Code::UnknownMember, Outcome::Rejected));
     assert_eq!(voters(&world), [1, 2, 3]);
+}
+
+/// Restarts a node with an empty directory, and ticks while the leader takes it back. No transfer
+/// ends meanwhile.
+fn empty(world: &mut World, node_id: NodeId, life: u8) -> Uuid {
+    world.crash(node_id);
+    let peer = PeerIdentity { node_id, incarnation: Uuid([life; 16]) };
+    world.add(ReplicaOptions { incarnation: peer.incarnation, ..options(node_id, &[]) }).unwrap();
+    run_returned(world, peer, 30);
+    peer.incarnation
+}
+
+/// The incarnation and the role of each member of a node.
+fn members_of(world: &World, node_id: NodeId) -> Vec<(Uuid, MemberRole)> {
+    let members = world.node(1).replica.as_ref().unwrap().members().into_iter();
+    members.filter(|it| it.node_id == node_id).map(|it| (it.incarnation, it.role)).collect()
+}
+
+#[test]
+fn a_promotion_means_the_learner_that_the_node_is_now() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![learner(4)]);
+    world.run_until(|world| world.has_succeeded(added));
+    let incarnation = empty(&mut world, 4, 44);
+    assert_eq!(members_of(&world, 4).len(), 2);
+    let promoted = world.change(1, vec![Change::promote(4)]);
+    run_without_machines(&mut world, 40, &[]);
+    assert!(world.has_succeeded(promoted), "{:?}", world.outcome(promoted));
+    assert_eq!(members_of(&world, 4), [(incarnation, MemberRole::Voter)]);
+}
+
+#[test]
+fn a_change_follows_its_new_voter_however_often_that_is_emptied() {
+    let mut world = World::formed(3);
+    let added = add_with_endless_transfer(&mut world);
+    let incarnations = [44, 45, 46].map(|life| empty(&mut world, 4, life));
+    run_without_machines(&mut world, 40, &[]);
+    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+    assert_eq!(members_of(&world, 4), [(incarnations[2], MemberRole::Voter)]);
+}
+
+#[test]
+fn a_removal_includes_the_member_that_its_node_has_become_meanwhile() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let replaced = world.change(1, vec![add_voter(4), Change::remove(3)]);
+    run_with(&mut world, 5, |world, id| while world.work(id) {});
+    empty(&mut world, 3, 33);
+    assert_eq!(members_of(&world, 3).len(), 2);
+    run_without_machines(&mut world, 40, &[]);
+    assert!(world.has_succeeded(replaced), "{:?}", world.outcome(replaced));
+    assert_eq!(members_of(&world, 3), []);
 }
 
 #[test]

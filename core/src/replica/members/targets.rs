@@ -1,0 +1,62 @@
+//! Which members a requested change means while it waits.
+//!
+//! A caller names nodes, but the steps of a configuration entry name members. A node becomes
+//! another member whenever it is emptied (`returning.rs`), also while a change waits for hours. So
+//! the steps follow their nodes until they are proposed, unless the caller has named the member.
+
+use super::roster::Roster;
+use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::types::change::{Change, ChangeKind};
+
+/// The steps of a request that mean a node, whichever member that is.
+#[derive(Default)]
+pub struct Targets(Vec<Change>);
+
+impl Targets {
+    /// `requested` are the steps before their members are named. A node that is added has always
+    /// told its incarnation, so that is not the caller's choice.
+    pub fn of(requested: &[Change]) -> Targets {
+        let keeps = |node_id| {
+            let mut of_node = requested.iter().filter(|step| step.node_id == node_id);
+            of_node.any(|step| step.kind != ChangeKind::Remove)
+        };
+        let means_node = |step: &&Change| match step.kind {
+            ChangeKind::AddVoter => true,
+            ChangeKind::Promote => step.incarnation.is_nil(),
+            ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
+            _ => false,
+        };
+        Targets(requested.iter().filter(means_node).cloned().collect())
+    }
+
+    /// Brings `steps` up to date. Returns whether another member is to become a voter now.
+    pub fn follow(&self, roster: &Roster<'_>, steps: &mut Vec<Change>) -> bool {
+        let mut has_new_voter = false;
+        for target in &self.0 {
+            let is_its = |step: &Change| (step.kind, step.node_id) == (target.kind, target.node_id);
+            let Some(position) = steps.iter().position(is_its) else { continue };
+            let mut members = roster.membership().of_node(target.node_id).peekable();
+            if target.kind == ChangeKind::Remove && members.peek().is_some() {
+                steps.retain(|step| !is_its(step));
+                steps.extend(members.map(|member| target.clone().of(member.incarnation())));
+            } else if let Some(learner) = next_learner(roster, steps, position) {
+                steps[position].incarnation = learner.incarnation();
+                has_new_voter = true;
+            }
+        }
+        has_new_voter
+    }
+}
+
+/// The learner that a step is to promote in place of one that is silent, or has been dropped.
+fn next_learner<'a>(roster: &Roster<'a>, steps: &[Change], position: usize) -> Option<&'a Member> {
+    let step = &steps[position];
+    let of_node = || roster.membership().of_node(step.node_id);
+    let is_learner = |member: &&Member| member.role() == ConfiguredRole::Learner;
+    let other = match of_node().find(|member| member.incarnation() == step.incarnation) {
+        Some(named) => roster.stand_in(named).filter(|_| is_learner(&named)),
+        None => of_node().last(),
+    };
+    let is_free = |other: &&Member| steps.iter().all(|it| it.incarnation != other.incarnation());
+    other.filter(is_learner).filter(is_free)
+}
