@@ -66,7 +66,7 @@ RUN = @tests/run --with-parent
 test: runner ## the tests to run after every change: about ten minutes the first time
 	$(RUN) --at-once test
 
-test-all: runner ## the tests that CI runs: also conformance, power cuts, AddressSanitizer
+test-all: runner ## the tests that CI runs: also conformance, power cuts, network faults
 	$(RUN) test-all
 
 test-long: runner ## the tests that take too long for CI: deliberate bugs, upgrades, valgrind, more simulation
