@@ -220,14 +220,10 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
             format!("node {old} is a learner, and has no vote to hand over: run {steps}").into()
         );
     }
-    // The id of a node that was emptied is ambiguous. Any other is removed whatever it becomes.
-    let incarnations = match of_node[..] {
-        _ if old == new => vec![text(&leaving["incarnation"])],
-        [_] => vec![""],
-        _ => of_node.iter().map(|member| text(&member["incarnation"])).collect(),
-    };
-    let mut steps = vec![step("add_voter", new, address, "", false)];
-    steps.extend(incarnations.iter().map(|it| step("remove", old, "", it, false)));
+    // The id of a node that replaces itself is ambiguous. Any other leaves with all its members.
+    let incarnation = if old == new { text(&leaving["incarnation"]) } else { "" };
+    let steps =
+        [step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)];
     change(group, &steps, &format!("node {new} has taken the place of node {old}"))
 }
 

@@ -318,7 +318,15 @@ fn find<'a>(next: &'a mut Membership, step: &Change) -> Result<&'a mut Member> {
             && member.incarnation() == step.incarnation
             && member.role() != ConfiguredRole::Leaving
     };
-    next.members.iter_mut().find(is_it).ok_or_else(|| unknown(step.node_id))
+    let Change { node_id, incarnation, .. } = *step;
+    let has_other = next.of_node(node_id).any(|member| member.incarnation() != incarnation);
+    next.members.iter_mut().find(is_it).ok_or_else(|| match has_other {
+        true => Error::rejected(
+            Code::UnknownMember,
+            format!("node {node_id} is a member, but not with incarnation {incarnation}"),
+        ),
+        false => unknown(node_id),
+    })
 }
 
 fn add(next: &mut Membership, step: &Change, role: ConfiguredRole) -> Result<()> {
@@ -331,8 +339,16 @@ fn add(next: &mut Membership, step: &Change, role: ConfiguredRole) -> Result<()>
         return Err(refuse(&format!("node {node_id} is already a member")));
     }
     if next.of_node(node_id).count() > 1 {
+        // The node runs as neither, and the group needs only the vote.
+        let learner = next.of_node(node_id).rfind(|it| it.role() == ConfiguredRole::Learner);
+        let spare = learner.map_or("its old replica".to_string(), |learner| {
+            format!(
+                "its learner (`raftctl remove {node_id} --incarnation {}`)",
+                learner.incarnation()
+            )
+        });
         return Err(refuse(&format!(
-            "node {node_id} is already being replaced; remove its old replica first"
+            "node {node_id} is already being replaced; first remove {spare}"
         )));
     }
     let unused = next.members.last().map_or(RaftId::FIRST, |last| last.raft_id().next());

@@ -166,14 +166,16 @@ impl<C> Changes<C> {
     }
 
     /// Whether a caller has asked for a change of the node of a `silent` member, and that is not
-    /// complete yet. The promotion of that member does not count, since it would wait in vain.
+    /// complete yet. The promotion of that member does not count, since it would wait in vain. Nor
+    /// does a step that takes the node's vote: the group may need that vote for hours until then.
     pub(super) fn concerns(&self, silent: &Member) -> bool {
-        let requested = self.pending.iter().filter(|change| change.call.is_some());
-        requested.flat_map(|change| &change.steps).any(|step| {
+        let concerns = |change: &PendingChange<C>, step: &Change| {
             let is_futile =
                 step.kind == ChangeKind::Promote && step.incarnation == silent.incarnation();
-            step.node_id == silent.node_id && !is_futile
-        })
+            step.node_id == silent.node_id && !is_futile && !change.targets.takes_vote_of_node(step)
+        };
+        let mut requested = self.pending.iter().filter(|change| change.call.is_some());
+        requested.any(|change| change.steps.iter().any(|step| concerns(change, step)))
     }
 
     /// A human-readable list of the incomplete changes and what each waits for.
@@ -365,6 +367,7 @@ impl<C> ChangeHandler<'_, C> {
     pub fn request(&mut self, mut steps: Vec<Change>, call: C, timeout_ticks: u64) {
         let membership = self.members.membership();
         let targets = Targets::of(&steps);
+        targets.name_replaced_members(membership, &mut steps);
         let checked = (self.changes.check_idle(membership))
             .and_then(|()| initial_members::check_change(&self.cx.options.group, &steps))
             .and_then(|()| name_members(membership, &mut steps));
@@ -513,5 +516,8 @@ fn describe_steps(steps: &[Change]) -> String {
         ChangeKind::Remove => format!("remove node {node_id}"),
         ChangeKind::SetAddress => format!("move node {node_id} to {address}"),
     };
-    steps.iter().map(describe).collect::<Vec<String>>().join(" and ")
+    let mut described: Vec<String> = steps.iter().map(describe).collect();
+    // A node may have two members.
+    described.dedup();
+    described.join(" and ")
 }

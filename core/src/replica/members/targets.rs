@@ -5,7 +5,7 @@
 //! the steps follow their nodes until they are proposed, unless the caller has named the member.
 
 use super::roster::Roster;
-use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::data::membership::{ConfiguredRole, Member, Membership};
 use crate::types::change::{Change, ChangeKind};
 
 /// The steps of a request that mean a node, whichever member that is.
@@ -22,29 +22,61 @@ impl Targets {
         };
         let means_node = |step: &&Change| match step.kind {
             ChangeKind::AddVoter => true,
-            ChangeKind::Promote => step.incarnation.is_nil(),
+            ChangeKind::Promote | ChangeKind::Demote => step.incarnation.is_nil(),
             ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
             _ => false,
         };
         Targets(requested.iter().filter(means_node).cloned().collect())
     }
 
+    /// A node that another one replaces leaves with all its members. On its own, the removal of a
+    /// node with two members is ambiguous: the caller may mean only the earlier one.
+    pub fn name_replaced_members(&self, membership: &Membership, steps: &mut Vec<Change>) {
+        if steps.iter().any(|step| step.kind == ChangeKind::AddVoter) {
+            for target in self.0.iter().filter(|target| target.kind == ChangeKind::Remove) {
+                remove_all_members(membership, target, steps);
+            }
+        }
+    }
+
+    /// Whether a step takes the vote of a node, whichever member has it by then.
+    pub fn takes_vote_of_node(&self, step: &Change) -> bool {
+        matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
+            && self.0.iter().any(|target| is_step_of(target, step))
+    }
+
     /// Brings `steps` up to date. Returns whether another member is to become a voter now.
     pub fn follow(&self, roster: &Roster<'_>, steps: &mut Vec<Change>) -> bool {
         let mut has_new_voter = false;
         for target in &self.0 {
-            let is_its = |step: &Change| (step.kind, step.node_id) == (target.kind, target.node_id);
-            let Some(position) = steps.iter().position(is_its) else { continue };
-            let mut members = roster.membership().of_node(target.node_id).peekable();
-            if target.kind == ChangeKind::Remove && members.peek().is_some() {
-                steps.retain(|step| !is_its(step));
-                steps.extend(members.map(|member| target.clone().of(member.incarnation())));
+            let position = steps.iter().position(|step| is_step_of(target, step));
+            let Some(position) = position else { continue };
+            if target.kind == ChangeKind::Remove {
+                remove_all_members(roster.membership(), target, steps);
+            } else if target.kind == ChangeKind::Demote {
+                let mut members = roster.membership().of_node(target.node_id);
+                if let Some(voter) = members.find(|member| member.role() == ConfiguredRole::Voter) {
+                    steps[position].incarnation = voter.incarnation();
+                }
             } else if let Some(learner) = next_learner(roster, steps, position) {
                 steps[position].incarnation = learner.incarnation();
                 has_new_voter = true;
             }
         }
         has_new_voter
+    }
+}
+
+fn is_step_of(target: &Change, step: &Change) -> bool {
+    (step.kind, step.node_id) == (target.kind, target.node_id)
+}
+
+/// Replaces the steps of a removal by one for each member that its node has.
+fn remove_all_members(membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
+    let mut members = membership.of_node(target.node_id).peekable();
+    if members.peek().is_some() {
+        steps.retain(|step| !is_step_of(target, step));
+        steps.extend(members.map(|member| target.clone().of(member.incarnation())));
     }
 }
 

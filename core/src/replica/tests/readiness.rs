@@ -463,6 +463,37 @@ fn a_removal_includes_the_member_that_its_node_has_become_meanwhile() {
 }
 
 #[test]
+fn an_emptied_voter_votes_again_while_the_change_that_takes_its_vote_waits() {
+    for (step, roles) in [(Change::remove(3), &[][..]), (Change::demote(3), &[MemberRole::Learner])]
+    {
+        let mut world = World::formed(3);
+        world.add(options(4, &[])).unwrap();
+        let changed = world.change(1, vec![add_voter(4), step]);
+        run_with(&mut world, 5, |world, id| while world.work(id) {});
+        let incarnation = empty(&mut world, 3, 33);
+        run_without_machines(&mut world, 30, &[4]);
+        assert_eq!(members_of(&world, 3), [(incarnation, MemberRole::Voter)]);
+        run_without_machines(&mut world, 40, &[]);
+        assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
+        assert_eq!(members_of(&world, 3).iter().map(|it| it.1).collect::<Vec<_>>(), roles);
+    }
+}
+
+#[test]
+fn a_node_with_two_members_is_replaced_although_it_is_emptied_again() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    empty(&mut world, 3, 33);
+    assert_eq!(members_of(&world, 3).len(), 2);
+    let replaced = world.change(1, vec![add_voter(4), Change::remove(3)]);
+    run_with(&mut world, 5, |world, id| while world.work(id) {});
+    empty(&mut world, 3, 34);
+    run_without_machines(&mut world, 40, &[]);
+    assert!(world.has_succeeded(replaced), "{:?}", world.outcome(replaced));
+    assert_eq!(members_of(&world, 3), []);
+}
+
+#[test]
 fn a_change_ends_although_its_new_voter_has_a_snapshot_and_never_opens() {
     let mut world = World::formed(3);
     world.add(options(4, &[])).unwrap();
