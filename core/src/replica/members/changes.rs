@@ -167,12 +167,12 @@ impl<C> Changes<C> {
 
     /// Whether a caller has asked for a change of the node of a `silent` member, and that is not
     /// complete yet. The promotion of that member does not count, since it would wait in vain. Nor
-    /// does a step that takes the node's vote: the group may need that vote for hours until then.
+    /// does a step that follows the node: the group may need its vote for hours until then.
     pub(super) fn concerns(&self, silent: &Member) -> bool {
         let concerns = |change: &PendingChange<C>, step: &Change| {
             let is_futile =
                 step.kind == ChangeKind::Promote && step.incarnation == silent.incarnation();
-            step.node_id == silent.node_id && !is_futile && !change.targets.takes_vote_of_node(step)
+            step.node_id == silent.node_id && !is_futile && !change.targets.allows_return(step)
         };
         let mut requested = self.pending.iter().filter(|change| change.call.is_some());
         requested.any(|change| change.steps.iter().any(|step| concerns(change, step)))

@@ -387,6 +387,8 @@ pub fn answer_when_formed<C>(
          bring one back, or see `raftctl recover`"
     } else if roster.membership().of_node(peer.node_id).next().is_none() {
         "This node is not a member of it: use `raftctl add`"
+    } else if cx.options.group.refuse_emptied_nodes {
+        "It has `refuse_emptied_nodes`: let the node take its own place with `raftctl replace`"
     } else {
         "It takes the node back by itself if connections are protected (`cluster_key`); else add \
          the node as a new member, and remove the old one (`raftctl replace`)"

@@ -22,9 +22,11 @@ impl Targets {
         };
         let means_node = |step: &&Change| match step.kind {
             ChangeKind::AddVoter => true,
-            ChangeKind::Promote | ChangeKind::Demote => step.incarnation.is_nil(),
+            ChangeKind::AddLearner => false,
             ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
-            _ => false,
+            ChangeKind::Promote | ChangeKind::Demote | ChangeKind::SetAddress => {
+                step.incarnation.is_nil()
+            }
         };
         Targets(requested.iter().filter(means_node).cloned().collect())
     }
@@ -34,14 +36,14 @@ impl Targets {
     pub fn name_replaced_members(&self, membership: &Membership, steps: &mut Vec<Change>) {
         if steps.iter().any(|step| step.kind == ChangeKind::AddVoter) {
             for target in self.0.iter().filter(|target| target.kind == ChangeKind::Remove) {
-                remove_all_members(membership, target, steps);
+                name_all_members(membership, target, steps);
             }
         }
     }
 
-    /// Whether a step takes the vote of a node, whichever member has it by then.
-    pub fn takes_vote_of_node(&self, step: &Change) -> bool {
-        matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
+    /// Whether a step fits any member of its node, so that the node's return need not wait for it.
+    pub fn allows_return(&self, step: &Change) -> bool {
+        matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote | ChangeKind::SetAddress)
             && self.0.iter().any(|target| is_step_of(target, step))
     }
 
@@ -51,8 +53,8 @@ impl Targets {
         for target in &self.0 {
             let position = steps.iter().position(|step| is_step_of(target, step));
             let Some(position) = position else { continue };
-            if target.kind == ChangeKind::Remove {
-                remove_all_members(roster.membership(), target, steps);
+            if matches!(target.kind, ChangeKind::Remove | ChangeKind::SetAddress) {
+                name_all_members(roster.membership(), target, steps);
             } else if target.kind == ChangeKind::Demote {
                 let mut members = roster.membership().of_node(target.node_id);
                 if let Some(voter) = members.find(|member| member.role() == ConfiguredRole::Voter) {
@@ -71,8 +73,8 @@ fn is_step_of(target: &Change, step: &Change) -> bool {
     (step.kind, step.node_id) == (target.kind, target.node_id)
 }
 
-/// Replaces the steps of a removal by one for each member that its node has.
-fn remove_all_members(membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
+/// Replaces the steps of `target` by one for each member that its node has.
+fn name_all_members(membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
     let mut members = membership.of_node(target.node_id).peekable();
     if members.peek().is_some() {
         steps.retain(|step| !is_step_of(target, step));
@@ -89,6 +91,9 @@ fn next_learner<'a>(roster: &Roster<'a>, steps: &[Change], position: usize) -> O
         Some(named) => roster.stand_in(named).filter(|_| is_learner(&named)),
         None => of_node().last(),
     };
-    let is_free = |other: &&Member| steps.iter().all(|it| it.incarnation != other.incarnation());
+    let changes_role = |step: &&Change| step.kind != ChangeKind::SetAddress;
+    let is_free = |other: &&Member| {
+        steps.iter().filter(changes_role).all(|step| step.incarnation != other.incarnation())
+    };
     other.filter(is_learner).filter(is_free)
 }

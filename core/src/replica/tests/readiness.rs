@@ -463,9 +463,12 @@ fn a_removal_includes_the_member_that_its_node_has_become_meanwhile() {
 }
 
 #[test]
-fn an_emptied_voter_votes_again_while_the_change_that_takes_its_vote_waits() {
-    for (step, roles) in [(Change::remove(3), &[][..]), (Change::demote(3), &[MemberRole::Learner])]
-    {
+fn an_emptied_voter_votes_again_while_a_change_of_its_node_waits() {
+    for (step, roles) in [
+        (Change::remove(3), &[][..]),
+        (Change::demote(3), &[MemberRole::Learner]),
+        (Change::set_address(3, "elsewhere:3"), &[MemberRole::Voter]),
+    ] {
         let mut world = World::formed(3);
         world.add(options(4, &[])).unwrap();
         let changed = world.change(1, vec![add_voter(4), step]);
