@@ -73,12 +73,14 @@ fn is_step_of(target: &Change, step: &Change) -> bool {
     (step.kind, step.node_id) == (target.kind, target.node_id)
 }
 
-/// Replaces the steps of `target` by one for each member that its node has.
+/// Replaces the steps of `target` by one for each member that its node has. They keep their place,
+/// since a later step may remove one of those members.
 fn name_all_members(membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
     let mut members = membership.of_node(target.node_id).peekable();
-    if members.peek().is_some() {
+    let first = steps.iter().position(|step| is_step_of(target, step));
+    if let Some(first) = first.filter(|_| members.peek().is_some()) {
         steps.retain(|step| !is_step_of(target, step));
-        steps.extend(members.map(|member| target.clone().of(member.incarnation())));
+        steps.splice(first..first, members.map(|member| target.clone().of(member.incarnation())));
     }
 }
 

@@ -483,6 +483,18 @@ fn an_emptied_voter_votes_again_while_a_change_of_its_node_waits() {
 }
 
 #[test]
+fn the_steps_of_a_change_keep_their_order_while_it_waits() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let steps = vec![add_voter(4), Change::set_address(3, "elsewhere:3"), Change::remove(3)];
+    let changed = world.change(1, steps);
+    run_with(&mut world, 5, |world, id| while world.work(id) {});
+    run_without_machines(&mut world, 40, &[]);
+    assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
+    assert_eq!(members_of(&world, 3), []);
+}
+
+#[test]
 fn a_node_with_two_members_is_replaced_although_it_is_emptied_again() {
     let mut world = World::formed(3);
     world.add(options(4, &[])).unwrap();
