@@ -1785,7 +1785,7 @@ typedef struct {
   /**
    * Selects the incarnation (data directory) of the node, as in libraft_member; zeros if only
    * one is a member. A node whose directory was emptied appears as two members until the old one
-   * is removed. A step must then name one of the two.
+   * is removed. A removal or demotion must then name one of the two.
    */
   uint8_t incarnation[16];
   /**

@@ -201,8 +201,12 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     let of_node: Vec<_> = members.iter().filter(|member| member["node_id"] == old).collect();
     if let [earlier, later] = of_node[..] {
         if old == new && later["role"] != "learner" {
+            let regain = match earlier["role"] == "learner" {
+                true => format!(", and then `raftctl promote {old}`"),
+                false => String::new(),
+            };
             let [earlier, later] = [earlier, later].map(|member| text(&member["incarnation"]));
-            return Err(format!("node {old} votes with its new data directory already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`, or, if the earlier directory is back, `--incarnation {later}`").into());
+            return Err(format!("node {old} votes with its new data directory already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`, or, if the earlier directory is back, `--incarnation {later}`{regain}").into());
         }
     }
     let leaving = of_node.iter().find(|member| member["role"] != "learner").or(of_node.first());

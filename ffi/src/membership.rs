@@ -91,7 +91,7 @@ pub struct libraft_change {
     pub address: *const c_char,
     /// Selects the incarnation (data directory) of the node, as in libraft_member; zeros if only
     /// one is a member. A node whose directory was emptied appears as two members until the old one
-    /// is removed. A step must then name one of the two.
+    /// is removed. A removal or demotion must then name one of the two.
     pub incarnation: [u8; 16],
     /// Zero.
     pub reserved: u64,

@@ -367,7 +367,7 @@ impl<C> ChangeHandler<'_, C> {
     pub fn request(&mut self, mut steps: Vec<Change>, call: C, timeout_ticks: u64) {
         let membership = self.members.membership();
         let targets = Targets::of(&steps);
-        targets.name_replaced_members(membership, &mut steps);
+        targets.name_whole_nodes(membership, &mut steps);
         let checked = (self.changes.check_idle(membership))
             .and_then(|()| initial_members::check_change(&self.cx.options.group, &steps))
             .and_then(|()| name_members(membership, &mut steps));

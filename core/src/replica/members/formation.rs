@@ -382,11 +382,14 @@ pub fn answer_when_formed<C>(
         }
         return;
     }
+    let is_learner = roster.membership().voters().all(|voter| voter.node_id != peer.node_id);
     let advice = if !roster.hears_leader() {
         "It has no leader, and takes no node back without one. If a majority has lost its disks, \
          bring one back, or see `raftctl recover`"
     } else if roster.membership().of_node(peer.node_id).next().is_none() {
         "This node is not a member of it: use `raftctl add`"
+    } else if cx.options.group.refuse_emptied_nodes && is_learner {
+        "It has `refuse_emptied_nodes`: use `raftctl remove`, and then `raftctl add --learner`"
     } else if cx.options.group.refuse_emptied_nodes {
         "It has `refuse_emptied_nodes`: let the node take its own place with `raftctl replace`"
     } else {

@@ -16,26 +16,30 @@ impl Targets {
     /// `requested` are the steps before their members are named. A node that is added has always
     /// told its incarnation, so that is not the caller's choice.
     pub fn of(requested: &[Change]) -> Targets {
-        let keeps = |node_id| {
-            let mut of_node = requested.iter().filter(|step| step.node_id == node_id);
-            of_node.any(|step| step.kind != ChangeKind::Remove)
+        let of_node = |node_id| requested.iter().filter(move |step| step.node_id == node_id);
+        let keeps =
+            |node_id| of_node(node_id).any(|it| it.kind.adds() || it.kind == ChangeKind::Promote);
+        let is_unnamed = |step: &Change| {
+            requested.iter().filter(|it| is_step_of(step, it)).all(|it| it.incarnation.is_nil())
         };
         let means_node = |step: &&Change| match step.kind {
             ChangeKind::AddVoter => true,
             ChangeKind::AddLearner => false,
-            ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
-            ChangeKind::Promote | ChangeKind::Demote | ChangeKind::SetAddress => {
-                step.incarnation.is_nil()
-            }
+            ChangeKind::Remove => is_unnamed(step) && !keeps(step.node_id),
+            ChangeKind::Promote | ChangeKind::Demote | ChangeKind::SetAddress => is_unnamed(step),
         };
         Targets(requested.iter().filter(means_node).cloned().collect())
     }
 
-    /// A node that another one replaces leaves with all its members. On its own, the removal of a
-    /// node with two members is ambiguous: the caller may mean only the earlier one.
-    pub fn name_replaced_members(&self, membership: &Membership, steps: &mut Vec<Change>) {
-        if steps.iter().any(|step| step.kind == ChangeKind::AddVoter) {
-            for target in self.0.iter().filter(|target| target.kind == ChangeKind::Remove) {
+    /// A node moves with all its members, and leaves with all if another one replaces it. On its
+    /// own, the removal of a node with two members is ambiguous: the caller may mean only the
+    /// earlier one.
+    pub fn name_whole_nodes(&self, membership: &Membership, steps: &mut Vec<Change>) {
+        let replaces = steps.iter().any(|step| step.kind == ChangeKind::AddVoter);
+        for target in &self.0 {
+            if target.kind == ChangeKind::SetAddress
+                || target.kind == ChangeKind::Remove && replaces
+            {
                 name_all_members(membership, target, steps);
             }
         }
@@ -76,11 +80,16 @@ fn is_step_of(target: &Change, step: &Change) -> bool {
 /// Replaces the steps of `target` by one for each member that its node has. They keep their place,
 /// since a later step may remove one of those members.
 fn name_all_members(membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
-    let mut members = membership.of_node(target.node_id).peekable();
-    let first = steps.iter().position(|step| is_step_of(target, step));
-    if let Some(first) = first.filter(|_| members.peek().is_some()) {
+    let Some(first) = steps.iter().position(|step| is_step_of(target, step)) else { return };
+    let is_removed = |member: &Member| {
+        let removal = (ChangeKind::Remove, member.node_id, member.incarnation());
+        steps[..first].iter().any(|step| (step.kind, step.node_id, step.incarnation) == removal)
+    };
+    let members = membership.of_node(target.node_id).filter(|member| !is_removed(member));
+    let named: Vec<Change> = members.map(|it| target.clone().of(it.incarnation())).collect();
+    if !named.is_empty() {
         steps.retain(|step| !is_step_of(target, step));
-        steps.splice(first..first, members.map(|member| target.clone().of(member.incarnation())));
+        steps.splice(first..first, named);
     }
 }
 

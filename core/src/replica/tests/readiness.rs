@@ -425,6 +425,11 @@ fn members_of(world: &World, node_id: NodeId) -> Vec<(Uuid, MemberRole)> {
     members.filter(|it| it.node_id == node_id).map(|it| (it.incarnation, it.role)).collect()
 }
 
+fn addresses_of(world: &World, node_id: NodeId) -> Vec<String> {
+    let members = world.node(1).replica.as_ref().unwrap().members().into_iter();
+    members.filter(|it| it.node_id == node_id).map(|it| it.address.clone()).collect()
+}
+
 #[test]
 fn a_promotion_means_the_learner_that_the_node_is_now() {
     let mut world = World::formed(3);
@@ -483,15 +488,42 @@ fn an_emptied_voter_votes_again_while_a_change_of_its_node_waits() {
 }
 
 #[test]
-fn the_steps_of_a_change_keep_their_order_while_it_waits() {
+fn a_node_with_two_members_moves_as_a_whole() {
+    let mut world = World::formed(3);
+    empty(&mut world, 3, 33);
+    assert_eq!(members_of(&world, 3).len(), 2);
+    let moved = world.change(1, vec![Change::set_address(3, "elsewhere:3")]);
+    run_without_machines(&mut world, 10, &[3]);
+    assert!(world.has_succeeded(moved), "{:?}", world.outcome(moved));
+    assert_eq!(addresses_of(&world, 3), ["elsewhere:3"; 2]);
+}
+
+#[test]
+fn a_step_that_names_its_member_is_not_replaced_by_one_that_names_the_node() {
     let mut world = World::formed(3);
     world.add(options(4, &[])).unwrap();
-    let steps = vec![add_voter(4), Change::set_address(3, "elsewhere:3"), Change::remove(3)];
-    let changed = world.change(1, steps);
+    let named = Change::set_address(3, "last:3").of(members_of(&world, 3)[0].0);
+    let changed = world.change(1, vec![add_voter(4), Change::set_address(3, "first:3"), named]);
     run_with(&mut world, 5, |world, id| while world.work(id) {});
     run_without_machines(&mut world, 40, &[]);
     assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
-    assert_eq!(members_of(&world, 3), []);
+    assert_eq!(addresses_of(&world, 3), ["last:3"]);
+}
+
+#[test]
+fn the_steps_of_a_change_keep_their_order_while_it_waits() {
+    for first in [Change::set_address(3, "elsewhere:3"), Change::demote(3)] {
+        let mut world = World::formed(3);
+        world.add(options(4, &[])).unwrap();
+        let changed = world.change(1, vec![add_voter(4), first, Change::remove(3)]);
+        run_with(&mut world, 5, |world, id| while world.work(id) {});
+        let incarnation = empty(&mut world, 3, 33);
+        run_without_machines(&mut world, 30, &[4]);
+        assert_eq!(members_of(&world, 3), [(incarnation, MemberRole::Voter)]);
+        run_without_machines(&mut world, 40, &[]);
+        assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
+        assert_eq!(members_of(&world, 3), []);
+    }
 }
 
 #[test]
