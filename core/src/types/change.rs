@@ -74,8 +74,8 @@ pub struct Change {
     /// otherwise empty.
     pub address: String,
     /// Selects the incarnation (data directory) of the node; nil if only one is a member. A node
-    /// whose directory was emptied appears as two members until the old one is removed. A removal or
-    /// demotion must then name one of the two, or a retry of the call could change the other. A
+    /// whose directory was emptied appears as two members until the old one is removed. A removal
+    /// or demotion must then name one of the two, or a retry of the call could change the other. A
     /// new address is that of both.
     pub incarnation: Uuid,
     /// Makes the change even if fewer than a majority of the new voters respond and have caught up.

@@ -239,7 +239,7 @@ impl Error {
     pub(crate) const TAKEN_BACK: &'static str =
         "Its groups take it back by themselves if they have a leader, connections are protected \
          (`cluster_key`) and `refuse_emptied_nodes` is off; else add it to them as a new member, \
-         and remove the old one in the same change";
+         and remove the old one, named by its incarnation, in the same change";
 
     /// An error for a file on this node that is damaged or missing, and cannot be repaired. `what`
     /// is a sentence without its full stop.

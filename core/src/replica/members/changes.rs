@@ -425,8 +425,12 @@ impl<C> ChangeHandler<'_, C> {
             return consensus.propose_configuration(&ConfChange::leave(membership)).is_some();
         }
         let roster = Roster::new(self.cx, consensus, self.members);
-        for change in self.changes.pending.iter_mut().filter(|it| it.stage == Stage::Waiting) {
-            if change.targets.follow(&roster, &mut change.steps) {
+        for change in &mut self.changes.pending {
+            if change.stage == Stage::Queued {
+                // An automatic change may have overtaken it.
+                change.targets.name_whole_nodes(membership, &mut change.steps);
+            }
+            if change.stage == Stage::Waiting && change.targets.follow(&roster, &mut change.steps) {
                 change.readiness.on_new_voter();
             }
         }

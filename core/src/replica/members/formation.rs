@@ -388,8 +388,10 @@ pub fn answer_when_formed<C>(
          bring one back, or see `raftctl recover`"
     } else if roster.membership().of_node(peer.node_id).next().is_none() {
         "This node is not a member of it: use `raftctl add`"
-    } else if cx.options.group.refuse_emptied_nodes && is_learner {
-        "It has `refuse_emptied_nodes`: use `raftctl remove`, and then `raftctl add --learner`"
+    } else if is_learner {
+        "It takes a learner back by itself if connections are protected (`cluster_key`) and \
+         `refuse_emptied_nodes` is off. Otherwise use `raftctl remove` for each member of this \
+         node, and then repeat the command that added it"
     } else if cx.options.group.refuse_emptied_nodes {
         "It has `refuse_emptied_nodes`: let the node take its own place with `raftctl replace`"
     } else {

@@ -124,7 +124,9 @@ impl Readiness {
             let is_connected = reports.peers().dial_failure(node_id).is_none()
                 && reports.stand_in(member).is_none();
             let advice = if is_connected { ": `raftctl health` on that node says why" } else { "" };
-            return Some(format!("{}{advice}", reports.describe_silence(member)));
+            // A new address is not dialed before the change is complete.
+            let listed = reports.membership().get(raft_id).unwrap_or(member);
+            return Some(format!("{}{advice}", reports.describe_silence(listed)));
         }
         let is_unready = |impairment: &Impairment| {
             use Impairment::{DiskHangs, LogFull, SnapshotNotStored, Stopping};

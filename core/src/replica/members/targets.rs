@@ -25,7 +25,7 @@ impl Targets {
         let means_node = |step: &&Change| match step.kind {
             ChangeKind::AddVoter => true,
             ChangeKind::AddLearner => false,
-            ChangeKind::Remove => is_unnamed(step) && !keeps(step.node_id),
+            ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
             ChangeKind::Promote | ChangeKind::Demote | ChangeKind::SetAddress => is_unnamed(step),
         };
         Targets(requested.iter().filter(means_node).cloned().collect())
