@@ -425,12 +425,11 @@ impl<C> ChangeHandler<'_, C> {
             return consensus.propose_configuration(&ConfChange::leave(membership)).is_some();
         }
         let roster = Roster::new(self.cx, consensus, self.members);
-        for change in &mut self.changes.pending {
-            if change.stage == Stage::Queued {
-                // An automatic change may have overtaken it.
-                change.targets.name_whole_nodes(membership, &mut change.steps);
-            }
-            if change.stage == Stage::Waiting && change.targets.follow(&roster, &mut change.steps) {
+        // An automatic change may have overtaken even a change that has just been requested.
+        for change in self.changes.pending.iter_mut().filter(|change| change.is_unproposed()) {
+            let PendingChange { targets, steps, stage, .. } = change;
+            targets.follow_members(membership, steps);
+            if *stage == Stage::Waiting && targets.follow_new_voters(&roster, steps) {
                 change.readiness.on_new_voter();
             }
         }

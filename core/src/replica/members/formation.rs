@@ -391,7 +391,7 @@ pub fn answer_when_formed<C>(
     } else if is_learner {
         "It takes a learner back by itself if connections are protected (`cluster_key`) and \
          `refuse_emptied_nodes` is off. Otherwise use `raftctl remove` for each member of this \
-         node, and then repeat the command that added it"
+         node, and then `raftctl add --learner`, or repeat the change that was to give it a vote"
     } else if cx.options.group.refuse_emptied_nodes {
         "It has `refuse_emptied_nodes`: let the node take its own place with `raftctl replace`"
     } else {

@@ -10,7 +10,11 @@ use crate::types::change::{Change, ChangeKind};
 
 /// The steps of a request that mean a node, whichever member that is.
 #[derive(Default)]
-pub struct Targets(Vec<Change>);
+pub struct Targets {
+    nodes: Vec<Change>,
+    /// The removals whose member the caller has named. They stay as they are.
+    named: Vec<Change>,
+}
 
 impl Targets {
     /// `requested` are the steps before their members are named. A node that is added has always
@@ -28,7 +32,11 @@ impl Targets {
             ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
             ChangeKind::Promote | ChangeKind::Demote | ChangeKind::SetAddress => is_unnamed(step),
         };
-        Targets(requested.iter().filter(means_node).cloned().collect())
+        let is_named = |it: &&Change| it.kind == ChangeKind::Remove && !it.incarnation.is_nil();
+        Targets {
+            nodes: requested.iter().filter(means_node).cloned().collect(),
+            named: requested.iter().filter(is_named).cloned().collect(),
+        }
     }
 
     /// A node moves with all its members, and leaves with all if another one replaces it. On its
@@ -36,11 +44,11 @@ impl Targets {
     /// earlier one.
     pub fn name_whole_nodes(&self, membership: &Membership, steps: &mut Vec<Change>) {
         let replaces = steps.iter().any(|step| step.kind == ChangeKind::AddVoter);
-        for target in &self.0 {
+        for target in &self.nodes {
             if target.kind == ChangeKind::SetAddress
                 || target.kind == ChangeKind::Remove && replaces
             {
-                name_all_members(membership, target, steps);
+                self.name_all_members(membership, target, steps);
             }
         }
     }
@@ -48,49 +56,65 @@ impl Targets {
     /// Whether a step fits any member of its node, so that the node's return need not wait for it.
     pub fn allows_return(&self, step: &Change) -> bool {
         matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote | ChangeKind::SetAddress)
-            && self.0.iter().any(|target| is_step_of(target, step))
+            && self.nodes.iter().any(|target| self.stands_for(target, step))
     }
 
-    /// Brings `steps` up to date. Returns whether another member is to become a voter now.
-    pub fn follow(&self, roster: &Roster<'_>, steps: &mut Vec<Change>) -> bool {
+    /// Brings the steps that remove, demote or move a node up to date.
+    pub fn follow_members(&self, membership: &Membership, steps: &mut Vec<Change>) {
+        for target in &self.nodes {
+            if matches!(target.kind, ChangeKind::Remove | ChangeKind::SetAddress) {
+                self.name_all_members(membership, target, steps);
+            } else if target.kind == ChangeKind::Demote {
+                let mut members = membership.of_node(target.node_id);
+                let voter = members.find(|member| member.role() == ConfiguredRole::Voter);
+                let step = steps.iter_mut().find(|step| is_step_of(target, step));
+                if let Some((step, voter)) = step.zip(voter) {
+                    step.incarnation = voter.incarnation();
+                }
+            }
+        }
+    }
+
+    /// Brings the steps that give a node a vote up to date, once it has been added as a learner.
+    /// Returns whether another member is to become a voter now.
+    pub fn follow_new_voters(&self, roster: &Roster<'_>, steps: &mut [Change]) -> bool {
         let mut has_new_voter = false;
-        for target in &self.0 {
+        for target in self.nodes.iter().filter(|target| target.kind.adds_voter()) {
             let position = steps.iter().position(|step| is_step_of(target, step));
             let Some(position) = position else { continue };
-            if matches!(target.kind, ChangeKind::Remove | ChangeKind::SetAddress) {
-                name_all_members(roster.membership(), target, steps);
-            } else if target.kind == ChangeKind::Demote {
-                let mut members = roster.membership().of_node(target.node_id);
-                if let Some(voter) = members.find(|member| member.role() == ConfiguredRole::Voter) {
-                    steps[position].incarnation = voter.incarnation();
-                }
-            } else if let Some(learner) = next_learner(roster, steps, position) {
+            if let Some(learner) = next_learner(roster, steps, position) {
                 steps[position].incarnation = learner.incarnation();
                 has_new_voter = true;
             }
         }
         has_new_voter
     }
+
+    fn stands_for(&self, target: &Change, step: &Change) -> bool {
+        is_step_of(target, step) && !self.named.contains(step)
+    }
+
+    /// Replaces the steps of `target` by one for each member that its node has. They keep their
+    /// place, since a later step may remove one of those members.
+    fn name_all_members(&self, membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
+        let Some(first) = steps.iter().position(|it| self.stands_for(target, it)) else { return };
+        let later = if target.kind == ChangeKind::Remove { &self.named[..] } else { &[] };
+        let is_removed = |member: &Member| {
+            let removal = (ChangeKind::Remove, member.node_id, member.incarnation());
+            let mut others = steps[..first].iter().chain(later);
+            others.any(|step| (step.kind, step.node_id, step.incarnation) == removal)
+        };
+        let members = membership.of_node(target.node_id).filter(|member| !is_removed(member));
+        let named: Vec<Change> = members.map(|it| target.clone().of(it.incarnation())).collect();
+        if !named.is_empty() {
+            steps.retain(|step| !self.stands_for(target, step));
+            steps.splice(first..first, named);
+        }
+    }
 }
 
 fn is_step_of(target: &Change, step: &Change) -> bool {
     (step.kind, step.node_id) == (target.kind, target.node_id)
-}
-
-/// Replaces the steps of `target` by one for each member that its node has. They keep their place,
-/// since a later step may remove one of those members.
-fn name_all_members(membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
-    let Some(first) = steps.iter().position(|step| is_step_of(target, step)) else { return };
-    let is_removed = |member: &Member| {
-        let removal = (ChangeKind::Remove, member.node_id, member.incarnation());
-        steps[..first].iter().any(|step| (step.kind, step.node_id, step.incarnation) == removal)
-    };
-    let members = membership.of_node(target.node_id).filter(|member| !is_removed(member));
-    let named: Vec<Change> = members.map(|it| target.clone().of(it.incarnation())).collect();
-    if !named.is_empty() {
-        steps.retain(|step| !is_step_of(target, step));
-        steps.splice(first..first, named);
-    }
 }
 
 /// The learner that a step is to promote in place of one that is silent, or has been dropped.

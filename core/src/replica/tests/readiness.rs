@@ -511,6 +511,16 @@ fn a_step_that_names_its_member_is_not_replaced_by_one_that_names_the_node() {
 }
 
 #[test]
+fn a_removal_that_names_its_member_is_checked_beside_one_that_names_the_node() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let stranger = Change::remove(3).of(Uuid([99; 16]));
+    let changed = world.change(1, vec![add_voter(4), stranger, Change::remove(3)]);
+    world.run(&[&[1, 2, 3, 4]], 20);
+    assert_eq!(world.code(changed).0, Code::UnknownMember);
+}
+
+#[test]
 fn the_steps_of_a_change_keep_their_order_while_it_waits() {
     for first in [Change::set_address(3, "elsewhere:3"), Change::demote(3)] {
         let mut world = World::formed(3);

@@ -112,3 +112,22 @@ fn a_member_that_has_forgotten_the_group_does_not_return_with_a_list_of_one() {
     let failure = world.status(3).failure.expect("it is refused");
     assert_eq!(failure.code, crate::types::error::Code::InitialMembersConflict);
 }
+
+#[test]
+fn a_change_that_is_overtaken_by_the_return_of_its_node_still_means_that_node() {
+    for (step, roles) in
+        [(Change::remove(3), &[][..]), (Change::demote(3), &[MemberRole::Learner][..])]
+    {
+        let mut world = World::formed(3);
+        let last_index = world.node(1).log.lock().unwrap().last_index();
+        forget_and_restart(&mut world, 3);
+        // The entry that makes node 3 two members is not committed yet.
+        world.run_until(|world| world.node(1).log.lock().unwrap().last_index() > last_index);
+        let changed = world.change(1, vec![step]);
+        world.run(&[&[1, 2, 3]], 60);
+        assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
+        let members = world.node(1).replica.as_ref().unwrap().members();
+        let of_node = members.iter().filter(|member| member.node_id == 3);
+        assert_eq!(of_node.map(|member| member.role).collect::<Vec<_>>(), roles);
+    }
+}
