@@ -46,6 +46,11 @@ impl ChangeKind {
         matches!(self, ChangeKind::AddVoter | ChangeKind::Promote)
     }
 
+    /// Whether the step would be in vain if the same change removed its member.
+    pub(crate) fn keeps_member(self) -> bool {
+        self.adds() || self == ChangeKind::Promote
+    }
+
     /// Whether the step needs an address.
     pub fn has_address(self) -> bool {
         self.adds() || self == ChangeKind::SetAddress

@@ -258,10 +258,30 @@ fn joint(current: &Membership) -> Membership {
 /// The joint configuration that results from the steps.
 fn after(current: &Membership, steps: &[Change]) -> Result<Membership> {
     let mut next = joint(current);
-    for step in steps {
+    for (position, step) in steps.iter().enumerate() {
+        check_removal(&steps[..position], step)?;
         apply(&mut next, step)?;
     }
     Ok(next)
+}
+
+/// Refuses a removal that repeats or undoes an earlier step. The latter happens if a node replaces
+/// itself, and its incarnation has passed to its next member since the caller read the members.
+fn check_removal(earlier: &[Change], step: &Change) -> Result<()> {
+    let (node_id, is_removal) = (step.node_id, |it: &Change| it.kind == ChangeKind::Remove);
+    let is_same = |it: &&Change| (it.node_id, it.incarnation) == (node_id, step.incarnation);
+    let last = earlier.iter().filter(is_same).rfind(|it| is_removal(it) || it.kind.keeps_member());
+    match last.filter(|_| is_removal(step)) {
+        None => Ok(()),
+        Some(last) if is_removal(last) => {
+            Err(refuse(&format!("the change removes a member of node {node_id} twice")))
+        }
+        Some(_) => Err(refuse(&format!(
+            "the change adds or promotes a member of node {node_id}, and removes the same member. If \
+             that node has just forgotten the group, its earlier member has another incarnation now: \
+             repeat `raftctl replace`, or read the members again"
+        ))),
+    }
 }
 
 fn apply(next: &mut Membership, step: &Change) -> Result<()> {

@@ -219,9 +219,14 @@ impl<C> Changes<C> {
         self.pending.iter_mut().for_each(|it| it.readiness.attempts_of(to).on_sent(succeeded));
     }
 
-    /// The configuration entry at `index` is in force.
-    pub fn on_configuration(&mut self, index: Index, term: Term) {
+    /// The configuration entry at `index` replaces the membership `before` by `next`.
+    pub fn on_configuration(
+        &mut self,
+        (index, term): (Index, Term),
+        (before, next): (&Membership, &Membership),
+    ) {
         for change in &mut self.pending {
+            change.targets.follow_mark(before, next, &mut change.steps);
             if let Stage::Proposed { index: own_index, term: own_term, is_last } = change.stage {
                 if (own_index, own_term) == (index, term) {
                     change.stage = Stage::Joint { is_last };

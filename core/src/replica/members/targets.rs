@@ -21,8 +21,7 @@ impl Targets {
     /// told its incarnation, so that is not the caller's choice.
     pub fn of(requested: &[Change]) -> Targets {
         let of_node = |node_id| requested.iter().filter(move |step| step.node_id == node_id);
-        let keeps =
-            |node_id| of_node(node_id).any(|it| it.kind.adds() || it.kind == ChangeKind::Promote);
+        let keeps = |node_id| of_node(node_id).any(|it| it.kind.keeps_member());
         let is_unnamed = |step: &Change| {
             requested.iter().filter(|it| is_step_of(step, it)).all(|it| it.incarnation.is_nil())
         };
@@ -88,6 +87,31 @@ impl Targets {
             }
         }
         has_new_voter
+    }
+
+    /// The membership changes from `before` to `next`. If that marks a member as emptied because
+    /// its node has forgotten the group (`ConfChange::mark_lost`), its incarnation passes to the
+    /// node's next member. A removal or demotion still means the marked one.
+    pub fn follow_mark(&mut self, before: &Membership, next: &Membership, steps: &mut Vec<Change>) {
+        for old in &before.members {
+            let (node_id, incarnation) = (old.node_id, old.incarnation());
+            let marked = next.get(old.raft_id()).map(Member::incarnation);
+            let Some(marked) = marked.filter(|marked| *marked != incarnation) else { continue };
+            let names_it = |it: &Change| (it.node_id, it.incarnation) == (node_id, incarnation);
+            // The removal of an incarnation covers its next member too, unless that is to stay.
+            let stays = steps.iter().any(|step| names_it(step) && step.kind.keeps_member());
+            let leaves = !stays && next.of_node(node_id).any(|it| it.incarnation() == incarnation);
+            let follow = |step: Change| match step.kind {
+                ChangeKind::Remove if names_it(&step) && leaves => {
+                    vec![step.clone().of(marked), step]
+                }
+                ChangeKind::Remove | ChangeKind::Demote if names_it(&step) => vec![step.of(marked)],
+                _ => vec![step],
+            };
+            for list in [&mut *steps, &mut self.named] {
+                *list = list.drain(..).flat_map(follow).collect();
+            }
+        }
     }
 
     fn stands_for(&self, target: &Change, step: &Change) -> bool {

@@ -1,6 +1,7 @@
 //! Nodes on which a group was forgotten.
 
 use super::world::{learner, options, options_with, World};
+use crate::options::GroupOptions;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::ids::NodeId;
 use crate::types::status::{MemberRole, Role};
@@ -126,8 +127,64 @@ fn a_change_that_is_overtaken_by_the_return_of_its_node_still_means_that_node() 
         let changed = world.change(1, vec![step]);
         world.run(&[&[1, 2, 3]], 60);
         assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
-        let members = world.node(1).replica.as_ref().unwrap().members();
-        let of_node = members.iter().filter(|member| member.node_id == 3);
-        assert_eq!(of_node.map(|member| member.role).collect::<Vec<_>>(), roles);
+        assert_eq!(roles_of(&world, 3), roles);
+    }
+}
+
+fn formed(refuse_emptied_nodes: bool) -> World {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let refuse = |it: &mut GroupOptions| it.refuse_emptied_nodes = refuse_emptied_nodes;
+        world.add(options_with(node_id, &[1, 2, 3], refuse)).unwrap();
+    }
+    world.settle();
+    world.elect(1);
+    world
+}
+
+fn roles_of(world: &World, node_id: NodeId) -> Vec<MemberRole> {
+    let members = world.node(1).replica.as_ref().unwrap().members();
+    members.iter().filter(|member| member.node_id == node_id).map(|member| member.role).collect()
+}
+
+#[test]
+fn a_step_that_names_an_incarnation_means_its_member_after_the_node_has_forgotten_the_group() {
+    let (remove, demote) = (Change::remove(3).of(voter(3).incarnation), Change::demote(3));
+    for (steps, roles) in [
+        (vec![remove.clone()], &[][..]),
+        (vec![demote.of(remove.incarnation)], &[MemberRole::Learner][..]),
+        (vec![voter(3), remove], &[MemberRole::Voter][..]),
+    ] {
+        for refuse_emptied_nodes in [false, true] {
+            let mut world = formed(refuse_emptied_nodes);
+            let last_index = world.node(1).log.lock().unwrap().last_index();
+            forget_and_restart(&mut world, 3);
+            world.run_until(|world| world.node(1).log.lock().unwrap().last_index() > last_index);
+            let changed = world.change(1, steps.clone());
+            world.run(&[&[1, 2, 3]], 60);
+            assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
+            assert_eq!(roles_of(&world, 3), roles, "{steps:?}");
+            let kept = world.propose(1, "needs the vote");
+            world.run(&[&[1, 3]], 2);
+            assert_eq!(world.has_succeeded(kept), roles == [MemberRole::Voter], "{steps:?}");
+        }
+    }
+}
+
+#[test]
+fn a_change_that_removes_a_member_which_it_adds_or_has_removed_is_refused() {
+    let mut world = formed(true);
+    forget_and_restart(&mut world, 3);
+    world.run(&[&[1, 2, 3]], 10);
+    let remove = |node_id| Change::remove(node_id).of(voter(node_id).incarnation);
+    // The first one has read the members before node 3 was marked as emptied.
+    for (steps, cause) in [
+        (vec![voter(3), remove(3)], "the same member"),
+        (vec![remove(2), Change::remove(2)], "twice"),
+    ] {
+        let changed = world.change(1, steps);
+        world.run(&[&[1, 2, 3]], 20);
+        let error = world.outcome(changed).as_ref().unwrap_err();
+        assert!(error.message.contains(cause), "{error}");
     }
 }
