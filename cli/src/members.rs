@@ -206,7 +206,14 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
                 false => String::new(),
             };
             let [earlier, later] = [earlier, later].map(|member| text(&member["incarnation"]));
-            return Err(format!("node {old} votes with its new data directory already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`, or, if the earlier directory is back, `--incarnation {later}`{regain}").into());
+            // The member of a forgotten group never comes back.
+            let otherwise = match earlier.starts_with("00000000-0000-0000") {
+                true => String::new(),
+                false => format!(
+                    ", or, if the earlier directory is back, `--incarnation {later}`{regain}"
+                ),
+            };
+            return Err(format!("node {old} votes with its new data directory already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`{otherwise}").into());
         }
     }
     let leaving = of_node.iter().find(|member| member["role"] != "learner").or(of_node.first());
@@ -217,7 +224,7 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     if leaving["role"] == "learner" {
         let add = format!("`raftctl add {new} {address} --learner`");
         let steps = match old == new {
-            true => format!("`raftctl remove {old}`, and then {add}"),
+            true => format!("`raftctl remove {old}`, and then {add}, if its directory was emptied. `raftctl promote {old}` gives a running learner a vote"),
             false => format!("{add}, and wait until `raftctl health` passes on node {new}. Then run `raftctl remove {old}` if `raftctl members` still lists it as a learner, or this command again if it has become a voter"),
         };
         return Err(

@@ -81,7 +81,8 @@ pub struct Change {
     /// Selects the incarnation (data directory) of the node; nil if only one is a member. A node
     /// whose directory was emptied appears as two members until the old one is removed. A removal
     /// or demotion must then name one of the two, or a retry of the call could change the other. A
-    /// new address is that of both.
+    /// new address is that of both. A directory that has forgotten the group keeps its incarnation,
+    /// so a removal that names it removes both its old and its new member.
     pub incarnation: Uuid,
     /// Makes the change even if fewer than a majority of the new voters respond and have caught up.
     /// Such a change can stop the group: force it only if the missing members are permanently lost.

@@ -97,6 +97,11 @@ impl Uuid {
         let age = |id: Uuid| (id.0[6] >> 4 != 4).then_some(id);
         self.0[..8] != [0; 8] && age(self) < age(other)
     }
+
+    /// Whether this stands for the incarnation of a member whose node has forgotten the group.
+    pub(crate) fn is_placeholder(self) -> bool {
+        self.0[..8] == [0; 8] && !self.is_nil()
+    }
 }
 
 impl FromStr for Uuid {

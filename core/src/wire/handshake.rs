@@ -275,9 +275,12 @@ pub fn check_proof(proven: Option<NodeId>, claimed: NodeId) -> Result<(), Refuse
 
 /// Refuses a node whose incarnation is not the known one.
 pub fn wrong_incarnation(actual: PeerIdentity, known: Uuid) -> Refuse {
+    let cause = match known.is_placeholder() {
+        true => "it has forgotten the group",
+        false => "its data directory was emptied or replaced",
+    };
     let sentence = format!(
-        "node {} has incarnation {}, but it is known with incarnation {known}: its data directory \
-         was emptied or replaced. {}",
+        "node {} has incarnation {}, but it is known with incarnation {known}: {cause}. {}",
         actual.node_id,
         actual.incarnation,
         Error::TAKEN_BACK,

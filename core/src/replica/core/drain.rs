@@ -186,8 +186,8 @@ impl<C> Replica<C> {
         let noticed =
             self.machine.notice_skipped(&mut self.cx, (before, &next), index, failed_entry);
         noticed.or_else(|error| self.lose_state(error))?;
-        self.changes.on_configuration((index, term), (self.members.membership(), &next));
         self.members.advance(&mut self.cx, index, next, change.membership().clone());
+        self.changes.on_configuration(index, term);
         if !self.members.membership().is_joint() {
             self.on_joint_left(index, term, changes_voters);
             self.take_new_role(term);

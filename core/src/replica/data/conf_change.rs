@@ -116,7 +116,7 @@ impl ConfChange {
         if let Some(lost) = next.members.iter_mut().find(|member| member.raft_id() == raft_id) {
             let step =
                 Change::add_learner(lost.node_id, lost.address.clone()).of(lost.incarnation());
-            lost.incarnation = Bytes::copy_from_slice(&u128::from(raft_id.raw()).to_be_bytes());
+            lost.mark_lost();
             if takes_back && next.members.len() < MEMBERS_MAX {
                 // A node that already has two members is taken back once one of them is removed.
                 let _ = apply(&mut next, &step);
@@ -260,13 +260,12 @@ fn after(current: &Membership, steps: &[Change]) -> Result<Membership> {
     let mut next = joint(current);
     for (position, step) in steps.iter().enumerate() {
         check_removal(&steps[..position], step)?;
-        apply(&mut next, step)?;
     }
+    steps.iter().try_for_each(|step| apply(&mut next, step))?;
     Ok(next)
 }
 
-/// Refuses a removal that repeats or undoes an earlier step. The latter happens if a node replaces
-/// itself, and its incarnation has passed to its next member since the caller read the members.
+/// Refuses a removal that repeats or undoes an earlier step.
 fn check_removal(earlier: &[Change], step: &Change) -> Result<()> {
     let (node_id, is_removal) = (step.node_id, |it: &Change| it.kind == ChangeKind::Remove);
     let is_same = |it: &&Change| (it.node_id, it.incarnation) == (node_id, step.incarnation);
@@ -277,9 +276,9 @@ fn check_removal(earlier: &[Change], step: &Change) -> Result<()> {
             Err(refuse(&format!("the change removes a member of node {node_id} twice")))
         }
         Some(_) => Err(refuse(&format!(
-            "the change adds or promotes a member of node {node_id}, and removes the same member. If \
-             that node has just forgotten the group, its earlier member has another incarnation now: \
-             repeat `raftctl replace`, or read the members again"
+            "the change adds or promotes a member of node {node_id}, and removes the same member: \
+             that node runs with the data directory of this member. If it has forgotten the group, \
+             start the group there, and repeat the change when the leader has noticed that"
         ))),
     }
 }
@@ -362,10 +361,11 @@ fn add(next: &mut Membership, step: &Change, role: ConfiguredRole) -> Result<()>
         // The node runs as neither, and the group needs only the vote.
         let learner = next.of_node(node_id).rfind(|it| it.role() == ConfiguredRole::Learner);
         let spare = learner.map_or("its old replica".to_string(), |learner| {
-            format!(
-                "its learner (`raftctl remove {node_id} --incarnation {}`)",
-                learner.incarnation()
-            )
+            let incarnation = learner.incarnation();
+            let is_shared = next.of_node(node_id).all(|it| it.is_of_directory(incarnation));
+            let what = if is_shared { "both its members" } else { "its learner" };
+            let then = if is_shared { ", and then use `raftctl add`" } else { "" };
+            format!("{what} (`raftctl remove {node_id} --incarnation {incarnation}`){then}")
         });
         return Err(refuse(&format!(
             "node {node_id} is already being replaced; first remove {spare}"

@@ -337,7 +337,14 @@ impl<C> Diagnosis<'_, C> {
         } else {
             ": `initial_members` does not name it"
         };
-        format!("this node waits to be added to the group by its leader{why}")
+        let is_manual = self.cx.meta.is_tombstone() && self.cx.options.group.refuse_emptied_nodes;
+        let how = match is_manual {
+            true => {
+                ". If it is still listed as a voter, it must take its own place: `raftctl replace`"
+            }
+            false => "",
+        };
+        format!("this node waits to be added to the group by its leader{why}{how}")
     }
 
     fn describe_return(&self, roster: &Roster<'_>) -> Option<String> {

@@ -219,14 +219,9 @@ impl<C> Changes<C> {
         self.pending.iter_mut().for_each(|it| it.readiness.attempts_of(to).on_sent(succeeded));
     }
 
-    /// The configuration entry at `index` replaces the membership `before` by `next`.
-    pub fn on_configuration(
-        &mut self,
-        (index, term): (Index, Term),
-        (before, next): (&Membership, &Membership),
-    ) {
+    /// The configuration entry at `index` is in force.
+    pub fn on_configuration(&mut self, index: Index, term: Term) {
         for change in &mut self.pending {
-            change.targets.follow_mark(before, next, &mut change.steps);
             if let Stage::Proposed { index: own_index, term: own_term, is_last } = change.stage {
                 if (own_index, own_term) == (index, term) {
                     change.stage = Stage::Joint { is_last };
@@ -371,7 +366,8 @@ impl<C> ChangeHandler<'_, C> {
     /// Begins a change that this leader was asked for.
     pub fn request(&mut self, mut steps: Vec<Change>, call: C, timeout_ticks: u64) {
         let membership = self.members.membership();
-        let targets = Targets::of(&steps);
+        let mut targets = Targets::of(&steps);
+        targets.follow_directories(membership, &mut steps);
         targets.name_whole_nodes(membership, &mut steps);
         let checked = (self.changes.check_idle(membership))
             .and_then(|()| initial_members::check_change(&self.cx.options.group, &steps))
@@ -433,6 +429,7 @@ impl<C> ChangeHandler<'_, C> {
         // An automatic change may have overtaken even a change that has just been requested.
         for change in self.changes.pending.iter_mut().filter(|change| change.is_unproposed()) {
             let PendingChange { targets, steps, stage, .. } = change;
+            targets.follow_directories(membership, steps);
             targets.follow_members(membership, steps);
             if *stage == Stage::Waiting && targets.follow_new_voters(&roster, steps) {
                 change.readiness.on_new_voter();

@@ -2,7 +2,9 @@
 //!
 //! A caller names nodes, but the steps of a configuration entry name members. A node becomes
 //! another member whenever it is emptied (`returning.rs`), also while a change waits for hours. So
-//! the steps follow their nodes until they are proposed, unless the caller has named the member.
+//! the steps follow their nodes until they are proposed, unless the caller has named an
+//! incarnation. That stands for a data directory, which becomes another member whenever it forgets
+//! the group (`tombstone.rs`).
 
 use super::roster::Roster;
 use crate::replica::data::membership::{ConfiguredRole, Member, Membership};
@@ -12,8 +14,16 @@ use crate::types::change::{Change, ChangeKind};
 #[derive(Default)]
 pub struct Targets {
     nodes: Vec<Change>,
-    /// The removals whose member the caller has named. They stay as they are.
-    named: Vec<Change>,
+    directories: Vec<Directory>,
+}
+
+/// A removal or demotion whose incarnation the caller has named.
+struct Directory {
+    requested: Change,
+    /// The same change adds or promotes this directory.
+    is_kept: bool,
+    /// The steps that stand for it at present.
+    steps: Vec<Change>,
 }
 
 impl Targets {
@@ -31,10 +41,18 @@ impl Targets {
             ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
             ChangeKind::Promote | ChangeKind::Demote | ChangeKind::SetAddress => is_unnamed(step),
         };
-        let is_named = |it: &&Change| it.kind == ChangeKind::Remove && !it.incarnation.is_nil();
+        let is_named = |it: &&Change| {
+            matches!(it.kind, ChangeKind::Remove | ChangeKind::Demote) && !it.incarnation.is_nil()
+        };
+        let directory = |step: &Change| {
+            let mut keeping = of_node(step.node_id).filter(|it| it.kind.keeps_member());
+            let is_kept =
+                keeping.any(|it| it.incarnation == step.incarnation || it.incarnation.is_nil());
+            Directory { requested: step.clone(), is_kept, steps: vec![step.clone()] }
+        };
         Targets {
             nodes: requested.iter().filter(means_node).cloned().collect(),
-            named: requested.iter().filter(is_named).cloned().collect(),
+            directories: requested.iter().filter(is_named).map(directory).collect(),
         }
     }
 
@@ -89,42 +107,47 @@ impl Targets {
         has_new_voter
     }
 
-    /// The membership changes from `before` to `next`. If that marks a member as emptied because
-    /// its node has forgotten the group (`ConfChange::mark_lost`), its incarnation passes to the
-    /// node's next member. A removal or demotion still means the marked one.
-    pub fn follow_mark(&mut self, before: &Membership, next: &Membership, steps: &mut Vec<Change>) {
-        for old in &before.members {
-            let (node_id, incarnation) = (old.node_id, old.incarnation());
-            let marked = next.get(old.raft_id()).map(Member::incarnation);
-            let Some(marked) = marked.filter(|marked| *marked != incarnation) else { continue };
-            let names_it = |it: &Change| (it.node_id, it.incarnation) == (node_id, incarnation);
-            // The removal of an incarnation covers its next member too, unless that is to stay.
-            let stays = steps.iter().any(|step| names_it(step) && step.kind.keeps_member());
-            let leaves = !stays && next.of_node(node_id).any(|it| it.incarnation() == incarnation);
-            let follow = |step: Change| match step.kind {
-                ChangeKind::Remove if names_it(&step) && leaves => {
-                    vec![step.clone().of(marked), step]
-                }
-                ChangeKind::Remove | ChangeKind::Demote if names_it(&step) => vec![step.of(marked)],
-                _ => vec![step],
-            };
-            for list in [&mut *steps, &mut self.named] {
-                *list = list.drain(..).flat_map(follow).collect();
+    /// Brings the steps that name an incarnation up to date. A removal means all members that the
+    /// directory has been, or only the earliest if the change keeps the directory. A demotion means
+    /// the one that votes. This follows from the membership alone, so a call that is repeated on
+    /// another leader has the same effect.
+    pub fn follow_directories(&mut self, membership: &Membership, steps: &mut Vec<Change>) {
+        let requested: Vec<_> = self.directories.iter().map(|it| it.requested.clone()).collect();
+        for directory in &mut self.directories {
+            let target = &directory.requested;
+            let step_for = |member: &Member| target.clone().of(member.incarnation());
+            let is_removal = target.kind == ChangeKind::Remove;
+            let meant: Vec<Change> = (membership.of_node(target.node_id))
+                .filter(|member| member.is_of_directory(target.incarnation))
+                .filter(|member| is_removal || member.role() == ConfiguredRole::Voter)
+                .map(step_for)
+                .filter(|step| step == target || !requested.contains(step))
+                .take(if directory.is_kept { 1 } else { usize::MAX })
+                .collect();
+            let first = steps.iter().position(|step| directory.steps.contains(step));
+            if let Some(first) = first.filter(|_| !meant.is_empty() && meant != directory.steps) {
+                steps.retain(|step| !directory.steps.contains(step));
+                steps.splice(first..first, meant.iter().cloned());
+                directory.steps = meant;
             }
         }
     }
 
+    fn named(&self) -> impl Iterator<Item = &Change> {
+        self.directories.iter().flat_map(|directory| &directory.steps)
+    }
+
     fn stands_for(&self, target: &Change, step: &Change) -> bool {
-        is_step_of(target, step) && !self.named.contains(step)
+        is_step_of(target, step) && self.named().all(|named| named != step)
     }
 
     /// Replaces the steps of `target` by one for each member that its node has. They keep their
     /// place, since a later step may remove one of those members.
     fn name_all_members(&self, membership: &Membership, target: &Change, steps: &mut Vec<Change>) {
         let Some(first) = steps.iter().position(|it| self.stands_for(target, it)) else { return };
-        let later = if target.kind == ChangeKind::Remove { &self.named[..] } else { &[] };
         let is_removed = |member: &Member| {
             let removal = (ChangeKind::Remove, member.node_id, member.incarnation());
+            let later = self.named().filter(|_| target.kind == ChangeKind::Remove);
             let mut others = steps[..first].iter().chain(later);
             others.any(|step| (step.kind, step.node_id, step.incarnation) == removal)
         };

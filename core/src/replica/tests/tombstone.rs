@@ -150,16 +150,22 @@ fn roles_of(world: &World, node_id: NodeId) -> Vec<MemberRole> {
 #[test]
 fn a_step_that_names_an_incarnation_means_its_member_after_the_node_has_forgotten_the_group() {
     let (remove, demote) = (Change::remove(3).of(voter(3).incarnation), Change::demote(3));
+    let demote = demote.of(remove.incarnation);
     for (steps, roles) in [
         (vec![remove.clone()], &[][..]),
-        (vec![demote.of(remove.incarnation)], &[MemberRole::Learner][..]),
+        (vec![demote], &[MemberRole::Learner][..]),
         (vec![voter(3), remove], &[MemberRole::Voter][..]),
     ] {
-        for refuse_emptied_nodes in [false, true] {
+        // A call that is repeated on another leader arrives after the mark is in force.
+        for (refuse_emptied_nodes, is_late) in [(false, false), (true, false), (false, true)] {
             let mut world = formed(refuse_emptied_nodes);
             let last_index = world.node(1).log.lock().unwrap().last_index();
             forget_and_restart(&mut world, 3);
             world.run_until(|world| world.node(1).log.lock().unwrap().last_index() > last_index);
+            if is_late {
+                world.run(&[&[1, 2]], 2);
+                assert_eq!(roles_of(&world, 3), [MemberRole::Voter, MemberRole::Learner]);
+            }
             let changed = world.change(1, steps.clone());
             world.run(&[&[1, 2, 3]], 60);
             assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
@@ -174,12 +180,9 @@ fn a_step_that_names_an_incarnation_means_its_member_after_the_node_has_forgotte
 #[test]
 fn a_change_that_removes_a_member_which_it_adds_or_has_removed_is_refused() {
     let mut world = formed(true);
-    forget_and_restart(&mut world, 3);
-    world.run(&[&[1, 2, 3]], 10);
     let remove = |node_id| Change::remove(node_id).of(voter(node_id).incarnation);
-    // The first one has read the members before node 3 was marked as emptied.
     for (steps, cause) in [
-        (vec![voter(3), remove(3)], "the same member"),
+        (vec![voter(3), remove(3)], "repeat the change"),
         (vec![remove(2), Change::remove(2)], "twice"),
     ] {
         let changed = world.change(1, steps);
