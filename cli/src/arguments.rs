@@ -128,8 +128,8 @@ pub enum Command {
         #[command(flatten)]
         group: GroupTarget,
         node: u64,
-        /// Which of the node's two members to remove, if its data directory was emptied and
-        /// it was added again
+        /// The data directory whose members to remove, if the node was added again after it was
+        /// emptied or had forgotten the group
         #[arg(long, value_name = "ID")]
         incarnation: Option<String>,
         /// Remove it even if fewer than a majority of the others respond. The group may

@@ -224,7 +224,7 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     if leaving["role"] == "learner" {
         let add = format!("`raftctl add {new} {address} --learner`");
         let steps = match old == new {
-            true => format!("`raftctl remove {old}`, and then {add}, if its directory was emptied. `raftctl promote {old}` gives a running learner a vote"),
+            true => format!("`raftctl remove {old}`, and then {add}, if its directory was emptied or has forgotten the group. Otherwise `raftctl promote {old}` gives it a vote"),
             false => format!("{add}, and wait until `raftctl health` passes on node {new}. Then run `raftctl remove {old}` if `raftctl members` still lists it as a learner, or this command again if it has become a voter"),
         };
         return Err(

@@ -98,6 +98,19 @@ impl Uuid {
         self.0[..8] != [0; 8] && age(self) < age(other)
     }
 
+    /// What stands for this incarnation in the member `raft_id` once its directory has forgotten
+    /// the group: eight zero bytes, which no real one begins with, a checksum, and the low half of
+    /// the raft id.
+    pub(crate) fn placeholder(self, raft_id: RaftId) -> Uuid {
+        let checksum = u64::from(crc32c::crc32c(&self.0));
+        Uuid(u128::from(checksum << 32 | raft_id.0 & u64::from(u32::MAX)).to_be_bytes())
+    }
+
+    /// Whether this is a [`Uuid::placeholder`] of `incarnation`.
+    pub(crate) fn stands_for(self, incarnation: Uuid) -> bool {
+        self.0[..12] == incarnation.placeholder(RaftId::NONE).0[..12]
+    }
+
     /// Whether this stands for the incarnation of a member whose node has forgotten the group.
     pub(crate) fn is_placeholder(self) -> bool {
         self.0[..8] == [0; 8] && !self.is_nil()

@@ -275,7 +275,7 @@ pub fn check_proof(proven: Option<NodeId>, claimed: NodeId) -> Result<(), Refuse
 
 /// Refuses a node whose incarnation is not the known one.
 pub fn wrong_incarnation(actual: PeerIdentity, known: Uuid) -> Refuse {
-    let cause = match known.is_placeholder() {
+    let cause = match known.stands_for(actual.incarnation) {
         true => "it has forgotten the group",
         false => "its data directory was emptied or replaced",
     };

@@ -15,7 +15,8 @@ class Change:
     """The address that the node advertises, if the step needs it."""
     incarnation: str = ""
     """Selects one data directory of the node, by its `Member.incarnation`. May be empty if only one
-    is a member. A node whose directory was emptied has two until the old one is removed.
+    is a member. A node whose directory was emptied has two until the old one is removed. A
+    directory that has forgotten the group keeps its incarnation, and a removal then means both.
     """
     force: bool = False
     """Makes the change even if too few of the new voters respond and have caught up."""

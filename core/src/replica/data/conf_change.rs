@@ -193,7 +193,7 @@ pub fn plan(current: &Membership, steps: &[Change]) -> Result<Plan> {
     if next.members.len() > MEMBERS_MAX {
         return Err(refuse(&format!("a group has at most {MEMBERS_MAX} members")));
     }
-    check_replacement(current, &next)?;
+    check_votes(current, &next)?;
     let is_newcomer =
         |step: &&Change| step.kind == ChangeKind::AddVoter && !is_member(current, step);
     let learners: Vec<Change> = steps
@@ -207,21 +207,21 @@ pub fn plan(current: &Membership, steps: &[Change]) -> Result<Plan> {
     Ok(Plan::AddLearners(ConfChange::enter(current, &after(current, &learners)?)))
 }
 
-/// Refuses to replace a voter with a node that already votes through an earlier member. The leader
-/// removes that member afterwards, so the group would shrink although the change seems to keep its
-/// size.
-fn check_replacement(current: &Membership, next: &Membership) -> Result<()> {
+/// Refuses to give a vote to a node that keeps one through an earlier member. The loss of that node
+/// would cost two votes.
+fn check_votes(current: &Membership, next: &Membership) -> Result<()> {
     let votes_of = |node_id| next.voters().filter(|voter| voter.node_id == node_id).count();
     let is_new = |new: &&Member| current.voters().all(|voter| voter.raft_id() != new.raft_id());
     let doubled = next.voters().filter(is_new).find(|new| votes_of(new.node_id) > 1);
-    let replaced = current.voters().find(|voter| votes_of(voter.node_id) == 0);
-    let Some((Member { node_id, address, .. }, replaced)) = doubled.zip(replaced) else {
-        return Ok(());
+    let Some(Member { node_id, address, .. }) = doubled else { return Ok(()) };
+    let what = match current.voters().find(|voter| votes_of(voter.node_id) == 0) {
+        Some(replaced) => format!("take the place of node {}", replaced.node_id),
+        None => "get a second vote".to_string(),
     };
     Err(refuse(&format!(
-        "node {node_id} cannot take the place of node {}: it is still a voter with its earlier data directory, so the group would \
-         lose a voter. Let it take its own place: `raftctl replace {node_id} {node_id} {address}`",
-        replaced.node_id
+        "node {node_id} cannot {what}: its earlier member is still a voter. Let it take its own \
+         place: `raftctl replace {node_id} {node_id} {address}`, or remove that member in the same \
+         change"
     )))
 }
 
@@ -340,6 +340,10 @@ fn find<'a>(next: &'a mut Membership, step: &Change) -> Result<&'a mut Member> {
     let Change { node_id, incarnation, .. } = *step;
     let has_other = next.of_node(node_id).any(|member| member.incarnation() != incarnation);
     next.members.iter_mut().find(is_it).ok_or_else(|| match has_other {
+        true if incarnation.is_placeholder() => Error::rejected(
+            Code::UnknownMember,
+            format!("the member {incarnation} of node {node_id} has been removed"),
+        ),
         true => Error::rejected(
             Code::UnknownMember,
             format!("node {node_id} is a member, but not with incarnation {incarnation}"),
@@ -395,6 +399,15 @@ fn unknown(node_id: NodeId) -> Error {
 }
 
 fn ambiguous(old: &Member, new: &Member) -> Error {
+    if old.is_of_directory(new.incarnation()) {
+        return refuse(&format!(
+            "node {} has two members, as it has forgotten the group and was added again: name the \
+             incarnation that is meant, {} (only the old one) or {} (both)",
+            old.node_id,
+            old.incarnation(),
+            new.incarnation()
+        ));
+    }
     refuse(&format!(
         "node {} has two members, as its data directory was emptied and it was added again: name the \
          incarnation that is meant, {} (the old one) or {} (the new one)",

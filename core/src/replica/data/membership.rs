@@ -113,19 +113,13 @@ impl Member {
 
     /// Gives it a placeholder for an incarnation, because its directory has forgotten the group.
     pub fn mark_lost(&mut self) {
-        self.incarnation = Bytes::copy_from_slice(&self.placeholder_for(self.incarnation()).0);
+        self.incarnation =
+            Bytes::copy_from_slice(&self.incarnation().placeholder(self.raft_id()).0);
     }
 
     /// Whether it has this incarnation, or had it until [`Member::mark_lost`].
     pub fn is_of_directory(&self, incarnation: Uuid) -> bool {
-        [incarnation, self.placeholder_for(incarnation)].contains(&self.incarnation())
-    }
-
-    /// Eight zero bytes, which no directory's incarnation begins with, the checksum of the real
-    /// incarnation, and the low half of the raft id.
-    fn placeholder_for(&self, incarnation: Uuid) -> Uuid {
-        let checksum = u64::from(crc32c::crc32c(&incarnation.0));
-        Uuid(u128::from(checksum << 32 | self.raft_id & u64::from(u32::MAX)).to_be_bytes())
+        self.incarnation() == incarnation || self.incarnation().stands_for(incarnation)
     }
 
     fn public_role(&self) -> MemberRole {

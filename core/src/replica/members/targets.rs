@@ -17,10 +17,10 @@ pub struct Targets {
     directories: Vec<Directory>,
 }
 
-/// A removal or demotion whose incarnation the caller has named.
+/// A removal, demotion or new address whose incarnation the caller has named.
 struct Directory {
     requested: Change,
-    /// The same change adds or promotes this directory.
+    /// It is a removal, and the same change adds or promotes its node.
     is_kept: bool,
     /// The steps that stand for it at present.
     steps: Vec<Change>,
@@ -41,14 +41,11 @@ impl Targets {
             ChangeKind::Remove => step.incarnation.is_nil() && !keeps(step.node_id),
             ChangeKind::Promote | ChangeKind::Demote | ChangeKind::SetAddress => is_unnamed(step),
         };
-        let is_named = |it: &&Change| {
-            matches!(it.kind, ChangeKind::Remove | ChangeKind::Demote) && !it.incarnation.is_nil()
-        };
-        let directory = |step: &Change| {
-            let mut keeping = of_node(step.node_id).filter(|it| it.kind.keeps_member());
-            let is_kept =
-                keeping.any(|it| it.incarnation == step.incarnation || it.incarnation.is_nil());
-            Directory { requested: step.clone(), is_kept, steps: vec![step.clone()] }
+        let is_named = |it: &&Change| !it.kind.keeps_member() && !it.incarnation.is_nil();
+        let directory = |step: &Change| Directory {
+            requested: step.clone(),
+            is_kept: step.kind == ChangeKind::Remove && keeps(step.node_id),
+            steps: vec![step.clone()],
         };
         Targets {
             nodes: requested.iter().filter(means_node).cloned().collect(),
@@ -108,18 +105,18 @@ impl Targets {
     }
 
     /// Brings the steps that name an incarnation up to date. A removal means all members that the
-    /// directory has been, or only the earliest if the change keeps the directory. A demotion means
-    /// the one that votes. This follows from the membership alone, so a call that is repeated on
-    /// another leader has the same effect.
+    /// directory has been, or only the earliest if the change keeps the node. A demotion means the
+    /// one that votes, and a new address is that of all. This follows from the membership alone, so
+    /// a call that is repeated on another leader has the same effect.
     pub fn follow_directories(&mut self, membership: &Membership, steps: &mut Vec<Change>) {
         let requested: Vec<_> = self.directories.iter().map(|it| it.requested.clone()).collect();
         for directory in &mut self.directories {
             let target = &directory.requested;
             let step_for = |member: &Member| target.clone().of(member.incarnation());
-            let is_removal = target.kind == ChangeKind::Remove;
+            let needs_vote = target.kind == ChangeKind::Demote;
             let meant: Vec<Change> = (membership.of_node(target.node_id))
                 .filter(|member| member.is_of_directory(target.incarnation))
-                .filter(|member| is_removal || member.role() == ConfiguredRole::Voter)
+                .filter(|member| !needs_vote || member.role() == ConfiguredRole::Voter)
                 .map(step_for)
                 .filter(|step| step == target || !requested.contains(step))
                 .take(if directory.is_kept { 1 } else { usize::MAX })

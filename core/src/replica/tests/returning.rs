@@ -296,6 +296,24 @@ fn the_learner_of_a_start_without_the_volume_is_removed_when_the_volume_is_back(
 }
 
 #[test]
+fn a_node_takes_its_own_place_although_its_volume_comes_back_without_the_group() {
+    let mut world = with_volume_back();
+    world.crash(3);
+    let (old, address) = (super::world::learner(3).incarnation, "host:2");
+    let add = Change::add_voter(3, address).of(Uuid([33; 16]));
+    let replaced = world.change(1, vec![add, Change::remove(3).of(old)]);
+    world.run(&[&[1, 2]], 1);
+    world.forget(3);
+    world.restart(3).unwrap();
+    for _ in 0..15 {
+        world.run(&[&[1, 2, 3]], 2);
+        returned(&mut world, PeerIdentity { node_id: 3, incarnation: old });
+    }
+    assert!(world.has_succeeded(replaced), "{:?}", world.outcome(replaced));
+    assert_eq!(roles(&world, 1)[2..], [(5, 3, MemberRole::Voter)]);
+}
+
+#[test]
 fn a_return_completes_beside_another_one_that_is_stuck() {
     for is_silent in [true, false] {
         let mut world = World::formed(5);

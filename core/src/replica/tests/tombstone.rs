@@ -191,3 +191,15 @@ fn a_change_that_removes_a_member_which_it_adds_or_has_removed_is_refused() {
         assert!(error.message.contains(cause), "{error}");
     }
 }
+
+#[test]
+fn a_node_gets_no_vote_while_its_earlier_member_keeps_one() {
+    let mut world = formed(true);
+    forget_and_restart(&mut world, 3);
+    world.run(&[&[1, 2, 3]], 10);
+    let added = world.change(1, vec![voter(3)]);
+    world.run(&[&[1, 2, 3]], 20);
+    assert_eq!(roles_of(&world, 3), [MemberRole::Voter]);
+    let error = world.outcome(added).as_ref().unwrap_err();
+    assert!(error.message.contains("`raftctl replace 3 3"), "{error}");
+}
