@@ -12,7 +12,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{
-    Index, NodeId, RaftId, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
+    Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
 };
 use crate::types::message::PeerIdentity;
 
@@ -218,10 +218,13 @@ fn check_votes(current: &Membership, next: &Membership) -> Result<()> {
         Some(replaced) => format!("take the place of node {}", replaced.node_id),
         None => "get a second vote".to_string(),
     };
+    let voter = current.voters().find(|voter| voter.node_id == *node_id);
+    let incarnation = voter.map_or(Uuid::NIL, Member::incarnation);
     Err(refuse(&format!(
-        "node {node_id} cannot {what}: its earlier member is still a voter. Let it take its own \
-         place: `raftctl replace {node_id} {node_id} {address}`, or remove that member in the same \
-         change"
+        "node {node_id} cannot {what}: its other member, {incarnation}, is a voter. If \
+         `raftctl members` shows that one as up, remove the node's learner instead. If it is gone \
+         for good, and no pending change replaces it, do that: `raftctl replace {node_id} \
+         {node_id} {address}`"
     )))
 }
 

@@ -114,11 +114,15 @@ impl Targets {
             let target = &directory.requested;
             let step_for = |member: &Member| target.clone().of(member.incarnation());
             let needs_vote = target.kind == ChangeKind::Demote;
+            let is_removed = |step: &Change| {
+                let is_it = |it: &Change| it.incarnation == step.incarnation && it != target;
+                requested.iter().any(|it| it.kind == ChangeKind::Remove && is_it(it))
+            };
             let meant: Vec<Change> = (membership.of_node(target.node_id))
                 .filter(|member| member.is_of_directory(target.incarnation))
                 .filter(|member| !needs_vote || member.role() == ConfiguredRole::Voter)
                 .map(step_for)
-                .filter(|step| step == target || !requested.contains(step))
+                .filter(|step| step == target || !requested.contains(step) && !is_removed(step))
                 .take(if directory.is_kept { 1 } else { usize::MAX })
                 .collect();
             let first = steps.iter().position(|step| directory.steps.contains(step));

@@ -203,3 +203,15 @@ fn a_node_gets_no_vote_while_its_earlier_member_keeps_one() {
     let error = world.outcome(added).as_ref().unwrap_err();
     assert!(error.message.contains("`raftctl replace 3 3"), "{error}");
 }
+
+#[test]
+fn a_new_address_leaves_out_the_member_that_the_same_change_removes() {
+    let mut world = formed(true);
+    forget_and_restart(&mut world, 3);
+    world.run(&[&[1, 2, 3]], 10);
+    let (own, members) = (voter(3), world.node(1).replica.as_ref().unwrap().members());
+    let moved = Change::set_address(3, "other:3").of(own.incarnation);
+    let changed = world.change(1, vec![own, Change::remove(3).of(members[2].incarnation), moved]);
+    world.run(&[&[1, 2, 3]], 20);
+    assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
+}
