@@ -6,7 +6,9 @@ use super::RETRY_ELECTIONS;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
+use crate::replica::data::report::Impairment;
 use crate::replica::machine::Machine;
+use crate::replica::members::Roster;
 use crate::types::ids::{Index, RaftId};
 
 /// The limit on the log that a transfer pins when disk space is low, unless snapshots are taken by
@@ -94,10 +96,7 @@ impl Compaction {
         if !consensus.leads() {
             return self.pins.clear();
         }
-        let bytes_max = match cx.options.group.snapshot_log_bytes {
-            0 => PINNED_BYTES_MAX,
-            bytes => bytes.saturating_mul(4),
-        };
+        let bytes_max = pinned_bytes_max(cx);
         self.pins.retain_mut(|pin| {
             let Some(matched) = consensus.matched(pin.member) else { return false };
             // A transfer that stalls ends by itself.
@@ -111,4 +110,30 @@ impl Compaction {
             }
         });
     }
+}
+
+fn pinned_bytes_max<C>(cx: &Context<C>) -> u64 {
+    match cx.options.group.snapshot_log_bytes {
+        0 => PINNED_BYTES_MAX,
+        bytes => bytes.saturating_mul(4),
+    }
+}
+
+/// The index up to which a leader can compact without leaving behind a member that is opening or
+/// restoring its state. That member accepts no snapshot meanwhile, so it would acknowledge nothing
+/// more. It may lag by as much as a transfer pins.
+pub fn limit_for_restores<C>(cx: &Context<C>, roster: &Roster<'_>, size: &LogSize) -> Index {
+    use Impairment::{Opening, RestoreDelayed, Restoring};
+    if !roster.consensus.leads() || cx.outbox.space().is_full() {
+        return Index::MAX;
+    }
+    let restores = |member: &RaftId| {
+        let impairment = roster.report_of_peer(*member).and_then(|report| report.impairment);
+        matches!(impairment, Some(Opening | Restoring | RestoreDelayed))
+    };
+    let oldest = size.last_followed_by(pinned_bytes_max(cx));
+    let oldest = oldest.max(roster.consensus.log().compacted_index());
+    let members = roster.membership().raft_ids().filter(restores);
+    let matched = members.filter_map(|member| roster.consensus.matched(member));
+    matched.filter(|matched| *matched >= oldest).min().unwrap_or(Index::MAX)
 }

@@ -2,6 +2,7 @@
 
 use raft::eraftpb::Message;
 
+use super::compaction::limit_for_restores;
 use super::schedule::{Need, Taken};
 use super::Snapshots;
 use crate::deliberate::{is_on, Bug};
@@ -147,6 +148,8 @@ impl<C> SnapshotHandler<'_, C> {
         let may_grow = !self.cx.outbox.space().is_scarce && !schedule.is_backing_off(self.cx.now());
         let mut index =
             compaction.target(self.cx, self.consensus, self.machine, log_size, transfers, may_grow);
+        let roster = Roster::new(self.cx, self.consensus, self.members);
+        index = index.min(limit_for_restores(self.cx, &roster, log_size));
         if (1..self.machine.applying()).contains(&index) && is_on(Bug::CompactBeyondTheApplied) {
             index = self.machine.applying();
         }

@@ -224,3 +224,26 @@ fn a_start_reads_little_of_a_long_log_to_measure_it() {
     Replica::<u64>::open(node.options.clone(), Some(&recovered), reader.clone()).unwrap();
     assert!(reader.1.load(Ordering::Relaxed) <= 11, "{:?} entries were read", reader.1);
 }
+
+#[test]
+fn a_leader_retains_a_bounded_log_for_a_member_that_cannot_accept_a_snapshot_yet() {
+    for (entries, is_retained) in [(25, true), (60, false)] {
+        let mut world = World::default();
+        for node_id in 1..=3 {
+            let limit = |group: &mut GroupOptions| group.snapshot_log_bytes = 10_000;
+            world.add(options_with(node_id, &[1, 2, 3], limit)).unwrap();
+        }
+        world.settle();
+        world.elect(1);
+        world.crash(3);
+        world.restart_without_machine(3).unwrap();
+        world.run(&[&[1, 2, 3]], 3);
+        let matched = world.status(3).last_index;
+        for _ in 0..entries {
+            world.propose(1, &"x".repeat(1_000));
+            world.run(&[&[1, 2]], 0);
+        }
+        assert!(world.status(1).snapshot_index > matched);
+        assert_eq!(world.status(1).first_index <= matched + 1, is_retained, "{entries}");
+    }
+}
