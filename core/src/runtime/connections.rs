@@ -4,18 +4,22 @@
 use std::collections::BTreeMap;
 use std::net::Shutdown;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::calls::closed;
-use super::system::{Dial, System};
+use super::calls::inbox::{Command, Inbox};
+use super::system::System;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
-use crate::types::error::{Code, Error, Result};
+use crate::transport::DialRequest;
+use crate::types::error::{Error, Result};
 use crate::types::message::PeerIdentity;
-use crate::wire::PeerInfo;
+
+/// How often a thread that waits for a dial checks whether that is still of use.
+const DIAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct BlockingConnections {
-    /// This node's description of itself in handshakes.
-    own: PeerInfo,
+    inbox: Arc<Inbox>,
     system: Arc<dyn System>,
     state: Mutex<State>,
 }
@@ -34,24 +38,32 @@ pub(crate) struct ConnectionGuard<'a> {
 }
 
 impl BlockingConnections {
-    pub(super) fn new(own: PeerInfo, system: Arc<dyn System>) -> BlockingConnections {
-        BlockingConnections { own, system, state: Mutex::default() }
+    pub(super) fn new(inbox: Arc<Inbox>, system: Arc<dyn System>) -> BlockingConnections {
+        BlockingConnections { inbox, system, state: Mutex::default() }
     }
 
-    /// Dials another node. Blocks. The connection is shut down when this node closes.
+    /// Has the event loop dial another node. Blocks for at most `timeout`, and only while `check`
+    /// succeeds. The connection is shut down when this node closes.
     pub(crate) fn dial(
         &self,
-        dial: &Dial<'_>,
+        request: Arc<DialRequest>,
+        timeout: Duration,
+        check: impl Fn() -> Result<()>,
     ) -> Result<(Box<dyn Stream>, PeerIdentity, ConnectionGuard<'_>)> {
-        let mut guard = None;
-        let mut hold = |stream: &dyn Stream| {
-            guard = Some(self.hold(stream)?);
-            Ok(())
-        };
-        let (stream, peer) = self.system.dial(&self.own, dial, &mut hold)?;
-        match guard {
-            Some(guard) => Ok((stream, peer, guard)),
-            None => Err(Error::rejected(Code::Internal, "a connection was not kept")),
+        let deadline = self.system.now() + timeout;
+        self.inbox.command(Command::Dial(request.clone())).map_err(|_| closed())?;
+        loop {
+            self.system.wait(request.done(), DIAL_POLL_INTERVAL);
+            if let Some((stream, peer)) = request.take_result().transpose()? {
+                return self.hold(&*stream).map(|guard| (stream, peer, guard));
+            }
+            if self.state.lock().cut {
+                return Err(closed());
+            }
+            if self.system.now() >= deadline {
+                return Err(request.timed_out());
+            }
+            check()?;
         }
     }
 

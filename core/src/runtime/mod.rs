@@ -14,7 +14,7 @@
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `background.rs` | jobs that may take long, on threads of their own |
 //! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
-//! | `system/` | time, threads and sockets: what a simulator replaces |
+//! | `system/` | time and threads: what a simulator replaces |
 //!
 //! A part imports only those below it in this table.
 //!
@@ -49,4 +49,4 @@ pub(crate) use open::open;
 pub(crate) use system::spawn::refuse_in_forked_child;
 pub use system::spawn::{is_library_thread, with_signals_blocked};
 #[doc(hidden)]
-pub use system::{Dial, Network, Signal, System, Wake};
+pub use system::{Signal, System, Wake};

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use super::background::catch_panic;
 use super::control::Origin;
-use super::event_loop::assembly::{make_event_loop, Connected};
+use super::event_loop::assembly::{make_event_loop, transport_options, Connected};
 use super::event_loop::lock::LoopLock;
 use super::event_loop::EventLoop;
-use super::node::{NodeHandle, FRAME_BYTES_MAX};
+use super::node::NodeHandle;
 use super::snapshots::program_storage::ProgramStorages;
 use super::storage::{Disks, Storage};
 use super::system::random::{new_incarnation, new_secret, Random};
-use super::system::sockets::{no_poll, Sockets, FIRST_TRANSPORT_TOKEN};
 use super::system::spawn::{refuse_in_forked_child, spawn, with_signals_blocked};
 use super::system::OperatingSystem;
 use crate::directory::{Directory, Secret};
@@ -23,9 +22,8 @@ use crate::options::NodeOptions;
 use crate::os::stream::Stream;
 use crate::security::Security;
 use crate::snapshot::BlockSizes;
-use crate::transport::{Transport, TransportOptions};
+use crate::transport::{TcpSockets, Transport};
 use crate::types::error::{Code, Error, Result};
-use crate::types::message::PeerIdentity;
 use crate::types::status::NodeStatus;
 
 /// The standby thread runs the event loop when a barrier takes longer than this, or than a tick if
@@ -64,17 +62,14 @@ pub(crate) fn open(
 
     directory.begin_opening(storage.opening(&mut random))?;
     let secret = Secret::load_or_store(&*directory.disk(directory.path()), new_secret()?)?;
-    let (poll, waker) = Sockets::poll()?;
-    let transport = Transport::bind(
-        poll.registry().try_clone().map_err(|error| no_poll(&error))?,
-        FIRST_TRANSPORT_TOKEN,
-        transport_options(&options, &directory, secret, security.clone(), random.next()),
-    )?;
+    let mut transport =
+        transport_options(&options, directory.identity(), secret, security.clone(), random.next());
+    let (sockets, waker) = TcpSockets::bind(&mut transport)?;
     let connected = Connected {
-        address: transport.local_address().to_string(),
-        network: Box::new(Sockets::new(poll, transport)),
+        address: sockets.local_address().to_string(),
+        network: Transport::new(Box::new(sockets), transport),
         waker: Box::new(waker),
-        system: Arc::new(OperatingSystem::new(security.clone())),
+        system: Arc::new(OperatingSystem::default()),
         security,
     };
     let identity = directory.identity().clone();
@@ -108,30 +103,6 @@ fn security(options: &NodeOptions) -> Result<Option<Arc<Security>>> {
     let Some(credentials) = options.credentials()? else { return Ok(None) };
     let (name, cluster) = (&options.certificate_name, &options.cluster);
     Security::new(&credentials, name, cluster, options.node_id).map(|made| Some(Arc::new(made)))
-}
-
-fn transport_options(
-    options: &NodeOptions,
-    directory: &Directory,
-    secret: Secret,
-    security: Option<Arc<Security>>,
-    seed: u64,
-) -> TransportOptions {
-    let identity = directory.identity();
-    let peer = PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation };
-    let mut transport = TransportOptions::new(&identity.cluster, peer);
-    transport.openings = identity.openings.clone();
-    transport.secret = Some(secret);
-    transport.advertised_address = options.advertised_address.clone();
-    transport.listen_address = options.listen_address.clone();
-    transport.security = security;
-    transport.insecure_transport = options.insecure_transport;
-    transport.seed = seed;
-    transport.frame_bytes_max = FRAME_BYTES_MAX;
-    transport.queue_bytes_max = 2 * FRAME_BYTES_MAX;
-    let min = Duration::from_millis(transport.handshake_timeout_ms);
-    transport.handshake_timeout_ms = options.handshake_timeout(min).as_millis() as u64;
-    transport
 }
 
 /// Starts the worker thread, which starts and later stops the others. If one of them cannot start,

@@ -5,7 +5,7 @@
 //! periodically, because certificates expire.
 
 use std::io::{self, ErrorKind, IoSlice};
-use std::net::{Shutdown, TcpStream};
+use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::os::stream::Stream;
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 pub struct TlsStream {
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     session: Session,
     trust: Arc<Trust>,
     /// The credentials generation and the time of the peer's last successful verification.
@@ -24,7 +24,7 @@ pub struct TlsStream {
 }
 
 impl TlsStream {
-    pub fn new(stream: TcpStream, session: Session, security: &Security) -> TlsStream {
+    pub fn new(stream: Box<dyn Stream>, session: Session, security: &Security) -> TlsStream {
         TlsStream { stream, session, trust: security.trust.clone(), accepted: None }
     }
 
@@ -40,39 +40,10 @@ impl TlsStream {
         Ok(())
     }
 
-    pub fn session(&self) -> &Session {
-        &self.session
-    }
-
-    /// Drives the handshake to completion.
-    pub fn handshake(&mut self, timeout: Duration) -> io::Result<()> {
-        let deadline = Instant::now() + timeout;
-        while !self.session.is_established() {
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return Err(ErrorKind::TimedOut.into());
-            }
-            self.flush(left)?;
-            match self.receive(left) {
-                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-                // Even with all signals blocked, this happens when the process is stopped and
-                // continued.
-                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                received => received?,
-            };
-            // The peer sends no application data before our first message.
-            let mut nothing: &mut [u8] = &mut [];
-            let advanced = self.session.read(&mut nothing);
-            self.flush(left)?;
-            advanced.map_err(failed)?;
-        }
-        self.flush(timeout)
-    }
-
     /// Sends the buffered ciphertext.
     fn flush(&mut self, timeout: Duration) -> io::Result<()> {
         while !self.session.to_send().is_empty() {
-            let sent = Stream::write(&mut self.stream, self.session.to_send(), timeout)?;
+            let sent = self.stream.write(self.session.to_send(), timeout)?;
             if sent == 0 {
                 return Err(ErrorKind::WriteZero.into());
             }
@@ -83,7 +54,7 @@ impl TlsStream {
 
     fn receive(&mut self, timeout: Duration) -> io::Result<usize> {
         let room = self.session.room().map_err(failed)?;
-        let count = Stream::read(&mut self.stream, room, timeout)?;
+        let count = self.stream.read(room, timeout)?;
         self.session.received(count);
         Ok(count)
     }
@@ -137,7 +108,7 @@ impl Stream for TlsStream {
 
     /// The clone can only be used to shut the connection down.
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Stream::try_clone(&self.stream)
+        self.stream.try_clone()
     }
 }
 

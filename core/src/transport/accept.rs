@@ -1,14 +1,12 @@
-//! Listens for connections and accepts them.
+//! Accepts connections.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use mio::net::{TcpListener, TcpStream};
-
 use super::connection::{Connection, Phase};
-use super::{resolver, Transport, TransportOptions};
-use crate::types::error::{Code, Error, Result};
+use super::{Socket, Transport};
+use crate::types::error::Error;
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
 /// Limit on accepted connections that await the peer's hello. Beyond it, one is evicted: see
@@ -24,69 +22,13 @@ const ACCEPT_ROUND: usize = 32;
 /// How long to wait after `accept` failed, typically for lack of file descriptors or memory.
 const ACCEPT_AGAIN_MS: u64 = 100;
 
-/// Listens on the first resolved address that can be bound.
-pub fn listen(options: &TransportOptions) -> Result<(TcpListener, SocketAddr)> {
-    let given = &options.listen_address;
-    let mut failure = None;
-    for candidate in resolver::resolve(given)? {
-        let is_protected = options.security.is_some() || options.insecure_transport;
-        if !candidate.ip().is_loopback() && !is_protected {
-            let message = format!(
-                "listening on {given} without protection lets anyone who can reach it read and \
-                 change the data: set `cluster_key` to the same key on all nodes (`raftctl \
-                 cluster-key` makes one), or set `insecure_transport` if every host in the \
-                 network is trusted"
-            );
-            return Err(Error::rejected(Code::InsecureAddress, message));
-        }
-        let bound = TcpListener::bind(candidate)
-            .and_then(|listener| listener.local_addr().map(|local| (listener, local)));
-        match bound {
-            Ok(bound) => return Ok(bound),
-            Err(error) => failure = Some(listen_error(given, &error)),
-        }
-    }
-    Err(failure.unwrap_or_else(|| listen_error(given, &io::ErrorKind::NotFound.into())))
-}
-
-pub fn listen_error(given: &str, error: &io::Error) -> Error {
-    if let Some(shortage) = Error::of_shortage(format!("cannot listen on {given}"), error) {
-        return shortage;
-    }
-    let (code, advice) = match error.kind() {
-        io::ErrorKind::AddrInUse => {
-            (Code::AddressInUse, "another process listens there; stop it, or use port 0")
-        }
-        io::ErrorKind::PermissionDenied => {
-            (Code::AddressInvalid, "ports below 1024 need privileges; use a higher one")
-        }
-        io::ErrorKind::AddrNotAvailable => {
-            (Code::AddressInvalid, "no interface of this host has that address")
-        }
-        _ => (Code::AddressInvalid, "check `listen_address`"),
-    };
-    Error::rejected(code, format!("cannot listen on {given}: {error}; {advice}"))
-}
-
-/// The address to advertise if none is configured.
-pub fn advertise(local: SocketAddr) -> Result<String> {
-    if local.ip().is_unspecified() {
-        let message = format!(
-            "listening on {local}, all addresses of this host: set `advertised_address` to the \
-             one that peers can reach"
-        );
-        return Err(Error::rejected(Code::AddressInvalid, message));
-    }
-    Ok(local.to_string())
-}
-
 impl Transport {
     /// Accepts waiting connections, at most [`ACCEPT_ROUND`] at a time.
     pub(super) fn accept_some(&mut self) {
         (self.accept_more, self.accept_failure) = (false, None);
         for _ in 0..ACCEPT_ROUND {
-            match self.listener.accept() {
-                Ok((stream, remote)) => self.accepted(stream, remote),
+            match self.sockets.accept() {
+                Ok((socket, remote)) => self.accepted(socket, remote),
                 Err(error) => match error.kind() {
                     io::ErrorKind::WouldBlock => return,
                     io::ErrorKind::Interrupted | io::ErrorKind::ConnectionAborted => {}
@@ -105,12 +47,12 @@ impl Transport {
         self.accept_more = true;
     }
 
-    /// Why connections cannot be accepted at present.
-    pub fn accept_failure(&self) -> Option<&Error> {
-        self.accept_failure.as_ref()
+    /// Why sockets cannot be polled or accepted at present.
+    pub fn shortage(&self) -> Option<&Error> {
+        self.sockets.wait_failure().or(self.accept_failure.as_ref())
     }
 
-    fn accepted(&mut self, stream: TcpStream, remote: SocketAddr) {
+    fn accepted(&mut self, socket: Box<dyn Socket>, remote: SocketAddr) {
         let (mut handshakes, mut accepted) = (0, 0);
         for connection in self.slots.iter().flatten() {
             accepted += usize::from(connection.phase.dialed().is_none());
@@ -126,7 +68,7 @@ impl Transport {
             return;
         }
         let mut connection =
-            Connection::new(stream, remote, Phase::AwaitingHello, HANDSHAKE_BYTES_MAX);
+            Connection::new(socket, remote, Phase::AwaitingHello, HANDSHAKE_BYTES_MAX);
         if let Some(security) = &self.options.security {
             // Read the generation first: if the credentials change in between, the session counts
             // as stale.
@@ -137,7 +79,7 @@ impl Transport {
             }
         }
         let inserted =
-            connection.configure(self.dead_after()).and_then(|()| self.insert(connection));
+            connection.socket.configure(self.dead_after()).and_then(|()| self.insert(connection));
         if let Err(error) = inserted {
             self.refused(remote, &error.to_string());
         }
@@ -161,7 +103,7 @@ impl Transport {
         let unheard = || candidates.iter().filter(|(_, connection)| !connection.has_received);
         let older = unheard().count().saturating_sub(SILENT_SPARED);
         // Data may have arrived without having been read yet.
-        let silent = unheard().take(older).find(|(_, connection)| !connection.has_input());
+        let silent = unheard().take(older).find(|(_, connection)| !connection.socket.has_input());
         silent.or(candidates.first()).map(|(slot, _)| *slot)
     }
 

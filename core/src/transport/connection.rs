@@ -1,19 +1,15 @@
-//! One TCP connection: its socket, the part of a frame read so far, and the frames waiting to be
+//! One connection: its socket, the part of a frame read so far, and the frames waiting to be
 //! written.
 
-use std::io::{self, ErrorKind, IoSlice, Read as _};
-use std::mem::MaybeUninit;
+use std::io::{self, ErrorKind, IoSlice};
 use std::net::{Shutdown, SocketAddr};
-use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::BufMut;
-use mio::net::TcpStream;
-use mio::{Interest, Registry, Token};
-use socket2::SockRef;
 
+use super::connector::DialId;
 use super::outgoing::{Outgoing, Written};
 use super::rival::ConnectedOpening;
+use super::Socket;
 use crate::security::Session;
 use crate::types::ids::NodeId;
 use crate::types::message::PeerIdentity;
@@ -23,9 +19,9 @@ use crate::wire::{FrameReader, PartReader};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// Dialed; TCP is connecting.
-    Connecting { node_id: NodeId },
+    Connecting { node_id: NodeId, dial: DialId },
     /// Dialed; we sent our hello and wait for the answer.
-    AwaitingAnswer { node_id: NodeId },
+    AwaitingAnswer { node_id: NodeId, dial: DialId },
     /// Dialed, handshake done: we send envelopes on this connection.
     Sending { peer: PeerIdentity },
     /// Dialed and draining: we send nothing more, wait until the peer has read everything, and then
@@ -41,7 +37,9 @@ impl Phase {
     /// The peer that was dialed, if this connection was dialed.
     pub fn dialed(&self) -> Option<NodeId> {
         match self {
-            Phase::Connecting { node_id } | Phase::AwaitingAnswer { node_id } => Some(*node_id),
+            Phase::Connecting { node_id, .. } | Phase::AwaitingAnswer { node_id, .. } => {
+                Some(*node_id)
+            }
             Phase::Sending { peer } | Phase::Ending { peer } => Some(peer.node_id),
             _ => None,
         }
@@ -64,7 +62,7 @@ pub enum Read {
 }
 
 pub struct Connection {
-    pub stream: TcpStream,
+    pub socket: Box<dyn Socket>,
     pub remote: SocketAddr,
     /// Distinguishes this connection from earlier and later ones in the same slot.
     pub serial: u64,
@@ -90,8 +88,6 @@ pub struct Connection {
     pub peer_frame_bytes_max: usize,
     /// The socket's buffer is full: write nothing until the socket is writable.
     pub write_blocked: bool,
-    /// The socket's registration; `None` until it is registered.
-    pub watch: Option<Watch>,
     /// Something was queued since the last flush: the connection is in the transport's `dirty`
     /// list.
     pub dirty: bool,
@@ -114,44 +110,15 @@ pub struct Connection {
     pub wrote_ms: u64,
 }
 
-/// Limit on unsent bytes in the kernel's socket buffer. More would delay heartbeats on a slow link,
-/// because they cannot overtake data in that buffer.
-#[cfg(target_os = "linux")]
-const UNSENT_BYTES_MAX: u32 = 256 << 10;
-
-/// A socket's registration with the system's event queue.
-pub struct Watch {
-    pub registry: Arc<Registry>,
-    pub token: Token,
-    /// Whether writability wakes the event loop. Set only while output is pending: the OS reports
-    /// writability with every ACK from the peer, which would cause useless wakeups.
-    pub writable: bool,
-}
-
-impl Watch {
-    fn set_writable(&mut self, stream: &mut TcpStream, writable: bool) -> io::Result<()> {
-        if self.writable == writable {
-            return Ok(());
-        }
-        let interest = match writable {
-            true => Interest::READABLE | Interest::WRITABLE,
-            false => Interest::READABLE,
-        };
-        self.registry.reregister(stream, self.token, interest)?;
-        self.writable = writable;
-        Ok(())
-    }
-}
-
 impl Connection {
     pub fn new(
-        stream: TcpStream,
+        socket: Box<dyn Socket>,
         remote: SocketAddr,
         phase: Phase,
         body_bytes_max: usize,
     ) -> Connection {
         Connection {
-            stream,
+            socket,
             remote,
             serial: 0,
             phase,
@@ -166,7 +133,6 @@ impl Connection {
             drained: false,
             peer_frame_bytes_max: 0,
             write_blocked: false,
-            watch: None,
             dirty: false,
             unread: false,
             read_closed: false,
@@ -184,27 +150,6 @@ impl Connection {
         self.generation = generation;
     }
 
-    /// Sets the socket options. Small writes are sent at once.
-    ///
-    /// A peer that vanished without closing the connection is noticed after about `dead_after`: by
-    /// keep-alive when nothing is being sent, otherwise because sent bytes stay unacknowledged. By
-    /// default TCP would retry at growing intervals for a quarter of an hour, even after the
-    /// network is back.
-    pub fn configure(&self, dead_after: Duration) -> io::Result<()> {
-        let socket = SockRef::from(&self.stream);
-        socket.set_tcp_nodelay(true)?;
-        // Keep-alive times are whole seconds.
-        let after = dead_after.max(Duration::from_secs(1));
-        let keepalive = socket2::TcpKeepalive::new().with_time(after);
-        socket.set_tcp_keepalive(&keepalive.with_interval(Duration::from_secs(1)))?;
-        #[cfg(target_os = "linux")]
-        {
-            socket.set_tcp_user_timeout(Some(dead_after))?;
-            socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
-        }
-        Ok(())
-    }
-
     /// Reads as much as the buffer has room for, with one system call. Call
     /// [`Connection::begin_round`] before the first of several reads.
     ///
@@ -216,19 +161,17 @@ impl Connection {
             return self.read_session();
         }
         let buffer = self.reader.buffer_with_room();
-        let room = buffer.spare_capacity_mut();
-        let asked = room.len();
-        match receive(&self.stream, room) {
+        let asked = buffer.capacity() - buffer.len();
+        match self.socket.receive_into(buffer) {
             Ok(0) => Ok(Read::End),
             Ok(bytes) => {
-                let length = buffer.len() + bytes;
-                // SAFETY: recv has initialised the first `bytes` bytes of the spare capacity, which
-                // follow `buffer.len()` initialised ones.
-                unsafe { buffer.set_len(length) };
                 (self.moved, self.has_received) = (true, true);
                 Ok(Read::Some { bytes, more: bytes == asked || self.read_closed })
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Read::Blocked),
+            Err(error) if error.kind() == ErrorKind::Interrupted => {
+                Ok(Read::Some { bytes: 0, more: true })
+            }
             Err(error) => Err(error),
         }
     }
@@ -269,7 +212,7 @@ impl Connection {
         let Some(session) = self.session.as_mut() else { return Ok(Some(Read::End)) };
         let room = session.room().map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
         let asked = room.len();
-        match (&self.stream).read(room) {
+        match self.socket.receive(room) {
             Ok(0) => Ok(Some(Read::End)),
             Ok(bytes) => {
                 session.received(bytes);
@@ -284,11 +227,6 @@ impl Connection {
             Err(error) if error.kind() == ErrorKind::Interrupted => Ok(None),
             Err(error) => Err(error),
         }
-    }
-
-    /// Whether the socket has bytes that were not read yet.
-    pub fn has_input(&self) -> bool {
-        self.stream.peek(&mut [0]).is_ok_and(|bytes| bytes > 0)
     }
 
     /// Whether the TLS handshake is in progress.
@@ -312,7 +250,7 @@ impl Connection {
     pub fn write(&mut self) -> io::Result<usize> {
         let written = self.write_queued()?;
         if matches!(self.phase, Phase::Ending { .. }) && self.has_sent_all() {
-            self.stream.shutdown(Shutdown::Write)?;
+            self.socket.shut_down(Shutdown::Write)?;
         }
         Ok(written)
     }
@@ -321,17 +259,17 @@ impl Connection {
         if self.write_blocked || self.has_sent_all() {
             return Ok(0);
         }
-        let stream = &self.stream;
+        let socket = &mut *self.socket;
         let bytes = match self.session.as_mut() {
             None => {
-                let (written, bytes) = self.outgoing.write_to(|slices| send(stream, slices))?;
+                let (written, bytes) = self.outgoing.write_to(|slices| socket.send(slices))?;
                 self.write_blocked = written == Written::Blocked;
                 bytes
             }
             Some(session) => {
                 let mut bytes = 0;
                 self.outgoing.write_to(|slices| {
-                    bytes += flush(session, stream)?;
+                    bytes += flush(session, socket)?;
                     if !session.to_send().is_empty() {
                         return Err(ErrorKind::WouldBlock.into());
                     }
@@ -341,14 +279,12 @@ impl Connection {
                         taken => Ok(taken),
                     }
                 })?;
-                bytes += flush(session, stream)?;
+                bytes += flush(session, socket)?;
                 self.write_blocked = !session.to_send().is_empty();
                 bytes
             }
         };
-        if let Some(watch) = self.watch.as_mut() {
-            watch.set_writable(&mut self.stream, self.write_blocked)?;
-        }
+        self.socket.watch_writable(self.write_blocked)?;
         self.moved |= bytes > 0;
         self.wrote |= bytes > 0;
         Ok(bytes)
@@ -357,37 +293,15 @@ impl Connection {
     /// Closes the connection in both directions. What was written before still arrives.
     pub fn shut_down(&self) {
         // This fails if the peer has closed the connection already.
-        let _ = self.stream.shutdown(Shutdown::Both);
+        let _ = self.socket.shut_down(Shutdown::Both);
     }
-}
-
-fn receive(stream: &TcpStream, room: &mut [MaybeUninit<u8>]) -> io::Result<usize> {
-    loop {
-        match stream.try_io(|| SockRef::from(stream).recv(room)) {
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            received => return received,
-        }
-    }
-}
-
-/// Makes one system call. The standard library's `write_vectored` is a `writev`: if the peer is
-/// gone, that raises SIGPIPE, which kills a host program that has not disabled it. `send` and
-/// `sendmsg` with MSG_NOSIGNAL do not raise it.
-fn send(stream: &TcpStream, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-    stream.try_io(|| {
-        let socket = SockRef::from(stream);
-        match slices {
-            [only] => socket.send_with_flags(only, libc::MSG_NOSIGNAL),
-            _ => socket.send_vectored_with_flags(slices, libc::MSG_NOSIGNAL),
-        }
-    })
 }
 
 /// Sends as much buffered ciphertext as the socket accepts.
-fn flush(session: &mut Session, stream: &TcpStream) -> io::Result<usize> {
+fn flush(session: &mut Session, socket: &mut dyn Socket) -> io::Result<usize> {
     let mut total = 0;
     while !session.to_send().is_empty() {
-        match send(stream, &[IoSlice::new(session.to_send())]) {
+        match socket.send(&[IoSlice::new(session.to_send())]) {
             Ok(0) => return Err(ErrorKind::WriteZero.into()),
             Ok(bytes) => {
                 session.sent(bytes);

@@ -1,4 +1,4 @@
-//! TCP connections to peers, driven by the event loop that owns them.
+//! Connections to peers, driven by the event loop that owns them.
 //!
 //! Each node dials every peer and sends on the connection it dialed; it receives on the connections
 //! it accepted. Two nodes therefore have two connections between them, and never have to agree on
@@ -17,11 +17,11 @@
 //!
 //! Nothing here blocks, and a slow peer does not delay the others. Each peer's send queue is
 //! bounded in bytes; excess messages are dropped, and Raft retransmits them. Sockets are read in
-//! rounds of bounded size. mio's readiness is edge-triggered, so bytes left over from a round raise
-//! no second event. Such a socket is kept in a list and read again at the next [`Transport::tick`],
+//! rounds of bounded size. Readiness is edge-triggered, so bytes left over from a round raise
+//! no second event. Such a socket is kept in a list and read again at the next [`Transport::receive`],
 //! which [`Transport::next_deadline_ms`] then requests immediately.
 //!
-//! **Time** advances only through `tick`. An operation that starts between two ticks gets its
+//! **Time** advances only through `receive`. An operation that starts between two calls gets its
 //! deadline at the next one; otherwise it could time out immediately after the event loop has slept
 //! for a long time.
 //!
@@ -29,29 +29,23 @@
 //! `Connection::write` touch a socket. The TLS handshake runs first, in `Phase::AwaitingAnswer` and
 //! `Phase::AwaitingHello`, so no frame is read from an unauthenticated peer.
 //!
-//! A **foreign transport** replaces this module: the event loop uses only the methods of
-//! [`Transport`], and exchanges [`Envelope`]s with it.
+//! Threads that need a blocking connection get it from the same connector: see `connector.rs`.
+//!
+//! The transport reaches the network only through [`Sockets`], so the simulator runs it too.
 
-use std::collections::HashMap;
-use std::net::SocketAddr;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-
-use mio::event::Event;
-use mio::net::TcpListener;
-use mio::{Interest, Registry, Token};
 
 use crate::directory::Mark;
 use crate::log::Lsn;
 use crate::os::stream::Stream;
-use crate::types::error::Result;
 use crate::types::ids::{NodeId, FEATURE_LEVEL};
 use crate::types::message::{Envelope, PeerIdentity};
 use crate::wire::PeerInfo;
 
 mod accept;
 mod connection;
-mod dial;
+mod connector;
 mod log_limit;
 mod options;
 mod outgoing;
@@ -61,7 +55,8 @@ mod renewal;
 mod resolver;
 mod rival;
 mod rollback;
-mod round_trip;
+mod sockets;
+mod tcp;
 mod timers;
 mod verdict;
 
@@ -69,22 +64,18 @@ mod verdict;
 mod tests;
 
 pub use crate::wire::Intent;
-pub use dial::dial_blocking;
+pub use connector::{DialRequest, Dialed};
 pub use options::TransportOptions;
-#[doc(hidden)] // The simulator's transport uses it too.
-pub use outgoing::may_overtake;
-#[doc(hidden)] // The simulator's transport uses it too.
-pub use rival::ConnectedOpening;
-#[doc(hidden)] // The simulator's transport uses it too.
-pub use rollback::RollbackDetector;
-#[doc(hidden)] // The simulator's transport uses it too.
-pub use verdict::Refuser;
+pub(crate) use rollback::RollbackDetector;
+pub use sockets::{Ready, Resolved, Socket, Sockets};
+pub use tcp::TcpSockets;
 
-use connection::{Connection, Phase, Watch};
+use connection::{Connection, Phase};
+use connector::{Dial, DialId, Failure};
 use log_limit::LogLimit;
 use peer::{Backoff, Peer};
 use renewal::Renewal;
-use resolver::Resolver;
+use verdict::Refuser;
 
 /// What the transport reports to the event loop.
 // Nearly all values are messages: boxing them would cost more than the space that the smaller
@@ -148,22 +139,22 @@ pub struct TransportStatus {
 
 /// The connections of one event loop.
 ///
-/// **Threads**: one thread owns and drives it. It starts threads only to resolve host names.
+/// **Threads**: one thread owns and drives it.
 pub struct Transport {
-    registry: Arc<Registry>,
-    first_token: usize,
+    sockets: Box<dyn Sockets>,
+    /// Reused from turn to turn.
+    ready: Vec<Ready>,
     options: TransportOptions,
-    listener: TcpListener,
-    local_address: SocketAddr,
     /// The journal of this node is durable up to this position.
     position: Lsn,
-    /// Connections; the token of slot n is `first_token + 1 + n`.
     slots: Vec<Option<Box<Connection>>>,
     free_slots: Vec<usize>,
-    peers: HashMap<NodeId, Peer>,
+    peers: BTreeMap<NodeId, Peer>,
     /// The slot of the connection on which a node sends to us.
-    receiving: HashMap<NodeId, usize>,
-    resolver: Resolver,
+    receiving: BTreeMap<NodeId, usize>,
+    dials: BTreeMap<DialId, Dial>,
+    /// The names that are being resolved.
+    resolving: BTreeSet<String>,
     backoff: Backoff,
     rollback: RollbackDetector,
     renewal: Renewal,
@@ -180,8 +171,8 @@ pub struct Transport {
     accept_again_ms: Option<u64>,
     /// Why the last `accept` failed, if it did.
     accept_failure: Option<crate::types::error::Error>,
-    /// Connection counter. Distinguishes successive connections in one slot, and orders connections
-    /// by age.
+    /// Counts connections and dials. Distinguishes successive connections in one slot, and orders
+    /// connections by age.
     serial: u64,
     now_ms: u64,
     timers_ms: u64,
@@ -198,44 +189,25 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Starts to listen. `registry` is a clone of the registry of the event loop's poll
-    /// (`try_clone`). The transport uses tokens from `first_token` on.
-    ///
-    /// **Errors**: `AddressInUse`; `AddressInvalid`; `InsecureAddress` for a non-loopback address
-    /// with neither `security` nor `insecure_transport`. A host name is resolved here, which may
-    /// block.
-    pub fn bind(
-        registry: Registry,
-        first_token: usize,
-        options: TransportOptions,
-    ) -> Result<Transport> {
-        let mut options = options;
-        let (mut listener, local_address) = accept::listen(&options)?;
-        if options.advertised_address.is_empty() {
-            options.advertised_address = accept::advertise(local_address)?;
-        }
+    pub fn new(sockets: Box<dyn Sockets>, mut options: TransportOptions) -> Transport {
         let frame_bytes_min = crate::wire::message::FRAME_BYTES_MIN;
         options.frame_bytes_max = options.frame_bytes_max.clamp(frame_bytes_min, u32::MAX as usize);
-        registry
-            .register(&mut listener, Token(first_token), Interest::READABLE)
-            .map_err(|error| accept::listen_error(&options.listen_address, &error))?;
         let backoff = Backoff {
             min_ms: options.backoff_min_ms,
             max_ms: options.backoff_max_ms,
             random: options.seed,
         };
-        Ok(Transport {
-            registry: Arc::new(registry),
-            first_token,
+        Transport {
+            sockets,
+            ready: Vec::new(),
             options,
-            listener,
-            local_address,
             position: 0,
             slots: Vec::new(),
             free_slots: Vec::new(),
-            peers: HashMap::new(),
-            receiving: HashMap::new(),
-            resolver: Resolver::new(),
+            peers: BTreeMap::new(),
+            receiving: BTreeMap::new(),
+            dials: BTreeMap::new(),
+            resolving: BTreeSet::new(),
             backoff,
             rollback: RollbackDetector::default(),
             renewal: Renewal::default(),
@@ -254,15 +226,10 @@ impl Transport {
             status: TransportStatus::default(),
             #[cfg(test)]
             refusals: Vec::new(),
-        })
+        }
     }
 
-    /// The address on which this node listens, with the actual port.
-    pub fn local_address(&self) -> SocketAddr {
-        self.local_address
-    }
-
-    /// How this node describes itself in a handshake. [`dial_blocking`] needs it too.
+    /// How this node describes itself in a handshake.
     pub fn peer_info(&self) -> PeerInfo {
         PeerInfo {
             cluster: self.options.cluster.clone(),
@@ -349,37 +316,52 @@ impl Transport {
         self.dirty = dirty;
     }
 
-    /// Handles an event of the poll whose token is `first_token` or larger.
-    pub fn handle(&mut self, event: &Event, inbound: &mut Vec<Inbound>) {
-        let Some(offset) = event.token().0.checked_sub(self.first_token) else { return };
+    /// Blocks until something arrives, the event loop is woken, or the timeout expires.
+    pub fn wait(&mut self, timeout: Duration) {
+        self.sockets.wait(timeout);
+    }
+
+    /// Adds what has arrived to `inbound`, and runs the work that is due at `now_ms`. Call it after
+    /// each [`Transport::wait`].
+    pub fn receive(&mut self, now_ms: u64, inbound: &mut Vec<Inbound>) {
+        self.handle_ready(inbound);
+        self.tick(now_ms, inbound);
+    }
+
+    fn handle_ready(&mut self, inbound: &mut Vec<Inbound>) {
+        let mut ready = std::mem::take(&mut self.ready);
+        self.sockets.take_ready(&mut ready);
+        ready.drain(..).for_each(|event| self.handle(event, inbound));
+        self.ready = ready;
+    }
+
+    fn handle(&mut self, event: Ready, inbound: &mut Vec<Inbound>) {
         self.notice_new_credentials(inbound);
-        let Some(slot) = offset.checked_sub(1) else {
+        let Ready::Socket { slot, is_readable, is_writable, is_closed } = event else {
             self.accept_more = true;
-            self.accept_some();
-            return;
+            return self.accept_some();
         };
         let Some(connection) = self.slots.get_mut(slot).and_then(Option::as_mut) else { return };
-        connection.read_closed |= event.is_read_closed() || event.is_error();
+        connection.read_closed |= is_closed;
         if matches!(connection.phase, Phase::Connecting { .. }) {
             self.connected(slot, inbound);
-        } else if event.is_writable() {
+        } else if is_writable {
             self.writable(slot, inbound);
         }
-        if event.is_readable() || event.is_read_closed() || event.is_error() {
+        if is_readable || is_closed {
             self.read_round(slot, inbound);
         }
     }
 
     /// Runs pending work: resumes unfinished read rounds, collects resolved names, dials peers, and
-    /// closes silent connections. Call it at [`Transport::next_deadline_ms`] or more often; it is
-    /// cheap when there is nothing to do.
-    pub fn tick(&mut self, now_ms: u64, inbound: &mut Vec<Inbound>) {
+    /// closes silent connections. It is cheap when there is nothing to do.
+    fn tick(&mut self, now_ms: u64, inbound: &mut Vec<Inbound>) {
         self.now_ms = self.now_ms.max(now_ms);
         self.renew_connections(inbound);
         for (slot, serial) in std::mem::take(&mut self.broken) {
             let current = self.slots[slot].as_ref().map(|connection| connection.serial);
             if current == Some(serial) {
-                self.close(slot, "the connection broke", inbound);
+                self.close(slot, "the connection broke".into(), inbound);
             }
         }
         for slot in std::mem::take(&mut self.unread) {
@@ -395,15 +377,15 @@ impl Transport {
         if self.accept_more {
             self.accept_some();
         }
-        while let Some((address, result)) = self.resolver.next() {
-            self.resolved(&address, result);
+        while let Some((name, result)) = self.sockets.next_resolved() {
+            self.resolved(&name, &result);
         }
         if self.now_ms >= self.next_timers_ms {
             self.check_timers(inbound);
         }
     }
 
-    /// When to call `tick` next, on the clock passed to `tick`. A time in the past means
+    /// When to call `receive` next, on the clock passed to it. A time in the past means
     /// immediately.
     pub fn next_deadline_ms(&self) -> u64 {
         let has_work = !self.unread.is_empty() || !self.broken.is_empty() || self.accept_more;
@@ -421,6 +403,19 @@ impl Transport {
         TransportStatus { dial_errors, ..self.status.clone() }
     }
 
+    /// The current round-trip time to each connected peer, where the system reports it.
+    pub fn round_trips(&self) -> impl Iterator<Item = (NodeId, Duration)> + '_ {
+        self.slots.iter().flatten().filter_map(|connection| match connection.phase {
+            Phase::Sending { peer } => Some((peer.node_id, connection.socket.round_trip()?)),
+            _ => None,
+        })
+    }
+
+    /// Whether peers prove their node ids.
+    fn authenticates(&self) -> bool {
+        self.options.security.is_some() || self.sockets.authenticates()
+    }
+
     fn dead_after(&self) -> Duration {
         Duration::from_millis(self.options.idle_timeout_ms)
     }
@@ -428,12 +423,7 @@ impl Transport {
     /// Registers a connection and gives it a slot.
     fn insert(&mut self, mut connection: Connection) -> std::io::Result<usize> {
         let slot = self.free_slots.pop().unwrap_or(self.slots.len());
-        let token = Token(self.first_token + 1 + slot);
-        // A dialed connection is writable once it is connected.
-        let interest = Interest::READABLE | Interest::WRITABLE;
-        let registered = self.registry.register(&mut connection.stream, token, interest);
-        let registry = Arc::clone(&self.registry);
-        connection.watch = Some(Watch { registry, token, writable: true });
+        let registered = connection.socket.watch(slot);
         self.serial += 1;
         connection.serial = self.serial;
         if slot == self.slots.len() {
@@ -451,8 +441,7 @@ impl Transport {
     /// Removes a connection from its slot and deregisters it.
     fn remove(&mut self, slot: usize) -> Option<Box<Connection>> {
         let mut connection = self.slots[slot].take()?;
-        // This fails only if the stream is not registered, and then there is nothing to undo.
-        let _ = self.registry.deregister(&mut connection.stream);
+        connection.socket.unwatch();
         self.free_slots.push(slot);
         self.next_timers_ms = 0;
         Some(connection)
@@ -465,9 +454,10 @@ impl Transport {
     }
 
     /// Closes a connection, reports it, and schedules the next dial if this node had dialed it.
-    fn close(&mut self, slot: usize, why: &str, inbound: &mut Vec<Inbound>) {
+    fn close(&mut self, slot: usize, failure: Failure, inbound: &mut Vec<Inbound>) {
         let Some(connection) = self.remove(slot) else { return };
         connection.shut_down();
+        let why = &failure.why;
         tracing::debug!(remote = %connection.remote, phase = ?connection.phase, why, "closed");
         let was_ready = matches!(connection.phase, Phase::Sending { .. } | Phase::Ending { .. });
         if let Some(node_id) = connection.phase.dialed() {
@@ -479,15 +469,15 @@ impl Transport {
         if let Phase::Receiving { peer } = connection.phase {
             self.unregister_inbound(peer.node_id, slot);
         }
-        let Some(node_id) = connection.phase.dialed() else { return };
-        let Some(peer) = self.peers.get_mut(&node_id) else { return };
-        if peer.connection == Some(slot) {
+        let peer = connection.phase.dialed().and_then(|node_id| self.peers.get_mut(&node_id));
+        if let Some(peer) = peer.filter(|peer| peer.connection == Some(slot)) {
             (peer.connection, peer.welcome) = (None, None);
-            let wait_ms = self.backoff.wait_ms(peer.failures);
-            peer.dial_after(wait_ms);
-            if connection.phase.is_handshake() {
-                peer.dial_failed(why);
-            }
+            peer.dial_after(self.backoff.wait_ms(peer.failures));
+        }
+        if let Phase::Connecting { dial, .. } | Phase::AwaitingAnswer { dial, .. } =
+            connection.phase
+        {
+            self.attempt_failed(dial, failure);
         }
     }
 

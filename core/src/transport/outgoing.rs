@@ -70,7 +70,7 @@ struct Lane {
 /// Whether a message may overtake others to the same peer. All other messages keep their order: an
 /// append may carry only a commit index, but a replica ignores it once it has been asked to
 /// campaign (`MsgTimeoutNow`).
-pub fn may_overtake(message: &PeerMessage) -> bool {
+fn may_overtake(message: &PeerMessage) -> bool {
     use MessageType::{
         MsgAppendResponse, MsgHeartbeat, MsgHeartbeatResponse, MsgRequestPreVote,
         MsgRequestPreVoteResponse, MsgRequestVote, MsgRequestVoteResponse,

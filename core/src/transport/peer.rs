@@ -1,9 +1,10 @@
 //! Per-peer state and the schedule for dialing.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use super::connection::Phase;
+use super::connector::DialId;
 use super::Transport;
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::PeerIdentity;
@@ -27,10 +28,12 @@ pub struct Peer {
     /// Its last welcome, until it is passed to the rollback detector. A node may be dialed before
     /// it is listed.
     pub welcome: Option<PeerInfo>,
-    /// The socket addresses found for `resolved_from` that were not tried yet.
-    pub resolved: Vec<SocketAddr>,
-    pub resolved_from: String,
-    pub resolving: bool,
+    /// The dial that is in progress.
+    pub dial: Option<DialId>,
+    /// The address of the last dial.
+    pub dialed_address: String,
+    /// The socket address of the last dial that succeeded.
+    pub reached_at: Option<SocketAddr>,
     /// The slot of the connection that we dialed, including one whose handshake is not done.
     pub connection: Option<usize>,
     /// How many dials failed since the last successful one.
@@ -59,9 +62,9 @@ impl Peer {
             advertised: None,
             met: None,
             welcome: None,
-            resolved: Vec::new(),
-            resolved_from: String::new(),
-            resolving: false,
+            dial: None,
+            dialed_address: String::new(),
+            reached_at: None,
             connection: None,
             failures: 0,
             dial_error: None,
@@ -138,17 +141,14 @@ impl Peer {
     /// Whether the last dial went to a listed address, and not to one that a node advertised
     /// itself.
     pub fn was_dialed_at_listed_address(&self) -> bool {
-        self.addresses.contains(&self.resolved_from)
+        self.addresses.contains(&self.dialed_address)
     }
 
-    /// Records a failed dial. The next dial uses another socket address of the same host name, or
-    /// the next address if none is left.
-    pub fn dial_failed(&mut self, why: &str) {
-        self.dial_error = Some(why.to_string());
+    /// Records a failed dial. The next one goes to the next address.
+    pub fn dial_failed(&mut self, why: String) {
+        (self.dial, self.dial_error) = (None, Some(why));
         self.failures = self.failures.saturating_add(1);
-        if self.resolved.is_empty() {
-            self.candidate = self.candidate.wrapping_add(1);
-        }
+        self.candidate = self.candidate.wrapping_add(1);
     }
 
     pub fn dial_at_once(&mut self) {
@@ -171,7 +171,7 @@ impl Transport {
     /// Connections to nodes that are no longer listed are closed, unless those nodes are connected
     /// to us. An entry for this node itself is skipped.
     pub fn set_peers(&mut self, peers: &[(PeerIdentity, String)]) {
-        let mut listed: HashMap<NodeId, (Vec<Uuid>, Vec<String>)> = HashMap::new();
+        let mut listed: BTreeMap<NodeId, (Vec<Uuid>, Vec<String>)> = BTreeMap::new();
         for (identity, address) in peers {
             if identity.node_id != self.options.identity.node_id {
                 let (incarnations, addresses) = listed.entry(identity.node_id).or_default();
@@ -211,33 +211,27 @@ impl Transport {
     /// moved: if its directory was copied to the new host, the original counts as rolled back from
     /// now on.
     pub(super) fn track_opening(&mut self, node_id: NodeId) {
+        let authenticates = self.authenticates();
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
         let is_listed =
             peer.welcome.as_ref().is_some_and(|info| peer.lists(info.identity.incarnation));
-        let is_believed =
-            peer.was_dialed_at_listed_address() || self.options.security.is_some() && is_listed;
+        let is_believed = peer.was_dialed_at_listed_address() || authenticates && is_listed;
         if let Some(info) = peer.welcome.take_if(|_| is_believed && peer.connection.is_some()) {
             self.rollback.met(&info);
         }
     }
 
-    /// The address that a node advertised in its handshake, if it is connected to us.
-    pub fn advertised_address(&self, identity: PeerIdentity) -> Option<&str> {
-        let advertised = self.peers.get(&identity.node_id)?.advertised.as_ref();
-        advertised
-            .filter(|advertised| advertised.incarnation == identity.incarnation)
-            .map(|advertised| &*advertised.address)
+    /// Whether this incarnation of a node was passed to [`Transport::set_peers`]. Nil matches any.
+    pub fn lists(&self, PeerIdentity { node_id, incarnation }: PeerIdentity) -> bool {
+        let lists =
+            |peer: &Peer| peer.lists(incarnation) || incarnation.is_nil() && peer.is_listed();
+        self.peers.get(&node_id).is_some_and(lists)
     }
 
-    /// The socket address of the established connection on which a node is sent its messages.
-    pub fn connected_address(&self, identity: PeerIdentity) -> Option<SocketAddr> {
-        let connection = self.slots[self.peers.get(&identity.node_id)?.connection?].as_ref()?;
-        (connection.phase == Phase::Sending { peer: identity }).then_some(connection.remote)
-    }
-
-    /// The address at which a node was last dialed.
-    pub fn dialed_address(&self, node_id: NodeId) -> Option<&str> {
-        self.peers.get(&node_id).map(|peer| &*peer.resolved_from)
+    /// Identifies the run of a node that is connected to us. It changes when the node restarts.
+    pub fn opening_of(&self, node_id: NodeId) -> Option<u64> {
+        let connection = self.slots[*self.receiving.get(&node_id)?].as_ref()?;
+        Some(connection.opening.number())
     }
 
     /// A node's last seen incarnation and address.
@@ -248,13 +242,14 @@ impl Transport {
 
     /// Like `last_seen`, but only for an authenticated node. Always `None` without TLS.
     pub fn proven(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
-        self.last_seen(node_id).filter(|_| self.options.security.is_some())
+        self.last_seen(node_id).filter(|_| self.authenticates())
     }
 
     /// Updates a peer, and closes the connection to it if its address or incarnation no longer
     /// matches. The peer is removed if it is then neither listed nor connected to us.
     pub(super) fn change_peer(&mut self, node_id: NodeId, change: impl FnOnce(&mut Peer)) {
         self.next_timers_ms = 0;
+        let authenticates = self.authenticates();
         let peer = self.peers.entry(node_id).or_insert_with(Peer::new);
         let was_unlisted = peer.unlisted().is_some();
         let (address, incarnation) = peer.target();
@@ -263,8 +258,7 @@ impl Transport {
         let (address, incarnation) = peer.target();
         // Without TLS, only a node that responds at a listed address is trusted: see
         // `track_opening`.
-        let must_prove =
-            self.options.security.is_none() && peer.is_listed() && peer.unlisted().is_none();
+        let must_prove = !authenticates && peer.is_listed() && peer.unlisted().is_none();
         let moved = (!was_unlisted || must_prove) && address != before.0;
         let same_target = !moved && incarnation == before.1;
         let end = peer.connection.filter(|slot| {
@@ -275,13 +269,17 @@ impl Transport {
                 _ => !same_target,
             }
         });
-        if moved || end.is_some() {
+        let is_unwanted = !peer.is_listed() && peer.advertised.is_none();
+        if moved || end.is_some() || is_unwanted {
             // Detach the connection from the peer first, so that closing it does not count as a
             // failed dial.
             (peer.connection, peer.welcome) = (None, None);
+            if let Some(dial) = peer.dial.take() {
+                self.dials.remove(&dial);
+            }
             peer.dial_at_once();
         }
-        if !peer.is_listed() && peer.advertised.is_none() {
+        if is_unwanted {
             self.peers.remove(&node_id);
         }
         if let Some(slot) = end {
@@ -332,21 +330,17 @@ mod tests {
     }
 
     #[test]
-    fn every_number_that_a_name_stands_for_is_tried_before_the_next_address() {
+    fn the_listed_addresses_and_the_advertised_one_are_tried_in_turn() {
         let mut peer = Peer::new();
         peer.incarnations = vec![Uuid([1; 16])];
         peer.addresses = vec!["name:1".to_string(), "127.0.0.1:2".to_string()];
-        peer.resolved = vec!["127.0.0.1:1".parse().unwrap()];
-        peer.dial_failed("the first number");
-        assert_eq!(peer.target().0, "name:1", "there is another number");
-        peer.resolved.clear();
-        peer.dial_failed("the last number");
+        peer.dial_failed("the first address".to_string());
         assert_eq!(peer.target().0, "127.0.0.1:2");
         peer.advertised =
             Some(Advertised { incarnation: Uuid([1; 16]), address: "127.0.0.1:3".to_string() });
-        peer.dial_failed("the second address");
+        peer.dial_failed("the second address".to_string());
         assert_eq!(peer.target(), ("127.0.0.1:3", Uuid([1; 16])));
-        peer.dial_failed("what it told");
+        peer.dial_failed("what it told".to_string());
         assert_eq!(peer.target().0, "name:1", "and again from the beginning");
     }
 }

@@ -1,15 +1,10 @@
 //! Reading from connections: rounds of bounded size, frames, and both sides of the handshake.
 
-use std::borrow::Cow;
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::OwnedFd;
-
-#[cfg(target_os = "linux")]
-use socket2::SockRef;
 
 use super::connection::{Connection, Phase, Read};
-use super::dial::ENDS_HANDSHAKE;
+use super::connector::{Failure, Purpose, ABANDONED};
 use super::peer::Advertised;
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::rollback::proves_rollback;
@@ -34,13 +29,17 @@ const UNLISTED_DIALED_MAX: usize = 256;
 /// a multiple of the largest frame.
 const UNLISTED_FRAMES_MAX: usize = 2;
 
+/// The error text for dialing a plaintext node with TLS.
+const ENDS_HANDSHAKE: &str =
+    "it ended the TLS handshake without an answer, as a node without a cluster key does";
+
 /// What to do with a connection after a frame.
 enum Next {
     GoOn,
-    Close(Cow<'static, str>),
+    Close(Failure),
     /// The peer has read everything, so it can be redialed.
     DialAgain,
-    /// The connection leaves the event loop, for a snapshot or for `raftctl`.
+    /// The connection leaves the event loop, for a thread that blocks on it.
     HandOver(PeerIdentity, Intent),
 }
 
@@ -62,10 +61,10 @@ impl Transport {
         match next {
             Next::GoOn if unread && !listed => self.unread.push(slot),
             Next::GoOn => {}
-            Next::Close(why) => self.close(slot, &why, inbound),
+            Next::Close(why) => self.close(slot, why, inbound),
             Next::HandOver(peer, intent) => self.hand_over(slot, peer, intent, inbound),
             Next::DialAgain if self.redial(slot) => {}
-            Next::DialAgain => self.close(slot, "the peer cannot be dialed again", inbound),
+            Next::DialAgain => self.close(slot, "the peer cannot be dialed again".into(), inbound),
         }
     }
 
@@ -92,7 +91,7 @@ impl Transport {
                     return Next::DialAgain
                 }
                 Ok(Read::End) if connection.is_securing() => {
-                    return Next::Close(ENDS_HANDSHAKE.into())
+                    return Next::Close(Failure::refusal(ENDS_HANDSHAKE))
                 }
                 Ok(Read::End) => return Next::Close("the other end closed".into()),
                 Err(error) => return self.read_failed(connection, &error),
@@ -122,14 +121,19 @@ impl Transport {
     fn read_failed(&mut self, connection: &Connection, error: &io::Error) -> Next {
         let session_error = error.get_ref().and_then(|inner| inner.downcast_ref::<SessionError>());
         let Some(SessionError(why)) = session_error else {
-            return Next::Close("reading failed".into());
+            let is_refusal =
+                connection.is_securing() && error.kind() == io::ErrorKind::ConnectionReset;
+            return Next::Close(match is_refusal {
+                true => Failure::refusal(ENDS_HANDSHAKE),
+                false => Failure::new(Code::Unreachable, format!("reading failed: {error}")),
+            });
         };
         if connection.phase.dialed().is_none() {
             self.refused(connection.remote, why);
         } else if self.log_limit.allows(self.now_ms, why) {
             tracing::warn!(remote = %connection.remote, why, "a connection to a peer failed");
         }
-        Next::Close(why.clone().into())
+        Next::Close(Failure::refusal(why))
     }
 
     /// Checks that the peer's claimed id matches its certificate. Without TLS there is nothing to
@@ -146,8 +150,8 @@ impl Transport {
                 }
                 handshake::check_proof(security.peer(session), claimed)
             }
-            (None, None) => Ok(()),
-            _ => handshake::check_proof(None, claimed),
+            _ if !self.authenticates() => Ok(()),
+            _ => handshake::check_proof(connection.socket.authenticated_peer(), claimed),
         }
     }
 
@@ -175,7 +179,7 @@ impl Transport {
             let (remote, phase) = (connection.remote, connection.phase);
             tracing::warn!(%remote, ?phase, %error, "refused a frame and dropped its connection");
         }
-        Next::Close(error.to_string().into())
+        Next::Close(Failure::refusal(error.to_string()))
     }
 
     fn frame(
@@ -199,7 +203,7 @@ impl Transport {
                 }
                 FrameKind::Refuse => match handshake::decode_answer(frame)? {
                     Err(refuse) if refuse.code == Code::WrongIdentity => {
-                        let is_proven = self.options.security.is_some();
+                        let is_proven = self.authenticates();
                         inbound.push(match self.mark_by_receipt(peer.node_id, &refuse) {
                             Some(mark) => Inbound::Marked { mark },
                             None => Inbound::Doubted { by: peer, is_proven },
@@ -222,12 +226,17 @@ impl Transport {
                 let hello = Hello::decode(frame)?;
                 Ok(self.hello(slot, connection, &hello))
             }
-            Phase::AwaitingAnswer { node_id } => {
-                let current = self.peers.get(&node_id).and_then(|peer| peer.connection);
-                if current != Some(slot) {
-                    return Ok(Next::Close("the peer is now dialed at another address".into()));
+            Phase::AwaitingAnswer { dial, .. } => {
+                let answer = handshake::decode_answer(frame)?;
+                match self.purpose_of(dial) {
+                    None => Ok(Next::Close(ABANDONED.into())),
+                    Some(Purpose::Messages(expected)) => {
+                        self.answer(slot, expected, connection, answer, inbound)
+                    }
+                    Some(Purpose::Request(intent, expected)) => {
+                        self.answer_to_request(intent, expected, connection, answer)
+                    }
                 }
-                self.answer(slot, node_id, connection, handshake::decode_answer(frame)?, inbound)
             }
             Phase::Sending { .. } if frame.kind == FrameKind::Ping && frame.body.is_empty() => {
                 self.renewal_wanted(connection);
@@ -376,19 +385,46 @@ impl Transport {
         });
     }
 
-    /// Handles a peer's answer to our hello.
+    /// Checks that the node that has answered is the expected one.
+    fn check_welcome(
+        &self,
+        connection: &Connection,
+        welcome: &Welcome,
+        expected: PeerIdentity,
+    ) -> Result<(), Refuse> {
+        self.check_proof(connection, welcome.peer_info.identity.node_id)?;
+        welcome.check(&self.peer_info(), expected)
+    }
+
+    /// Handles the answer to a hello that was sent for another thread.
+    fn answer_to_request(
+        &self,
+        intent: Intent,
+        expected: PeerIdentity,
+        connection: &Connection,
+        answer: Result<Welcome, Refuse>,
+    ) -> Result<Next, WireError> {
+        let checked = answer.and_then(|welcome| {
+            self.check_welcome(connection, &welcome, expected).map(|()| welcome.peer_info.identity)
+        });
+        match checked {
+            Ok(_) if !connection.reader.is_empty() => Err(WireError::new("data after the answer")),
+            Ok(peer) => Ok(Next::HandOver(peer, intent)),
+            Err(refuse) => Ok(Next::Close(Failure::new(refuse.code, refuse.sentence))),
+        }
+    }
+
+    /// Handles a peer's answer on the connection that is to carry its messages.
     fn answer(
         &mut self,
         slot: usize,
-        node_id: NodeId,
+        expected: PeerIdentity,
         connection: &mut Connection,
         answer: Result<Welcome, Refuse>,
         inbound: &mut Vec<Inbound>,
     ) -> Result<Next, WireError> {
-        let remote = connection.remote;
-        let Some(peer) = self.peers.get(&node_id) else {
-            return Ok(Next::Close("the peer is no longer wanted".into()));
-        };
+        let (node_id, remote) = (expected.node_id, connection.remote);
+        let Some(peer) = self.peers.get(&node_id) else { return Ok(Next::Close(ABANDONED.into())) };
         let welcome = match answer {
             Ok(welcome) => welcome,
             Err(refuse) => {
@@ -405,21 +441,20 @@ impl Transport {
                 if is_news && self.log_limit.allows(self.now_ms, &why) {
                     tracing::warn!(node_id, %remote, why, "a peer refused the connection");
                 }
-                return Ok(Next::Close(format!("it refuses: {why}").into()));
+                return Ok(Next::Close(Failure::refusal(format!("it refuses: {why}"))));
             }
         };
         let actual = welcome.peer_info.identity;
-        let expected = PeerIdentity { node_id, incarnation: peer.target().1 };
-        let proof = self.check_proof(connection, actual.node_id);
-        let checked = proof.and_then(|()| welcome.check(&self.peer_info(), expected)).and_then(
-            |()| match self.peers.get(&node_id) {
-                Some(peer) if !peer.may_be(actual.incarnation) => {
-                    let known = peer.incarnations.first().copied().unwrap_or_default();
-                    Err(handshake::wrong_incarnation(actual, known))
-                }
-                _ => Ok(()),
-            },
-        );
+        let checked = self.check_welcome(connection, &welcome, expected).and_then(|()| match self
+            .peers
+            .get(&node_id)
+        {
+            Some(peer) if !peer.may_be(actual.incarnation) => {
+                let known = peer.incarnations.first().copied().unwrap_or_default();
+                Err(handshake::wrong_incarnation(actual, known))
+            }
+            _ => Ok(()),
+        });
         let checked = checked.and_then(|()| {
             // Send the refusal here, because the peer may never dial us: an old copy lacks newer
             // members and addresses.
@@ -431,7 +466,8 @@ impl Transport {
         self.record_last_seen(connection, node_id, actual.incarnation);
         if let Err(refuse) = checked {
             self.refused(remote, &refuse.sentence);
-            return Ok(Next::Close(format!("it was refused: {}", refuse.sentence).into()));
+            let why = format!("it was refused: {}", refuse.sentence);
+            return Ok(Next::Close(Failure::refusal(why)));
         }
         let frame_bytes_max = welcome.peer_info.frame_bytes_max;
         if frame_bytes_max < message::FRAME_BYTES_MIN {
@@ -447,8 +483,10 @@ impl Transport {
             self.dirty.push(slot);
         }
         if let Some(peer) = self.peers.get_mut(&node_id) {
-            peer.failures = 0;
-            peer.dial_error = None;
+            if let Some(dial) = peer.dial.take() {
+                self.dials.remove(&dial);
+            }
+            (peer.failures, peer.dial_error, peer.reached_at) = (0, None, Some(remote));
             peer.welcome = Some(welcome.peer_info);
         }
         self.track_opening(node_id);
@@ -499,7 +537,7 @@ impl Transport {
         let is_that_node = self.check_proof(connection, node_id).is_ok();
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
         if is_that_node && !incarnation.is_nil() {
-            let address = peer.resolved_from.clone();
+            let address = peer.dialed_address.clone();
             peer.met = Some(Advertised { incarnation, address });
         }
     }
@@ -512,28 +550,24 @@ impl Transport {
         inbound: &mut Vec<Inbound>,
     ) {
         let Some(connection) = self.remove(slot) else { return };
-        let remote = connection.remote;
-        let stream = std::net::TcpStream::from(OwnedFd::from(connection.stream));
-        // Snapshot transfers have their own deadlines, and the application may take long to produce
-        // or take the data.
-        #[cfg(target_os = "linux")]
-        let ready = SockRef::from(&stream).set_tcp_user_timeout(None);
-        #[cfg(not(target_os = "linux"))]
-        let ready = Ok(());
-        match ready.and_then(|()| stream.set_nonblocking(false)) {
-            Ok(()) => {
-                let stream: Box<dyn Stream> = match (connection.session, &self.options.security) {
-                    (Some(session), Some(security)) => {
-                        Box::new(TlsStream::new(stream, *session, security))
-                    }
-                    _ => stream.into(),
-                };
-                inbound.push(match intent {
-                    Intent::Control => Inbound::Control { peer, stream },
-                    _ => Inbound::Snapshot { peer, stream },
-                });
+        let Connection { socket, session, remote, phase, .. } = *connection;
+        let secure = |stream| match session.zip(self.options.security.as_ref()) {
+            Some((session, security)) => Box::new(TlsStream::new(stream, *session, security)),
+            None => stream,
+        };
+        let stream: io::Result<Box<dyn Stream>> = socket.into_stream().map(secure);
+        match (phase, stream) {
+            (Phase::AwaitingAnswer { dial, .. }, Ok(stream)) => {
+                self.finish_request(dial, (stream, peer));
             }
-            Err(error) => self.refused(remote, &error.to_string()),
+            (Phase::AwaitingAnswer { dial, .. }, Err(error)) => {
+                self.attempt_failed(dial, Failure::of_connect(remote, &error));
+            }
+            (_, Ok(stream)) if intent == Intent::Control => {
+                inbound.push(Inbound::Control { peer, stream });
+            }
+            (_, Ok(stream)) => inbound.push(Inbound::Snapshot { peer, stream }),
+            (_, Err(error)) => self.refused(remote, &error.to_string()),
         }
     }
 }

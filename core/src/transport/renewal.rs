@@ -8,6 +8,7 @@
 //! Certificates also expire, so connections are reverified round-robin, one per second.
 
 use super::connection::{Connection, Phase};
+use super::connector::Failure;
 use super::{Inbound, Transport};
 use crate::wire::frame::{self, FrameKind};
 
@@ -94,7 +95,7 @@ impl Transport {
         };
         if let Err(why) = security.still_accepts(session) {
             self.refused(connection.remote, &why);
-            self.close(slot, &why, inbound);
+            self.close(slot, Failure::refusal(why), inbound);
         }
     }
 
@@ -111,13 +112,10 @@ impl Transport {
         let Phase::Ending { peer } = old.phase else { return false };
         let (remote, held) = (old.remote, old.held.take().unwrap_or_default());
         let frame_bytes_max = old.peer_frame_bytes_max;
-        let Ok(new_slot) = self.connect(peer.node_id, remote) else { return false };
+        let Some(new_slot) = self.dial_again(peer.node_id, remote) else { return false };
         if let Some(new) = self.slots[new_slot].as_mut() {
             new.held = Some(held);
             new.peer_frame_bytes_max = frame_bytes_max;
-        }
-        if let Some(known) = self.peers.get_mut(&peer.node_id) {
-            known.connection = Some(new_slot);
         }
         self.remove(slot);
         true

@@ -8,17 +8,13 @@
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc::{channel, Receiver, Sender};
 use std::thread;
-use std::time::Duration;
 
+use super::sockets::Resolved;
 use crate::options::address::{invalid, parse};
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Error, Result};
 
 /// How many names are resolved at the same time. Further ones wait.
 pub const RESOLVERS_MAX: usize = 4;
-
-/// The result of a resolver thread: the address as it was given, and the socket addresses found for
-/// it.
-pub type Resolved = (String, Result<Vec<SocketAddr>>);
 
 /// Resolves an address. Blocks. The result is never empty.
 ///
@@ -38,35 +34,6 @@ pub fn resolve(address: &str) -> Result<Vec<SocketAddr>> {
         Err(error) => Err(Error::of_shortage(format!("cannot resolve {address}"), &error)
             .unwrap_or_else(|| invalid(address, &error.to_string()))),
     }
-}
-
-/// Resolves an address, but waits at most `timeout`. The system's resolver cannot be interrupted,
-/// so its thread is detached.
-///
-/// **Errors**: as [`resolve`]; `Unreachable` on timeout.
-pub fn resolve_within(address: &str, timeout: Duration) -> Result<Vec<SocketAddr>> {
-    if let Some(number) = parse(address)? {
-        return Ok(vec![number]);
-    }
-    let name = address.to_string();
-    let resolved = run_with_timeout(timeout, move || resolve(&name))?;
-    resolved.unwrap_or_else(|| {
-        let message = format!("the name in {address} was not resolved within {timeout:?}");
-        Err(Error::rejected(Code::Unreachable, message))
-    })
-}
-
-/// Runs `work` on a thread of its own. Returns `None` if it takes longer than `timeout`.
-fn run_with_timeout<T: Send + 'static>(
-    timeout: Duration,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<Option<T>> {
-    let (sender, receiver) = channel();
-    spawn_resolver(move || {
-        // This fails if the caller has stopped waiting.
-        let _ = sender.send(work());
-    })?;
-    Ok(receiver.recv_timeout(timeout).ok())
 }
 
 fn spawn_resolver(work: impl FnOnce() + Send + 'static) -> Result<()> {
@@ -89,11 +56,6 @@ impl Resolver {
     pub fn new() -> Resolver {
         let (sender, receiver) = channel();
         Resolver { sender, receiver, running: 0 }
-    }
-
-    /// Whether a name is being resolved, so that [`Resolver::next`] will have a result.
-    pub fn is_busy(&self) -> bool {
-        self.running > 0
     }
 
     /// Starts to resolve a name. Returns `false` if too many are being resolved. If no thread can
@@ -145,21 +107,9 @@ mod tests {
     fn a_name_is_resolved_on_a_thread() {
         let mut resolver = Resolver::new();
         assert!(resolver.start("localhost:4242"));
-        assert!(resolver.is_busy());
         let (address, result) = resolver.receiver.recv().unwrap();
         assert_eq!(address, "localhost:4242");
         assert!(result.unwrap().iter().all(|a| a.ip().is_loopback() && a.port() == 4242));
-    }
-
-    #[test]
-    fn name_resolution_keeps_to_the_callers_timeout() {
-        let (release, released) = channel::<()>();
-        let silent = run_with_timeout(Duration::from_millis(20), move || released.recv().is_ok());
-        assert_eq!(silent.unwrap(), None);
-        drop(release);
-        assert_eq!(run_with_timeout(Duration::from_secs(60), || 7).unwrap(), Some(7));
-        let found = resolve_within("localhost:4242", Duration::from_secs(60)).unwrap();
-        assert!(found.iter().all(|a| a.ip().is_loopback() && a.port() == 4242));
     }
 
     #[test]

@@ -7,11 +7,11 @@ mod secure;
 mod strangers;
 
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use mio::{Events, Poll};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
@@ -25,8 +25,7 @@ use crate::wire::{Hello, PROTOCOL_MAX};
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Node {
-    poll: Poll,
-    events: Events,
+    local_address: SocketAddr,
     transport: Transport,
     inbound: Vec<Inbound>,
     /// The time passed to the transport. All nodes of a test share one thread. While that thread is
@@ -43,15 +42,23 @@ impl Node {
     fn with(node_id: NodeId, change: impl FnOnce(&mut TransportOptions)) -> Node {
         let mut options = TransportOptions::new("orchard", identity(node_id));
         change(&mut options);
-        let poll = Poll::new().unwrap();
-        let registry = poll.registry().try_clone().unwrap();
-        let transport = Transport::bind(registry, 10, options).unwrap();
-        let (events, read_at) = (Events::with_capacity(64), Instant::now());
-        Node { poll, events, transport, inbound: Vec::new(), clock: Duration::ZERO, read_at }
+        let (sockets, _) = TcpSockets::bind(&mut options).unwrap();
+        let (local_address, read_at) = (sockets.local_address(), Instant::now());
+        let transport = Transport::new(Box::new(sockets), options);
+        Node { local_address, transport, inbound: Vec::new(), clock: Duration::ZERO, read_at }
+    }
+
+    /// Dials as another thread would, and drives this node until that has ended.
+    fn dial(&mut self, address: &str, intent: Intent, node_id: NodeId) -> crate::Result<Dialed> {
+        let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
+        let request = DialRequest::new(expected, intent, vec![address.to_string()]);
+        self.transport.dial(&request);
+        drive(&mut [self], "a dial", |_| request.done().is_set());
+        request.take_result().unwrap()
     }
 
     fn address(&self) -> String {
-        self.transport.local_address().to_string()
+        self.local_address.to_string()
     }
 
     /// One turn of an event loop.
@@ -70,10 +77,8 @@ impl Node {
     }
 
     fn poll_and_handle(&mut self, wait_ms: u64) {
-        self.poll.poll(&mut self.events, Some(Duration::from_millis(wait_ms))).unwrap();
-        for event in &self.events {
-            self.transport.handle(event, &mut self.inbound);
-        }
+        self.transport.wait(Duration::from_millis(wait_ms));
+        self.transport.handle_ready(&mut self.inbound);
     }
 
     fn now_ms(&self) -> u64 {
@@ -110,6 +115,23 @@ impl Node {
 
 fn identity(node_id: NodeId) -> PeerIdentity {
     PeerIdentity { node_id, incarnation: Uuid([node_id as u8; 16]) }
+}
+
+/// Dials from a node that describes itself as `own`.
+fn dial_as_node(
+    own: &PeerInfo,
+    security: Option<Arc<crate::security::Security>>,
+    address: &str,
+    intent: Intent,
+    expected_node_id: NodeId,
+) -> crate::Result<Dialed> {
+    let mut node = Node::new(own.identity.node_id);
+    let options = &mut node.transport.options;
+    (options.cluster, options.identity) = (own.cluster.clone(), own.identity);
+    (options.openings, options.security) = (own.openings.clone(), security);
+    options.advertised_address = own.advertised_address.clone();
+    options.handshake_timeout_ms = TIMEOUT.as_millis() as u64;
+    node.dial(address, intent, expected_node_id)
 }
 
 /// Drives the nodes until `done` returns true. Panics if that takes too long.
@@ -386,8 +408,7 @@ fn a_snapshot_connection_is_handed_over_blocking_after_its_handshake() {
     let mut two = Node::new(2);
     let (own, address) = (Node::new(1).transport.peer_info(), two.address());
     let sender = std::thread::spawn(move || {
-        let (mut stream, peer) =
-            dial_blocking(&own, None, &address, Intent::Snapshot, 2, TIMEOUT, |_| Ok(())).unwrap();
+        let (mut stream, peer) = dial_as_node(&own, None, &address, Intent::Snapshot, 2).unwrap();
         assert_eq!(peer, identity(2));
         assert_eq!(stream.write(b"a snapshot", TIMEOUT).unwrap(), 10);
     });

@@ -1,11 +1,13 @@
 //! Tests of nodes that have a valid cluster certificate but are not members of a group.
 
-use libraft::ids::{Uuid, FEATURE_LEVEL};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use libraft::ids::Uuid;
 use libraft::message::PeerIdentity;
 use libraft::security::Security;
 use libraft::stream::Stream;
-use libraft::transport::{dial_blocking, Intent};
-use libraft::wire::PeerInfo;
+use libraft::transport::{DialRequest, Intent, TcpSockets, Transport, TransportOptions};
 use libraft::{Code, Credentials, Error, GroupOptions, Node};
 
 use crate::support::membership::roles;
@@ -25,18 +27,24 @@ fn dial(
     let security = Security::new(&credentials, "", &options.cluster, own.node_id).unwrap();
     let identity = libraft::disk::FileSystem::new(options.directory);
     let identity = libraft::directory::Identity::find(&identity).unwrap();
-    let own = PeerInfo {
-        cluster: options.cluster,
-        identity: own,
-        openings: identity.map(|identity| identity.openings).unwrap_or_default(),
-        receipt: None,
-        feature_level: FEATURE_LEVEL,
-        advertised_address: String::new(),
-        frame_bytes_max: 1 << 20,
-    };
-    let dialed =
-        dial_blocking(&own, Some(&security), &folder.address(to), intent, to, TIMEOUT, |_| Ok(()));
-    dialed.map(|(stream, ..)| stream)
+    let mut transport = TransportOptions::new(&options.cluster, own);
+    transport.openings = identity.map(|identity| identity.openings).unwrap_or_default();
+    transport.security = Some(Arc::new(security));
+    transport.handshake_timeout_ms = TIMEOUT.as_millis() as u64;
+    let (sockets, _waker) = TcpSockets::bind(&mut transport).unwrap();
+    transport.advertised_address.clear();
+    let mut transport = Transport::new(Box::new(sockets), transport);
+    let expected = PeerIdentity { node_id: to, incarnation: Uuid::NIL };
+    let (request, begun) =
+        (DialRequest::new(expected, intent, vec![folder.address(to)]), Instant::now());
+    transport.dial(&request);
+    loop {
+        transport.wait(Duration::from_millis(10));
+        transport.receive(begun.elapsed().as_millis() as u64, &mut Vec::new());
+        if let Some(dialed) = request.take_result() {
+            return dialed.map(|(stream, _)| stream);
+        }
+    }
 }
 
 /// Sends a control request, and returns the answer.

@@ -7,7 +7,7 @@ use libraft::directory::{claim, Claim, Identity};
 use libraft::error::{Code, Error, Result};
 use libraft::ids::{GroupId, Index};
 use libraft::log::Record;
-use libraft::runtime::{Environment, Network, SteppedNode, Turn};
+use libraft::runtime::{Environment, SteppedNode, Turn};
 use libraft::snapshot::BlockSizes;
 
 use crate::disk::Folder;
@@ -15,7 +15,7 @@ use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::NodeRun;
 use crate::large_state::SparseStore;
 use crate::machine::lock;
-use crate::network::{address, Endpoint};
+use crate::network::{address, SimulatedSockets};
 use crate::node::{Running, RunningBarrier, Spawned, Stage, Work};
 use crate::object_store::CalledStore;
 use crate::observation::{Held, Observation, Violation};
@@ -24,7 +24,6 @@ use crate::tasks::{Pause, Purpose};
 use crate::world::World;
 
 pub const CLUSTER: &str = "simulated";
-const FRAME_BYTES_MAX: usize = 4 << 20;
 /// Small, so that snapshots consist of many blocks.
 const BLOCK_SIZES: BlockSizes =
     BlockSizes { bytes_min: 512, bytes_average: 2048, bytes_max: 8192, chunk_bytes: 256 };
@@ -75,17 +74,14 @@ impl World {
         };
         let identity: Identity = claim(&data, None, &snapshots, &claimed)?;
         let spawned = Spawned::default();
-        let lives = run.clone();
-        let network = move |identity: &Identity| -> Box<dyn Network> {
-            Box::new(Endpoint::new(lives, identity, FRAME_BYTES_MAX))
-        };
+        self.hub.core().net.hosts[run.node].node_id = node.options.node_id;
         let around = Environment {
             identity,
             log_disk: Arc::new(log),
             snapshot_disk: Arc::new(snapshots),
             block_sizes: if self.has_large_state() { BlockSizes::default() } else { BLOCK_SIZES },
             data_disk: Arc::new(data),
-            network: Box::new(network),
+            sockets: Box::new(SimulatedSockets::new(run)),
             address: address(run.node),
             waker: Box::new(Alarm(run.clone())),
             system: Arc::new(SimulatedSystem::new(run, &spawned)),
@@ -187,7 +183,10 @@ impl World {
             core.counters.count("turns beside a barrier");
         }
         running.turns += 1;
-        match running.stepped.turn() {
+        running.run.note_listed(running.stepped.transport());
+        let turn = running.stepped.turn();
+        running.run.judge_answers(running.stepped.transport());
+        match turn {
             Turn::Again => {}
             Turn::Barrier(barrier) => self.begin_barrier(node, barrier),
             Turn::Closing => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::moments::Moment;
-use crate::network::Arrival;
+use crate::network::{Arrival, ConnectionId};
 
 /// Microseconds of simulated time.
 pub type Time = u64;
@@ -23,12 +23,8 @@ pub enum Event {
     BarrierEnd { node: usize, run: RunId },
     /// A task of a node resumes: see [`crate::tasks`].
     Task { task: u64, wait: u64 },
-    /// Something arrives at a node.
-    Arrival { node: usize, run: RunId, arrival: Arrival },
-    /// Bytes arrive at the end of a pipe.
-    Chunk { pipe: u64, side: usize, bytes: Vec<u8> },
-    /// A pipe breaks, at both ends.
-    CutPipe { pipe: u64 },
+    /// Something arrives at one end of a connection.
+    Arrival { connection: ConnectionId, side: usize, arrival: Arrival },
     /// A state machine or a completion runs deferred work.
     Later { node: usize, run: RunId, body: Box<dyn FnOnce() + Send> },
     /// A client makes its next call.

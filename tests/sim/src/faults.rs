@@ -20,6 +20,7 @@ impl World {
             lost_once_in: when(Fault::Loss, lost),
             doubled_once_in: when(Fault::Duplication, doubled),
             reordered_once_in: when(Fault::Reordering, reordered),
+            dead_address_once_in: when(Fault::DeadAddress, 3),
             delay_max,
             delays,
         };
@@ -97,7 +98,7 @@ impl World {
 
     /// Pauses the process. Messages sent to it meanwhile arrive afterwards, at a different pace on
     /// each connection.
-    fn pause(&mut self, node: usize, lasts: Time) {
+    pub fn pause(&mut self, node: usize, lasts: Time) {
         let mut core = self.hub.core();
         let now = core.now;
         if core.nodes[node].paused_until < now {

@@ -77,6 +77,9 @@ impl World {
         if self.random.once_in(4) && !self.is_broken() {
             self.join_and_lose_state(node, judge);
         }
+        if self.random.once_in(4) && !self.is_broken() {
+            self.disturb_receiver(node, judge);
+        }
         if !self.is_broken() {
             self.delete_later(judge);
         }

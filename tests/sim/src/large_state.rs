@@ -63,7 +63,7 @@ impl World {
         self.crash(RECEIVER, false, SECOND);
         self.wipe(RECEIVER);
         (0..RECEIVER).for_each(|node| self.hub.core().net.link(node, RECEIVER).byte_ns = byte_ns);
-        self.hub.core().net.pipe_breaks = vec![state_bytes / 4];
+        self.hub.core().net.transfer_breaks = vec![state_bytes / 4];
         let until = self.now() + 4 * state_bytes * byte_ns / 1000;
         while !self.has_received() && self.now() < until && !self.is_broken() {
             if let Some(run) = self.nodes[0].run() {

@@ -24,6 +24,7 @@ mod operator;
 mod persistent_faults;
 mod quiet;
 mod random;
+mod receivers;
 pub mod registers;
 mod report;
 pub mod runner;

@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use libraft::ids::NodeId;
 use libraft::log::{Barrier, FinishedBarrier, Record};
 use libraft::replica::{Envelope, Membership, PeerMessage};
 use raft::eraftpb::{EntryType, MessageType};
@@ -48,6 +47,7 @@ moments! {
     Change => "while a change is not committed",
     Joint => "in a joint configuration",
     Return => "while a node is two members",
+    Receive => "while a snapshot is received",
     Restore => "while a snapshot is restored",
     Search => "while a member lacks its state",
     Offer => "while an offered state waits",
@@ -101,14 +101,14 @@ impl Core {
     }
 
     /// Called when a node sends a message.
-    pub fn watch_message(&mut self, node: usize, to: NodeId, envelope: &Envelope) {
+    pub fn watch_message(&mut self, node: usize, to: usize, envelope: &Envelope) {
         let moment = match &envelope.body {
             PeerMessage::Formation { .. } => Moment::Forming,
             PeerMessage::Raft(message) => match message.get_msg_type() {
                 MessageType::MsgRequestVote => Moment::Campaign,
                 MessageType::MsgHeartbeat if !message.context.is_empty() => Moment::Read,
                 MessageType::MsgTimeoutNow => {
-                    self.offered_leadership.insert((to as usize - 1, envelope.group_id), self.now);
+                    self.offered_leadership.insert((to, envelope.group_id), self.now);
                     Moment::Transfer
                 }
                 _ => return,

@@ -49,9 +49,9 @@ impl World {
         self.wipe(node);
         let random = &mut self.random;
         let breaks = (0..3).map(|_| random.skewed(8_000, 100_000)).collect();
-        self.hub.core().net.pipe_breaks = breaks;
+        self.hub.core().net.transfer_breaks = breaks;
         self.wait_until_equal(judge);
-        self.hub.core().net.pipe_breaks.clear();
+        self.hub.core().net.transfer_breaks.clear();
         if self.is_broken() {
             return;
         }

@@ -40,7 +40,7 @@ macro_rules! faults {
 }
 
 faults! {
-    Constant: Loss Duplication Reordering SlowCallback FailingCallback PendingCallback Reentrant;
+    Constant: Loss Duplication Reordering DeadAddress SlowCallback FailingCallback PendingCallback Reentrant;
     Temporary: Partition SlowLink Stall LateCommit Disconnect PowerCut Kill Restart SlowDisk FullDisk WriteError
         SyncError BitFlip ClockSkew ClockJump Pause;
     Action: Membership ForcedChange Transfer Snapshot Query StopGroup Wipe LostMajority MissingVolume

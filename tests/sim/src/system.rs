@@ -1,18 +1,14 @@
-//! The system on which a simulated node runs: its clock, its threads, and blocking connections.
+//! The system on which a simulated node runs: its clock and its threads.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use libraft::error::{Code, Error, Result};
-use libraft::replica::PeerIdentity;
-use libraft::runtime::{Dial, Signal, System, Wake};
-use libraft::stream::Stream;
-use libraft::wire::{handshake, Hello, PeerInfo};
+use libraft::runtime::{Signal, System, Wake};
 
 use crate::event::Time;
 use crate::hub::{instant, NodeRun};
 use crate::machine::lock;
-use crate::network::{node_at, parse, PipeEnd};
 use crate::node::Spawned;
 use crate::tasks::{self, Purpose};
 
@@ -88,68 +84,6 @@ impl System for SimulatedSystem {
     fn spin(&self, _most: Duration, came: &dyn Fn() -> bool) -> bool {
         came()
     }
-
-    fn dial(
-        &self,
-        own: &PeerInfo,
-        dial: &Dial<'_>,
-        connected: &mut dyn FnMut(&dyn Stream) -> Result<()>,
-    ) -> Result<(Box<dyn Stream>, PeerIdentity)> {
-        let expected = PeerIdentity { node_id: dial.node_id, incarnation: Default::default() };
-        let hello = Hello::new(own.clone(), dial.intent, expected).encode();
-        let (run, hub) = (&self.run, &self.run.hub);
-        let mut core = hub.core();
-        let nodes = core.nodes.len();
-        let to = node_at(dial.address, nodes).ok_or_else(|| unreachable(dial, "no such node"))?;
-        let pipe = core.add_pipe(run.node, to);
-        let connection = core.dial(own, run, to, &hello, pipe);
-        let deadline = core.now + core.nodes[run.node].in_world_time(dial.timeout);
-        drop(core);
-        let stream = PipeEnd::new(run.clone(), pipe, 0);
-        connected(&stream)?;
-        let answer = self.wait_for_answer(connection, &stream, deadline, dial)?;
-        let refused = |error| Error::rejected(Code::HandshakeRefused, format!("{error}"));
-        let answer = parse(&answer).and_then(|frame| handshake::decode_answer(&frame));
-        let welcome = answer.map_err(refused)?.map_err(Error::from)?;
-        welcome.check(own, expected).map_err(Error::from)?;
-        Ok((Box::new(stream), welcome.peer_info.identity))
-    }
-}
-
-impl SimulatedSystem {
-    fn wait_for_answer(
-        &self,
-        connection: u64,
-        stream: &PipeEnd,
-        deadline: Time,
-        dial: &Dial<'_>,
-    ) -> Result<Vec<u8>> {
-        loop {
-            let mut core = self.run.hub.core();
-            let now = core.now;
-            let known = core.net.connections.get_mut(&connection);
-            let known = known.ok_or_else(|| unreachable(dial, "the connection was lost"))?;
-            if let Some(answer) = known.answer.take() {
-                return Ok(answer);
-            }
-            known.waiting = tasks::next_pause();
-            let (closed, next) = (known.pipe.is_none(), known.waiting);
-            drop(core);
-            let Some(next) = next.filter(|_| !closed && !stream.is_broken() && now < deadline)
-            else {
-                return Err(unreachable(dial, "nobody answered"));
-            };
-            self.run.hub.core().queue.push(deadline, next.event());
-            tasks::pause();
-        }
-    }
-}
-
-fn unreachable(dial: &Dial<'_>, why: &str) -> Error {
-    Error::rejected(
-        Code::Unreachable,
-        format!("no node could be reached at {}: {why}", dial.address),
-    )
 }
 
 /// Wakes a node's event loop.

@@ -249,9 +249,9 @@ impl World {
             }
             Event::BarrierEnd { node, run } => self.barrier_end(node, run),
             Event::Task { task, wait } => self.resume_task(Pause { task, wait }),
-            Event::Arrival { node, run, arrival } => self.hub.core().arrived(node, run, arrival),
-            Event::Chunk { pipe, side, bytes } => self.hub.core().chunk_arrived(pipe, side, &bytes),
-            Event::CutPipe { pipe } => self.hub.core().cut_pipe(pipe),
+            Event::Arrival { connection, side, arrival } => {
+                self.hub.core().arrived(connection, side, arrival);
+            }
             Event::Later { node, run, body } => {
                 if self.nodes[node].in_run(run).is_some() {
                     body();

@@ -40,13 +40,14 @@ use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
 use crate::os::stream::Stream;
-use crate::runtime::{ConnectionGuard, Dial, NodeHandle, Origin};
+use crate::runtime::{ConnectionGuard, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
+use crate::transport::DialRequest;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Leader, Result};
-use crate::types::ids::{GroupId, NodeId};
-use crate::types::message::Completion;
+use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::message::{Completion, PeerIdentity};
 use crate::types::status::{Member, Role};
 use crate::wire::Intent;
 
@@ -349,11 +350,11 @@ impl Request<'_> {
     }
 
     fn dial(&self, Leader { node_id, address }: &Leader) -> Result<Forwarding<'_>> {
-        let reached_at = self.node.peer_addresses.lock().get(node_id).cloned();
-        let address = reached_at.as_ref().unwrap_or(address);
         let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
-        let dial = Dial { address, intent: Intent::Control, node_id: *node_id, timeout };
-        let (stream, _, guard) = self.node.connections.dial(&dial).map_err(|error| Error {
+        let expected = PeerIdentity { node_id: *node_id, incarnation: Uuid::NIL };
+        let request = DialRequest::new(expected, Intent::Control, vec![address.clone()]);
+        let dialed = self.node.connections.dial(request, timeout, || Ok(()));
+        let (stream, _, guard) = dialed.map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {}", error.message),
             ..error
         })?;

@@ -17,6 +17,7 @@ use crate::os::lock::Mutex;
 use crate::replica::{
     Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
 };
+use crate::transport::DialRequest;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RaftId, Uuid};
@@ -89,6 +90,8 @@ pub(crate) enum Command {
         low: Index,
         entries: Result<Vec<Entry>>,
     },
+    /// A background thread needs a connection to another node.
+    Dial(Arc<DialRequest>),
     /// See [`crate::Group::inject_gap`].
     #[cfg(feature = "injected-faults")]
     InjectGap {

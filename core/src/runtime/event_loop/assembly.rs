@@ -1,22 +1,25 @@
 //! Assembles a node, both in production and in the simulator.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::super::calls::inbox::Inbox;
-use super::super::node::{self, NodeHandle};
+use super::super::node::{self, NodeHandle, FRAME_BYTES_MAX};
 use super::super::storage::Storage;
 use super::super::system::random::Random;
-use super::super::system::{Network, System, Wake};
+use super::super::system::{System, Wake};
 use super::{EventLoop, Parts};
-use crate::directory::Identity;
+use crate::directory::{Identity, Secret};
 use crate::options::NodeOptions;
 use crate::replica::HeldGroup;
 use crate::security::Security;
+use crate::transport::{Transport, TransportOptions};
+use crate::types::message::PeerIdentity;
 
 /// What connects an event loop to the rest of the world.
 pub(in crate::runtime) struct Connected {
     pub(in crate::runtime) address: String,
-    pub(in crate::runtime) network: Box<dyn Network>,
+    pub(in crate::runtime) network: Transport,
     pub(in crate::runtime) waker: Box<dyn Wake>,
     pub(in crate::runtime) system: Arc<dyn System>,
     /// `None` without TLS.
@@ -55,4 +58,27 @@ pub(in crate::runtime) fn make_event_loop(
     network.restore_peer_records(&own.meta);
     let own_records = own.log_id;
     EventLoop::new(Parts { node, network, data, presence, log, own_records, recovered, random })
+}
+
+pub(in crate::runtime) fn transport_options(
+    options: &NodeOptions,
+    identity: &Identity,
+    secret: Secret,
+    security: Option<Arc<Security>>,
+    seed: u64,
+) -> TransportOptions {
+    let peer = PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation };
+    let mut transport = TransportOptions::new(&identity.cluster, peer);
+    transport.openings = identity.openings.clone();
+    transport.secret = Some(secret);
+    transport.advertised_address = options.advertised_address.clone();
+    transport.listen_address = options.listen_address.clone();
+    transport.security = security;
+    transport.insecure_transport = options.insecure_transport;
+    transport.seed = seed;
+    transport.frame_bytes_max = FRAME_BYTES_MAX;
+    transport.queue_bytes_max = 2 * FRAME_BYTES_MAX;
+    let min = Duration::from_millis(transport.handshake_timeout_ms);
+    transport.handshake_timeout_ms = options.handshake_timeout(min).as_millis() as u64;
+    transport
 }

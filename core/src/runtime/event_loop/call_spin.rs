@@ -7,8 +7,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::super::system::spin::AdaptiveSpin;
 use super::EventLoop;
+use crate::os::spin::AdaptiveSpin;
 
 /// The maximum spin time. In measurements, 998 of 1,000 calls arrived within it.
 const SPIN_MAX: Duration = Duration::from_micros(50);

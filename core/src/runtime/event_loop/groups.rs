@@ -127,6 +127,7 @@ impl EventLoop {
                     let _ = done.send(());
                 }
             }
+            Command::Dial(request) => self.network.dial(&request),
             Command::Close => self.begin_closing(),
         }
     }

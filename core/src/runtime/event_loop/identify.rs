@@ -6,17 +6,17 @@
 use std::time::Duration;
 
 use super::super::node::NodeHandle;
-use super::super::system::Dial;
+use crate::transport::DialRequest;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::wire::Intent;
 
-/// The minimum time that a node gets to respond.
-const TIMEOUT_MIN: Duration = Duration::from_secs(5);
+/// The longest wait for a node, if its name resolves slowly or has many dead socket addresses.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Fills in the incarnation of each node that a step adds. Blocks for up to one handshake timeout
-/// per node.
+/// Fills in the incarnation of each node that a step adds. Blocks.
 pub(super) fn identify_new_members(
     node: &NodeHandle,
     mut steps: Vec<Change>,
@@ -36,8 +36,8 @@ pub(super) fn identify_new_members(
 }
 
 fn ask_incarnation(node: &NodeHandle, node_id: NodeId, address: &str) -> Result<Uuid> {
-    let (intent, timeout) = (Intent::Identity, node.options.handshake_timeout(TIMEOUT_MIN));
-    let (_connection, peer, _guard) =
-        node.connections.dial(&Dial { address, intent, node_id, timeout })?;
+    let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
+    let request = DialRequest::new(expected, Intent::Identity, vec![address.to_string()]);
+    let (_connection, peer, _guard) = node.connections.dial(request, TIMEOUT, || Ok(()))?;
     Ok(peer.incarnation)
 }

@@ -112,9 +112,6 @@ impl EventLoop {
             },
             Inbound::Connected { peer } => {
                 let (node, peer) = (self.node.identity.node_id, peer.node_id);
-                if let Some(address) = self.network.dialed_address(peer) {
-                    self.node.peer_addresses.lock().insert(peer, address.to_string());
-                }
                 match self.peers.lost.remove(&peer) {
                     // Log only at debug level: any node can get itself dialed arbitrarily often.
                     false if !self.is_member(peer) => {
@@ -127,7 +124,6 @@ impl EventLoop {
             }
             Inbound::Disconnected { node_id: peer } => {
                 let node = self.node.identity.node_id;
-                self.node.peer_addresses.lock().remove(&peer);
                 self.peers.strangers.remove(&peer);
                 if self.is_member(peer)
                     && self.peers.lost.insert(peer)

@@ -38,11 +38,10 @@ use super::node::NodeHandle;
 use super::snapshots::progress::Progress;
 use super::snapshots::turns::Turns;
 use super::system::random::Random;
-use super::system::Network;
 use crate::directory::Presence;
 use crate::log::{Barrier, Log, LogId, Lsn, Record, RecoveredGroup};
 use crate::replica::Effects;
-use crate::transport::Inbound;
+use crate::transport::{Inbound, Transport};
 use crate::types::error::Error;
 use crate::types::ids::GroupId;
 use call_spin::CallSpin;
@@ -76,7 +75,7 @@ pub type Observer = Box<dyn FnMut(GroupId, Lsn, &Record) + Send>;
 /// defined in the other files of this folder.
 pub(super) struct EventLoop {
     node: Arc<NodeHandle>,
-    network: Box<dyn Network>,
+    network: Transport,
     log: Log,
     /// The id under which the log keeps the node's own records.
     own_records: LogId,
@@ -118,7 +117,7 @@ pub(super) struct EventLoop {
 /// The inputs for constructing an event loop.
 struct Parts {
     node: Arc<NodeHandle>,
-    network: Box<dyn Network>,
+    network: Transport,
     data: Arc<dyn crate::disk::Disk>,
     presence: Presence,
     log: Log,

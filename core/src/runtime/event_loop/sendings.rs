@@ -11,6 +11,7 @@ use super::super::snapshots::turns::Urgency;
 use super::groups::Stage;
 use super::snapshots::{waits_for_thread, SILENT_ELECTIONS_MAX};
 use super::EventLoop;
+use crate::deliberate::{is_on, Bug};
 use crate::machine::MachineKind;
 use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use crate::snapshot::SnapshotPoint;
@@ -31,6 +32,8 @@ pub(super) struct Sending {
     stall_max: Duration,
     local_wait_max: Duration,
     silent_since: Option<Instant>,
+    /// The run of the peer when the transfer began.
+    opening: Option<u64>,
     /// As of the last tick.
     urgency: Urgency,
     turn: Turn,
@@ -66,7 +69,16 @@ impl EventLoop {
                 Wait::Local => is_crowded,
                 _ => waited >= self.node.options.election_timeout(),
             };
-            let is_lost = is_idle && (is_useless || self.has_lost_peer(sending));
+            let is_connected = progress.stage() == TransferStage::Begun;
+            let opening = self.network.opening_of(sending.peer.node_id);
+            if !is_connected || sending.opening.is_none() {
+                sending.opening = opening;
+            }
+            // A proxy may keep the connection open although its process has ended.
+            let has_restarted = is_connected
+                && opening != sending.opening
+                && !is_on(Bug::WaitForARestartedReceiver);
+            let is_lost = is_idle && (is_useless || has_restarted || self.has_lost_peer(sending));
             sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
             let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
             if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
@@ -189,6 +201,7 @@ impl EventLoop {
             let Stage::Running(replica) = &hosted.stage else { return false };
             !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
                 || replica.silent_members().any(|member| member == sending.peer)
+                    && !is_on(Bug::WaitForASilentReceiver)
         })
     }
 
@@ -231,17 +244,10 @@ impl EventLoop {
         }
     }
 
-    /// The addresses at which to try a peer, best first.
+    /// The addresses that a group lists for a peer.
     fn addresses_of(&self, key: GroupKey, peer: PeerIdentity) -> Vec<String> {
-        // The first is known to work, whereas a name may have socket addresses that are dead.
-        let mut addresses = Vec::from_iter(self.network.connected_address(peer));
-        // The address that the peer advertised is newer than the one in the membership, if the peer
-        // has moved.
-        addresses.extend(self.network.advertised_address(peer).map(str::to_string));
         let listed = self.groups.get(&key).into_iter().flat_map(|hosted| &hosted.peers);
-        addresses.extend(listed.filter(|(it, _)| *it == peer).map(|(_, address)| address.clone()));
-        addresses.dedup();
-        addresses
+        listed.filter(|(it, _)| *it == peer).map(|(_, address)| address.clone()).collect()
     }
 
     fn sending(&self, key: GroupKey, order: SendSnapshot) -> Option<Sending> {
@@ -272,6 +278,7 @@ impl EventLoop {
             stall_max,
             local_wait_max: elections * election,
             silent_since: None,
+            opening: self.network.opening_of(peer.node_id),
             urgency: self.urgency(key, to),
             turn: Turn::Awaited(Box::new(transfer)),
         })

@@ -10,21 +10,19 @@ use super::super::node::NodeHandle;
 use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::storage::{Disks, Storage};
 use super::super::system::random::Random;
-use super::super::system::{Network, System, Wake};
-use super::assembly::{make_event_loop, Connected};
+use super::super::system::{System, Wake};
+use super::assembly::{make_event_loop, transport_options, Connected};
 use super::groups::Stage;
 use super::shutdown::Latch;
 use super::{EventLoop, Observer, Turn};
-use crate::directory::Identity;
+use crate::directory::{Identity, Secret};
 use crate::disk::Disk;
 use crate::log::{CheckpointPlace, FinishedBarrier, LogStatus, RecoveredGroup};
 use crate::options::NodeOptions;
 use crate::snapshot::BlockSizes;
+use crate::transport::{Sockets, Transport};
 use crate::types::error::Result;
 use crate::types::ids::{GroupId, RaftId};
-
-/// Creates a node's network, given the new identity of its data directory.
-pub type MakeNetwork = Box<dyn FnOnce(&Identity) -> Box<dyn Network>>;
 
 /// Everything outside the node.
 pub struct Environment {
@@ -34,7 +32,7 @@ pub struct Environment {
     pub log_disk: Arc<dyn Disk>,
     pub snapshot_disk: Arc<dyn Disk>,
     pub block_sizes: BlockSizes,
-    pub network: MakeNetwork,
+    pub sockets: Box<dyn Sockets>,
     /// The address that peers connect to.
     pub address: String,
     pub waker: Box<dyn Wake>,
@@ -63,7 +61,7 @@ impl SteppedNode {
         let mut random = Random::from_seed(environment.seed);
         let Environment { mut identity, data_disk, log_disk, snapshot_disk, .. } = environment;
         let block_sizes = environment.block_sizes;
-        let Environment { network, address, waker, system, .. } = environment;
+        let Environment { sockets, address, waker, system, .. } = environment;
         let data = data_disk.clone();
         let checkpoint = CheckpointPlace::Files;
         let disks = Disks { data, log: log_disk, snapshots: snapshot_disk, checkpoint };
@@ -72,7 +70,11 @@ impl SteppedNode {
         let storages = ProgramStorages::new(Box::new(move || for_storages.clone()));
         let storage = Storage::open(&options, &identity, disks, block_sizes, seed, storages)?;
         identity.begin_opening(&*data_disk, storage.opening(&mut random))?;
-        let network = network(&identity);
+        let secret = Secret::new(std::array::from_fn(|_| random.next() as u8));
+        let secret = Secret::load_or_store(&*data_disk, secret)?;
+        let mut transport = transport_options(&options, &identity, secret, None, random.next());
+        transport.advertised_address = address.clone();
+        let network = Transport::new(sockets, transport);
         let connected = Connected { address, network, waker, system, security: None };
         let event_loop = make_event_loop(options, identity, storage, connected, random);
         Ok(SteppedNode { event_loop, machines: None })
@@ -121,6 +123,10 @@ impl SteppedNode {
         high: u64,
     ) -> Result<Vec<raft::eraftpb::Entry>> {
         self.event_loop.log.reader(group.log_id).read(low, high, u64::MAX)
+    }
+
+    pub fn transport(&self) -> &Transport {
+        &self.event_loop.network
     }
 
     pub fn log_status(&self) -> LogStatus {

@@ -7,20 +7,19 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::system::sockets::{Sockets, FIRST_TRANSPORT_TOKEN};
-use super::super::system::{Network, OperatingSystem, System};
+use super::super::system::{OperatingSystem, System};
 use super::stepped::{Environment, SteppedNode};
 use super::Turn;
 use crate::api::group::Group;
 use crate::api::node::Node;
-use crate::directory::{claim, Claim, Identity};
+use crate::directory::{claim, Claim};
 use crate::disk::MemoryDisk;
 use crate::log::Barrier;
 use crate::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::PeerIdentity;
 use crate::snapshot::BlockSizes;
-use crate::transport::{Transport, TransportOptions};
+use crate::transport::{TcpSockets, TransportOptions};
 use crate::types::error::{Code, Result};
 use crate::types::ids::Uuid;
 use crate::types::message::Completion;
@@ -68,21 +67,15 @@ impl Stepped {
         let [data_disk, log_disk, snapshot_disk] = disks;
         let claim_by = Claim { cluster: "orders", node_id: 1, new_incarnation: Uuid([1; 16]) };
         let identity = claim(&data_disk, None, &snapshot_disk, &claim_by)?;
-        let (poll, waker) = Sockets::poll().unwrap();
-        let network = move |identity: &Identity| -> Box<dyn Network> {
-            let peer = PeerIdentity { node_id: 1, incarnation: identity.incarnation };
-            let options = TransportOptions::new(&identity.cluster, peer);
-            let registry = poll.registry().try_clone().unwrap();
-            let transport = Transport::bind(registry, FIRST_TRANSPORT_TOKEN, options).unwrap();
-            Box::new(Sockets::new(poll, transport))
-        };
+        let peer = PeerIdentity { node_id: 1, incarnation: identity.incarnation };
+        let (sockets, waker) = TcpSockets::bind(&mut TransportOptions::new("orders", peer))?;
         let environment = Environment {
             identity,
             data_disk: Arc::new(data_disk),
             log_disk: Arc::new(log_disk.clone()),
             snapshot_disk: Arc::new(snapshot_disk),
             block_sizes: SMALL_BLOCKS,
-            network: Box::new(network),
+            sockets: Box::new(sockets),
             address: ADDRESS.to_string(),
             waker: Box::new(waker),
             system,

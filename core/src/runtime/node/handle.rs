@@ -21,7 +21,7 @@ use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::snapshots::rate_limit::RateLimit;
-use super::super::snapshots::transfers::{Transfers, DIAL_TIMEOUT_MIN};
+use super::super::snapshots::transfers::Transfers;
 use super::super::snapshots::watched_storage::StorageCalls;
 use super::super::snapshots::MachineSnapshots;
 use super::super::system::spawn::fork_generation;
@@ -37,11 +37,9 @@ use crate::os::lock::{Condvar, Mutex};
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, NodeId, FEATURE_LEVEL};
-use crate::types::message::PeerIdentity;
+use crate::types::ids::{GroupId, NodeId};
 use crate::types::status::{Health, NodeStatus};
 use crate::types::storage::Storage;
-use crate::wire::PeerInfo;
 
 pub(crate) struct NodeHandle {
     pub(crate) options: NodeOptions,
@@ -67,9 +65,6 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) sync_times: Histogram,
     /// Round-trip time to each peer.
     pub(in crate::runtime) round_trips: Mutex<BTreeMap<NodeId, Histogram>>,
-    /// Where each connected peer was reached. If it has moved, the membership may have another
-    /// address.
-    pub(crate) peer_addresses: Mutex<BTreeMap<NodeId, String>>,
     /// The connections of background threads.
     pub(crate) connections: Arc<BlockingConnections>,
     groups: Arc<RunningGroups>,
@@ -148,13 +143,11 @@ impl NodeHandle {
         let background = Background::new(&system, options.snapshot_transfers_max as usize);
         let completions = Arc::<Completions>::default();
         let events = Arc::new(Events::new(completions.clone(), system.clone()));
-        let own = peer_info(&identity, &advertised_address);
-        let connections = Arc::new(BlockingConnections::new(own, system.clone()));
+        let connections = Arc::new(BlockingConnections::new(inbox.clone(), system.clone()));
         let groups = Arc::<RunningGroups>::default();
         let transfers = Arc::new(Transfers {
             node_id: identity.node_id,
             shortage: Mutex::default(),
-            dial_timeout: options.handshake_timeout(DIAL_TIMEOUT_MIN),
             send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),
             receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),
             store: snapshots.clone(),
@@ -188,7 +181,6 @@ impl NodeHandle {
             security,
             sync_times: Histogram::default(),
             round_trips: Mutex::default(),
-            peer_addresses: Mutex::default(),
             wants_free_space: AtomicBool::new(false),
             completions,
             machine_threads: Arc::default(),
@@ -515,19 +507,6 @@ impl NodeHandle {
         // Snapshot transfers resume where they stopped, if both nodes still trust each other.
         self.connections.shut_down_current();
         Ok(())
-    }
-}
-
-/// A node's description of itself in handshakes.
-fn peer_info(identity: &Identity, advertised_address: &str) -> PeerInfo {
-    PeerInfo {
-        cluster: identity.cluster.clone(),
-        identity: PeerIdentity { node_id: identity.node_id, incarnation: identity.incarnation },
-        openings: identity.openings.clone(),
-        receipt: None,
-        feature_level: FEATURE_LEVEL,
-        advertised_address: advertised_address.to_string(),
-        frame_bytes_max: FRAME_BYTES_MAX,
     }
 }
 

@@ -7,9 +7,7 @@ use super::super::background::catch_panic;
 use super::super::calls::group_handle::Moved;
 use super::super::calls::inbox::{Command, MachineAnswer};
 use super::super::calls::GroupKey;
-use super::super::connections::ConnectionGuard;
 use super::super::machine::queue::MachineQueue;
-use super::super::system::Dial;
 use super::progress::{Direction, Progress, Wait};
 use super::rate_limit::LimitedStream;
 use super::transfers::Transfers;
@@ -17,9 +15,13 @@ use super::{prepare, MachineSnapshots};
 use crate::os::stream::Stream;
 use crate::replica::SendSnapshot;
 use crate::snapshot::{send_snapshot, Begin, SnapshotPoint, Source};
+use crate::transport::DialRequest;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, RaftId, Uuid};
 use crate::wire::Intent;
+
+/// However short its timeout, a transfer waits this long for its connection.
+const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(30);
 
 impl MachineSnapshots {
     /// Streams the state described by `point` to a peer, without a local copy.
@@ -57,7 +59,7 @@ pub(in crate::runtime) struct SnapshotTransfer {
     pub(in crate::runtime) stall_max: Duration,
     /// See [`Source::Live`].
     pub(in crate::runtime) keepalive: Duration,
-    /// Addresses at which to try the peer, best first.
+    /// The addresses that the group lists for the peer.
     pub(in crate::runtime) addresses: Vec<String>,
     pub(in crate::runtime) order: SendSnapshot,
     pub(in crate::runtime) progress: Arc<Progress>,
@@ -116,9 +118,12 @@ impl SnapshotTransfer {
         }
         let unreachable =
             |error: std::io::Error| Error::rejected(Code::Unreachable, error.to_string());
-        self.progress.check_not_aborted().map_err(unreachable)?;
+        let check = || self.progress.check_not_aborted().map_err(unreachable);
+        check()?;
         self.progress.set_wait(Wait::Peer, self.transfers.system.now());
-        let (stream, _guard) = self.dial()?;
+        let request = DialRequest::new(self.order.peer, Intent::Snapshot, self.addresses.clone());
+        let timeout = self.stall_max.max(DIAL_TIMEOUT_MIN);
+        let (stream, _, _guard) = self.transfers.connections.dial(request, timeout, check)?;
         let limit = self.transfers.send_limit.clone();
         let stream =
             LimitedStream::new(stream, limit, &self.transfers.system, self.progress.clone());
@@ -128,25 +133,6 @@ impl SnapshotTransfer {
             let moved = move |sent| progress.on_sent(sent);
             send_snapshot(Box::new(stream) as Box<dyn Stream>, begin, source, self.stall_max, moved)
         })
-    }
-
-    fn dial(&self) -> Result<(Box<dyn Stream>, ConnectionGuard<'_>)> {
-        let peer = self.order.peer;
-        let mut failure = Error::rejected(Code::Unreachable, "the peer's address is not known");
-        let (intent, node_id) = (Intent::Snapshot, peer.node_id);
-        let timeout = self.transfers.dial_timeout;
-        for address in &self.addresses {
-            match self.transfers.connections.dial(&Dial { address, intent, node_id, timeout }) {
-                Ok((stream, found, guard)) if found == peer => return Ok((stream, guard)),
-                Ok(_) => {
-                    let message =
-                        format!("node {} at {address} is no longer the same member", peer.node_id);
-                    failure = Error::rejected(Code::HandshakeRefused, message);
-                }
-                Err(error) => failure = error,
-            }
-        }
-        Err(failure)
     }
 
     fn report(self, result: Result<()>) {

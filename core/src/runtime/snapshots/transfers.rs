@@ -2,7 +2,6 @@
 
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::super::calls::events::Events;
 use super::super::calls::inbox::Inbox;
@@ -16,12 +15,8 @@ use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
 
-/// The minimum timeout for connecting and the handshake.
-pub(in crate::runtime) const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(5);
-
 pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) node_id: NodeId,
-    pub(in crate::runtime) dial_timeout: Duration,
     pub(in crate::runtime) send_limit: Arc<RateLimit>,
     pub(in crate::runtime) receive_limit: Arc<RateLimit>,
     pub(in crate::runtime) store: Arc<SnapshotStore>,

@@ -4,54 +4,73 @@ use super::*;
 
 #[test]
 fn a_node_whose_address_does_not_answer_is_unreachable() {
-    let own = Node::new(1).transport.peer_info();
-    let nobody = "127.0.0.1:1";
-    let dial = |address: &str, timeout| {
-        dial_blocking(&own, None, address, Intent::Identity, 0, timeout, |_| Ok(())).unwrap_err()
-    };
-    assert_eq!(dial(nobody, TIMEOUT).code, Code::Unreachable);
-    assert_eq!(dial("nonsense", TIMEOUT).code, Code::AddressInvalid);
+    let mut one = Node::with(1, |options| options.handshake_timeout_ms = 50);
+    let mut code = |address: &str| one.dial(address, Intent::Identity, 0).unwrap_err().code;
+    assert_eq!(code("127.0.0.1:1"), Code::Unreachable);
+    assert_eq!(code("nonsense"), Code::AddressInvalid);
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = mute.local_addr().unwrap().to_string();
-    assert_eq!(dial(&address, Duration::from_millis(50)).code, Code::Unreachable);
+    assert_eq!(code(&mute.local_addr().unwrap().to_string()), Code::Unreachable);
+}
+
+/// Answers the lookup of `name:1`, as if it were running.
+fn with_name(node: &mut Node, remotes: &[SocketAddr], begin: impl FnOnce(&mut Node)) {
+    node.transport.resolving.insert("name:1".to_string());
+    begin(node);
+    drive(&mut [node], "a lookup", |nodes| !nodes[0].transport.dials.is_empty());
+    node.transport.resolved("name:1", &Ok(remotes.to_vec()));
 }
 
 #[test]
 fn each_socket_address_of_a_name_gets_its_own_timeout_and_a_failure_leads_to_the_next() {
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
-    let mut nodes = [Node::new(2), Node::new(3)];
-    let [right, wrong] = nodes.each_ref().map(|node| node.address().parse().unwrap());
-    let remotes = [mute.local_addr().unwrap(), wrong, "127.0.0.1:1".parse().unwrap(), right];
-    let own = Node::new(1).transport.peer_info();
-    let dialing = std::thread::spawn(move || {
-        let expected = PeerIdentity { node_id: 2, incarnation: Uuid::NIL };
-        let (intent, timeout) = (Intent::Identity, Duration::from_secs(2));
-        let dialer = dial::Dialer {
-            own: &own,
-            security: None,
-            address: "name:1",
-            intent,
-            expected,
-            timeout,
-        };
-        [&remotes[..], &remotes[1..3]]
-            .map(|remotes| dialer.dial(remotes, |_| Ok(())).map(|it| it.1))
+    let (mut one, mut two, mut three) = (Node::new(1), Node::new(2), Node::new(3));
+    let closed = "127.0.0.1:1".parse().unwrap();
+    let remotes = [mute.local_addr().unwrap(), three.local_address, closed, two.local_address];
+    let [found, refused] = [&remotes[..], &remotes[1..3]].map(|remotes| {
+        let request = DialRequest::new(identity(2), Intent::Identity, vec!["name:1".to_string()]);
+        with_name(&mut one, remotes, |one| one.transport.dial(&request));
+        drive(&mut [&mut one, &mut two, &mut three], "a dial", |_| request.done().is_set());
+        request.take_result().unwrap().map(|(_, peer)| peer)
     });
-    while !dialing.is_finished() {
-        nodes.iter_mut().for_each(|node| node.turn());
-    }
-    let [found, refused] = dialing.join().unwrap();
     assert_eq!(found.unwrap(), identity(2));
     assert_eq!(refused.unwrap_err().code, Code::HandshakeRefused);
+}
+
+#[test]
+fn a_dead_socket_address_delays_only_the_first_connection_to_a_peer() {
+    let mute = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let remotes = [mute.local_addr().unwrap(), two.local_address];
+    let peers = [(identity(2), "name:1".to_string())];
+    with_name(&mut one, &remotes, |one| one.transport.set_peers(&peers));
+    drive(&mut [&mut one, &mut two], "connect", |nodes| nodes[0].connected_peers() == 1);
+    for intent in [Intent::Snapshot, Intent::Identity] {
+        let request = DialRequest::new(identity(2), intent, vec!["name:1".to_string()]);
+        with_name(&mut one, &remotes, |one| one.transport.dial(&request));
+        drive(&mut [&mut one, &mut two], "a dial", |_| request.done().is_set());
+        request.take_result().unwrap().unwrap();
+    }
+    mute.set_nonblocking(true).unwrap();
+    assert_eq!(mute.incoming().map_while(Result::ok).count(), 1);
+}
+
+#[test]
+fn a_dial_that_waits_for_a_name_ends_with_its_request() {
+    let mut one = Node::new(1);
+    one.transport.resolving.insert("name:1".to_string());
+    let request = DialRequest::new(identity(2), Intent::Control, vec!["name:1".to_string()]);
+    one.transport.dial(&request);
+    one.turn();
+    assert_eq!(one.transport.dials.len(), 1);
+    drop(request);
+    drive(&mut [&mut one], "drop it", |nodes| nodes[0].transport.dials.is_empty());
 }
 
 fn bind_error(change: impl FnOnce(&mut TransportOptions)) -> crate::types::error::Error {
     let mut options = TransportOptions::new("orchard", identity(1));
     change(&mut options);
-    let poll = Poll::new().unwrap();
-    let registry = poll.registry().try_clone().unwrap();
-    match Transport::bind(registry, 0, options) {
-        Ok(transport) => panic!("it listens on {}", transport.local_address()),
+    match TcpSockets::bind(&mut options) {
+        Ok((sockets, _)) => panic!("it listens on {}", sockets.local_address()),
         Err(error) => error,
     }
 }
@@ -90,14 +109,14 @@ fn listening_beyond_loopback_must_be_asked_for() {
         options.advertised_address = "127.0.0.1:7".to_string();
         options.insecure_transport = true;
     });
-    assert_ne!(node.transport.local_address().port(), 0, "port 0 takes a free one");
+    assert_ne!(node.local_address.port(), 0, "port 0 takes a free one");
 }
 
 #[test]
 fn names_and_ipv6_work_where_numbers_do() {
     let mut one = Node::with(1, |options| options.listen_address = "localhost:0".to_string());
     let mut two = Node::new(2);
-    let by_name = format!("localhost:{}", one.transport.local_address().port());
+    let by_name = format!("localhost:{}", one.local_address.port());
     two.transport.set_peers(&[(identity(1), by_name)]);
     drive(&mut [&mut one, &mut two], "connect by name", |nodes| nodes[1].connected_peers() == 1);
     if TcpListener::bind("[::1]:0").is_err() {

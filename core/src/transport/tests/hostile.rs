@@ -6,7 +6,7 @@ use crate::types::chain::Chain;
 /// Sends bytes to a node over a raw socket. Returns everything the node answers until it closes the
 /// connection.
 pub fn answer_to(node: &mut Node, bytes: &[u8]) -> Vec<u8> {
-    let mut stream = TcpStream::connect(node.transport.local_address()).unwrap();
+    let mut stream = TcpStream::connect(node.local_address).unwrap();
     stream.write_all(bytes).unwrap();
     read_to_end(node, stream)
 }
@@ -56,15 +56,18 @@ fn forger_as(node: &mut Node, node_id: NodeId) -> TcpStream {
     own.advertised_address = String::new();
     let address = node.address();
     let dial = std::thread::spawn(move || {
-        let mut kept = None;
-        let keep = |stream: &TcpStream| {
-            kept = stream.try_clone().ok();
-            Ok(())
-        };
-        dial_blocking(&own, None, &address, Intent::Messages, 0, TIMEOUT, keep).map(|_| kept)
+        let mut stream = TcpStream::connect(address).unwrap();
+        let anyone = PeerIdentity { node_id: 0, incarnation: Uuid::NIL };
+        stream.write_all(&Hello::new(own, Intent::Messages, anyone).encode()).unwrap();
+        let mut header = [0; HEADER_BYTES];
+        stream.read_exact(&mut header).unwrap();
+        let (kind, length) = frame::read_header(&header).unwrap();
+        assert_eq!(kind, FrameKind::Welcome);
+        stream.read_exact(&mut vec![0; length]).unwrap();
+        stream
     });
     drive(&mut [node], "the forger's handshake", |_| dial.is_finished());
-    dial.join().unwrap().unwrap().unwrap()
+    dial.join().unwrap()
 }
 
 #[test]
@@ -148,7 +151,7 @@ fn a_flood_of_half_open_connections_does_not_keep_a_peer_out() {
     let mut two = Node::with(2, |options| options.handshake_timeout_ms = 600_000);
     let mut flood = Vec::new();
     for _ in 0..accept::HANDSHAKES_MAX * 3 {
-        flood.push(TcpStream::connect(two.transport.local_address()).unwrap());
+        flood.push(TcpStream::connect(two.local_address).unwrap());
         two.turn();
     }
     drive(&mut [&mut two], "the flood is accepted", |nodes| {
@@ -164,7 +167,7 @@ fn a_flood_of_half_open_connections_does_not_keep_a_peer_out() {
 #[test]
 fn a_connection_that_does_not_introduce_itself_is_closed_after_the_handshake_timeout() {
     let mut two = Node::with(2, |options| options.handshake_timeout_ms = 100);
-    let stream = TcpStream::connect(two.transport.local_address()).unwrap();
+    let stream = TcpStream::connect(two.local_address).unwrap();
     assert!(read_to_end(&mut two, stream).is_empty());
     assert_eq!(two.transport.status().refused_connections, 1);
 }
@@ -192,7 +195,7 @@ fn a_host_that_floods_a_node_pushes_out_only_its_own_connections() {
         Hello::new(Node::new(1).transport.peer_info(), Intent::Messages, identity(2)).encode();
     let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
     socket.bind(&SocketAddr::from(([127, 0, 0, 2], 0)).into()).unwrap();
-    socket.connect(&two.transport.local_address().into()).unwrap();
+    socket.connect(&two.local_address.into()).unwrap();
     let (mut distant, mut flood) = (TcpStream::from(socket), Vec::new());
     drive(&mut [&mut two], "a flood", |nodes| {
         flood.push(TcpStream::connect(nodes[0].address()).unwrap());

@@ -34,8 +34,7 @@ fn sentence(two: &mut Node, own: PeerInfo, expected_node_id: NodeId) -> String {
 fn refusal(two: &mut Node, own: PeerInfo, expected_node_id: NodeId) -> crate::Error {
     let address = two.address();
     let asker = std::thread::spawn(move || {
-        dial_blocking(&own, None, &address, Intent::Messages, expected_node_id, TIMEOUT, |_| Ok(()))
-            .unwrap_err()
+        dial_as_node(&own, None, &address, Intent::Messages, expected_node_id).unwrap_err()
     });
     drive(&mut [two], "the sentence", |_| asker.is_finished());
     asker.join().unwrap()
@@ -62,7 +61,7 @@ fn a_node_of_another_cluster_cannot_send_a_snapshot() {
     let own = Node::with(1, |o| o.cluster = "other".into()).transport.peer_info();
     let address = two.address();
     let sender = std::thread::spawn(move || {
-        dial_blocking(&own, None, &address, Intent::Snapshot, 2, TIMEOUT, |_| Ok(())).unwrap_err()
+        dial_as_node(&own, None, &address, Intent::Snapshot, 2).unwrap_err()
     });
     drive(&mut [&mut two], "the refusal", |_| sender.is_finished());
     assert!(two.inbound.is_empty(), "the connection was handed over");
@@ -90,7 +89,7 @@ fn a_second_node_with_the_id_of_a_connected_one_is_refused_with_a_reason() {
     own.identity.incarnation = Uuid([77; 16]);
     let address = two.address();
     let copy = std::thread::spawn(move || {
-        dial_blocking(&own, None, &address, Intent::Messages, 2, TIMEOUT, |_| Ok(())).unwrap_err()
+        dial_as_node(&own, None, &address, Intent::Messages, 2).unwrap_err()
     });
     drive(&mut [&mut one, &mut two], "the sentence", |_| copy.is_finished());
     let why = copy.join().unwrap().message;
@@ -197,8 +196,7 @@ fn no_peer_can_stop_a_node_by_claiming_at_an_unlisted_address_that_it_is_a_copy_
         liar.advertised_address = listener.local_addr().unwrap().to_string();
         let address = one.address();
         let lie = std::thread::spawn(move || {
-            let dialed =
-                dial_blocking(&liar, None, &address, Intent::Messages, 1, TIMEOUT, |_| Ok(()));
+            let dialed = dial_as_node(&liar, None, &address, Intent::Messages, 1);
             let (mut dialed_back, _) = listener.accept().unwrap();
             let sentence = "two copies run".to_string();
             let refuse = Refuse::new(code, sentence);

@@ -55,8 +55,7 @@ fn a_snapshot_connection_keeps_its_session() {
     let sender = std::thread::spawn(move || {
         let security = security(&key, 1);
         let intent = Intent::Snapshot;
-        let (mut stream, peer) =
-            dial_blocking(&own, Some(&security), &address, intent, 2, TIMEOUT, |_| Ok(())).unwrap();
+        let (mut stream, peer) = dial_as_node(&own, Some(security), &address, intent, 2).unwrap();
         assert_eq!(peer, identity(2));
         let mut sent = 0;
         while sent < content.len() {
@@ -93,10 +92,8 @@ fn dial_with(
     refusals: u64,
 ) -> String {
     let address = two.address();
-    let dial = std::thread::spawn(move || {
-        let security = security.as_deref();
-        dial_blocking(&own, security, &address, Intent::Messages, 2, TIMEOUT, |_| Ok(()))
-    });
+    let dial =
+        std::thread::spawn(move || dial_as_node(&own, security, &address, Intent::Messages, 2));
     drive(&mut [two], "the dial, and its refusal", |nodes| {
         dial.is_finished() && nodes[0].transport.status().refused_connections == refusals
     });
@@ -249,32 +246,6 @@ fn new_credentials_renew_connections_without_losing_a_message() {
     });
 }
 
-/// A process that is stopped and continued has its reads interrupted in the same way.
-#[test]
-fn a_signal_does_not_end_the_handshake_of_a_blocking_dial() {
-    use std::os::unix::thread::JoinHandleExt;
-
-    extern "C" fn nothing(_: libc::c_int) {}
-    // SAFETY: the handler does nothing, and no other test uses this signal.
-    unsafe { libc::signal(libc::SIGURG, nothing as *const () as libc::sighandler_t) };
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = silent.local_addr().unwrap().to_string();
-    let own = Node::new(1).transport.peer_info();
-    let security = security(&generate_cluster_key().unwrap(), 1);
-    let timeout = Duration::from_millis(500);
-    let dialing = std::thread::spawn(move || {
-        dial_blocking(&own, Some(&security), &address, Intent::Identity, 0, timeout, |_| Ok(()))
-            .unwrap_err()
-    });
-    while !dialing.is_finished() {
-        // SAFETY: the thread has not been joined, so its id is valid.
-        unsafe { libc::pthread_kill(dialing.as_pthread_t(), libc::SIGURG) };
-        std::thread::sleep(Duration::from_millis(1));
-    }
-    let error = dialing.join().unwrap();
-    assert!(!error.message.contains("Interrupted"), "{error}");
-}
-
 fn replace_keys(node: &Node, keys: &str) {
     let security = node.transport.options.security.as_ref().unwrap();
     security.replace(&Credentials::ClusterKey(keys.to_string())).unwrap();
@@ -293,8 +264,16 @@ fn a_handshake_that_spans_the_revocation_of_its_key_is_refused() {
     let hello = Hello::new(Node::new(1).transport.peer_info(), Intent::Messages, identity(2));
     let thief = std::thread::spawn(move || {
         let security = security(&old, 1);
-        let mut stream = TlsStream::new(socket, security.dialed().unwrap(), &security);
-        stream.handshake(TIMEOUT).unwrap();
+        let (mut session, mut socket) = (security.dialed().unwrap(), socket);
+        while !session.is_established() {
+            socket.write_all(session.to_send()).unwrap();
+            session.sent(session.to_send().len());
+            let count = Read::read(&mut socket, session.room().unwrap()).unwrap();
+            assert_ne!(count, 0, "the TLS handshake was ended");
+            session.received(count);
+            session.read(&mut &mut [0u8; 0][..]).unwrap();
+        }
+        let mut stream = TlsStream::new(socket.into(), session, &security);
         stream.write(&hello.encode(), TIMEOUT).unwrap();
         let mut answer = [0; 4];
         stream.read(&mut answer, TIMEOUT).unwrap();
@@ -311,7 +290,7 @@ fn a_snapshot_connection_neither_reads_nor_writes_once_its_key_is_revoked() {
     let (own, address) = (Node::new(1).transport.peer_info(), two.address());
     let thief = std::thread::spawn(move || {
         let (security, intent) = (security(&old, 1), Intent::Snapshot);
-        dial_blocking(&own, Some(&security), &address, intent, 2, TIMEOUT, |_| Ok(())).unwrap().0
+        dial_as_node(&own, Some(security), &address, intent, 2).unwrap().0
     });
     drive(&mut [&mut two], "hand over", |nodes| !nodes[0].inbound.is_empty());
     let Some(Inbound::Snapshot { mut stream, .. }) = two.inbound.pop() else { panic!() };

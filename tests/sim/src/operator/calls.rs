@@ -94,13 +94,7 @@ impl World {
     }
 
     /// Requests a change, which counts as `what` if it succeeds.
-    pub(super) fn change(
-        &self,
-        group: usize,
-        at: &ReplicaStatus,
-        what: &'static str,
-        steps: Vec<Change>,
-    ) {
+    pub fn change(&self, group: usize, at: &ReplicaStatus, what: &'static str, steps: Vec<Change>) {
         if steps.is_empty() {
             return;
         }

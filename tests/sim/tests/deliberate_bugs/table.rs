@@ -393,6 +393,8 @@ pub const TABLE: &[Row] = &[
             worlds(40),
         ],
     ),
+    row(Bug::WaitForASilentReceiver, &[worlds(200)]),
+    row(Bug::WaitForARestartedReceiver, &[worlds(200)]),
     row(Bug::ReadBeforeACommitInTheTerm, &[REPLICA, worlds(200)]),
     row(
         Bug::ReadWithoutAQuorum,

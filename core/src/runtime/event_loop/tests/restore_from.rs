@@ -13,8 +13,6 @@ use crate::machine::{
     SnapshotWriter, StateMachine,
 };
 use crate::os::lock::Mutex;
-use crate::os::stream::Stream;
-use crate::runtime::system::Dial;
 use crate::snapshot::DirectoryStorage;
 use crate::types::ids::Index;
 use crate::types::storage::Storage;
@@ -39,15 +37,6 @@ impl System for OneThread {
 
     fn spin(&self, _: Duration, came: &dyn Fn() -> bool) -> bool {
         came()
-    }
-
-    fn dial(
-        &self,
-        own: &crate::wire::PeerInfo,
-        dial: &Dial<'_>,
-        connected: &mut dyn FnMut(&dyn Stream) -> Result<()>,
-    ) -> Result<(Box<dyn Stream>, PeerIdentity)> {
-        self.0.dial(own, dial, connected)
     }
 }
 

@@ -2,12 +2,9 @@
 
 use std::sync::mpsc;
 
-use super::super::super::system::{Dial, OperatingSystem};
+use super::super::super::system::OperatingSystem;
 use super::*;
 use crate::os::lock::Condvar;
-use crate::os::stream::Stream;
-use crate::types::message::PeerIdentity;
-use crate::wire::PeerInfo;
 
 /// For tests in which calls hang.
 const FASTER: u32 = 100;
@@ -33,15 +30,6 @@ impl System for FastSystem {
 
     fn spin(&self, most: Duration, came: &dyn Fn() -> bool) -> bool {
         self.real.spin(most, came)
-    }
-
-    fn dial(
-        &self,
-        own: &PeerInfo,
-        dial: &Dial<'_>,
-        connected: &mut dyn FnMut(&dyn Stream) -> Result<()>,
-    ) -> Result<(Box<dyn Stream>, PeerIdentity)> {
-        self.real.dial(own, dial, connected)
     }
 }
 

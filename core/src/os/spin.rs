@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 /// Decides whether the next wait begins with spinning.
-pub(in crate::runtime) struct AdaptiveSpin {
+pub(crate) struct AdaptiveSpin {
     /// A wait is short if it takes no longer than this.
     short: Duration,
     /// This many short waits in a row make spinning worthwhile.
@@ -17,21 +17,21 @@ pub(in crate::runtime) struct AdaptiveSpin {
 }
 
 impl AdaptiveSpin {
-    pub(in crate::runtime) const fn new(short: Duration, streak_min: u32) -> AdaptiveSpin {
+    pub(crate) const fn new(short: Duration, streak_min: u32) -> AdaptiveSpin {
         AdaptiveSpin { short, streak_min, streak: 0 }
     }
 
-    pub(in crate::runtime) fn is_worthwhile(&self) -> bool {
+    pub(crate) fn is_worthwhile(&self) -> bool {
         self.streak >= self.streak_min
     }
 
     /// Records the duration of a finished wait.
-    pub(in crate::runtime) fn waited(&mut self, waited: Duration) {
+    pub(crate) fn waited(&mut self, waited: Duration) {
         self.streak = if waited <= self.short { self.streak.saturating_add(1) } else { 0 };
     }
 
     /// Resets the streak, after a spin that timed out or before a long wait.
-    pub(in crate::runtime) fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.streak = 0;
     }
 }

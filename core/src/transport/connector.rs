@@ -1,0 +1,385 @@
+//! Dials other nodes: for Raft's messages, snapshots, identities and `raftctl` alike.
+//!
+//! A *dial* tries its addresses in turn, and each socket address of a name, with the one at which
+//! the node was last reached first. Each attempt has the handshake timeout, and any failure leads
+//! to the next. The dial ends with the first handshake that succeeds. Otherwise its error is the
+//! first refusal, since that says more than a silence.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Weak};
+
+use super::connection::{Connection, Phase};
+use super::{Inbound, Transport};
+use crate::options::address::parse;
+use crate::os::lock::{Mutex, Signal};
+use crate::os::stream::Stream;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::NodeId;
+use crate::types::message::PeerIdentity;
+use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
+use crate::wire::{Hello, Intent};
+
+/// How often to check for resolved names. The resolver cannot wake the event loop.
+const RESOLVED_POLL_MS: u64 = 10;
+
+/// A thread's request for a blocking connection. The dial ends early if the request is dropped.
+pub struct DialRequest {
+    /// A node id of 0 and a nil incarnation accept any.
+    expected: PeerIdentity,
+    intent: Intent,
+    addresses: Vec<String>,
+    result: Mutex<Option<Result<Dialed>>>,
+    done: Signal,
+}
+
+/// A connection whose handshake is done, and the node that answered.
+pub type Dialed = (Box<dyn Stream>, PeerIdentity);
+
+impl DialRequest {
+    /// `addresses` are tried after those at which the transport knows the node. But a question for
+    /// the node's identity goes only to them.
+    pub fn new(expected: PeerIdentity, intent: Intent, addresses: Vec<String>) -> Arc<DialRequest> {
+        let (result, done) = Default::default();
+        Arc::new(DialRequest { expected, intent, addresses, result, done })
+    }
+
+    /// Given when there is a result.
+    pub fn done(&self) -> &Signal {
+        &self.done
+    }
+
+    /// **Errors**: `AddressInvalid`; `Unreachable`; `ResourceExhausted`; `HandshakeRefused`, or
+    /// another code with which the node refused.
+    pub fn take_result(&self) -> Option<Result<Dialed>> {
+        self.result.lock().take()
+    }
+
+    /// The error for a caller that has stopped waiting.
+    pub fn timed_out(&self) -> Error {
+        Failure::from("it did not answer in time").into_error(&self.addresses.join(" or "))
+    }
+
+    fn finish(&self, result: Result<Dialed>) {
+        *self.result.lock() = Some(result);
+        self.done.give();
+    }
+}
+
+/// Why a connection ended.
+#[derive(Clone, Debug)]
+pub(super) struct Failure {
+    code: Code,
+    pub why: String,
+}
+
+impl Failure {
+    pub fn new(code: Code, why: impl Into<String>) -> Failure {
+        Failure { code, why: why.into() }
+    }
+
+    pub fn refusal(why: impl Into<String>) -> Failure {
+        Failure::new(Code::HandshakeRefused, why)
+    }
+
+    pub fn of_connect(remote: SocketAddr, error: &io::Error) -> Failure {
+        let what = format!("connecting to {remote} failed");
+        let shortage = Error::of_shortage(&what, error).map(Failure::from);
+        shortage.unwrap_or_else(|| Failure::new(Code::Unreachable, format!("{what}: {error}")))
+    }
+
+    fn into_error(self, address: &str) -> Error {
+        let Failure { code, why } = self;
+        let message = match code {
+            Code::Unreachable => format!("no node could be reached at {address}: {why}"),
+            Code::AddressInvalid | Code::ResourceExhausted => why,
+            _ => format!("the handshake with the node at {address} failed: {why}"),
+        };
+        Error::rejected(code, message)
+    }
+}
+
+impl From<&str> for Failure {
+    fn from(why: &str) -> Failure {
+        Failure::new(Code::Unreachable, why)
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure::new(error.code, error.message)
+    }
+}
+
+pub(super) type DialId = u64;
+
+pub(super) struct Dial {
+    node_id: NodeId,
+    /// `None` for the connection that carries the peer's messages.
+    request: Option<Weak<DialRequest>>,
+    /// The address that is being tried, and those of its socket addresses that are left.
+    address: String,
+    remotes: VecDeque<SocketAddr>,
+    later_addresses: VecDeque<String>,
+    tried: Vec<SocketAddr>,
+    stage: Stage,
+    /// With the address at which it happened.
+    failure: Option<(String, Failure)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// The resolver is busy with other names.
+    AwaitingResolver,
+    Resolving,
+    Connecting,
+}
+
+impl Dial {
+    fn new(node_id: NodeId, request: Option<Weak<DialRequest>>, addresses: Vec<String>) -> Dial {
+        Dial {
+            node_id,
+            request,
+            address: String::new(),
+            remotes: VecDeque::new(),
+            later_addresses: addresses.into(),
+            tried: Vec::new(),
+            stage: Stage::Connecting,
+            failure: None,
+        }
+    }
+
+    fn note(&mut self, failure: Failure) {
+        if self.failure.as_ref().is_none_or(|(_, first)| first.code == Code::Unreachable) {
+            self.failure = Some((self.address.clone(), failure));
+        }
+    }
+}
+
+impl Transport {
+    /// Begins to dial for another thread.
+    pub fn dial(&mut self, request: &Arc<DialRequest>) {
+        let DialRequest { expected, intent, .. } = **request;
+        let known = self.peers.get(&expected.node_id).filter(|_| intent != Intent::Identity);
+        // What the peer advertises is newer than its listed address, if it has moved.
+        let advertised = known.and_then(|peer| peer.advertised.as_ref());
+        let mut addresses = Vec::from_iter(advertised.map(|it| it.address.clone()));
+        addresses.extend(request.addresses.iter().cloned());
+        addresses.dedup();
+        let mut dial = Dial::new(expected.node_id, Some(Arc::downgrade(request)), addresses);
+        let connected = known.and_then(|peer| Some((peer, self.slots[peer.connection?].as_ref()?)));
+        if let Some((peer, connection)) = connected.filter(|(_, it)| !it.phase.is_handshake()) {
+            (dial.address, dial.remotes) =
+                (peer.dialed_address.clone(), [connection.remote].into());
+        }
+        let id = self.add_dial(dial);
+        self.advance(id);
+    }
+
+    /// Begins to dial the connection that carries a peer's messages.
+    pub(super) fn dial_peer(&mut self, node_id: NodeId) {
+        let Some(address) = self.peers.get(&node_id).map(|peer| peer.target().0.to_string()) else {
+            return;
+        };
+        let id = self.add_dial(Dial::new(node_id, None, vec![address.clone()]));
+        if let Some(peer) = self.peers.get_mut(&node_id) {
+            (peer.dial, peer.dialed_address) = (Some(id), address);
+        }
+        self.advance(id);
+    }
+
+    /// Dials a peer again at the socket address that it is connected at. Returns the new slot.
+    pub(super) fn dial_again(&mut self, node_id: NodeId, remote: SocketAddr) -> Option<usize> {
+        let id = self.add_dial(Dial::new(node_id, None, Vec::new()));
+        let slot = self.connect(id, node_id, remote).ok();
+        match self.peers.get_mut(&node_id).filter(|_| slot.is_some()) {
+            Some(peer) => (peer.dial, peer.connection) = (Some(id), slot),
+            None => drop(self.dials.remove(&id)),
+        }
+        slot
+    }
+
+    fn add_dial(&mut self, dial: Dial) -> DialId {
+        self.serial += 1;
+        self.dials.insert(self.serial, dial);
+        self.serial
+    }
+
+    /// Begins the next attempt of a dial, or fails it if none is left.
+    fn advance(&mut self, id: DialId) {
+        self.next_timers_ms = 0;
+        while let Some(dial) = self.dials.get_mut(&id) {
+            if let Some(remote) = dial.remotes.pop_front() {
+                if !dial.tried.contains(&remote) && self.attempt(id, remote) {
+                    return;
+                }
+                continue;
+            }
+            let Some(address) = dial.later_addresses.pop_front() else { return self.give_up(id) };
+            dial.address = address;
+            match parse(&dial.address) {
+                Ok(Some(remote)) => dial.remotes.push_back(remote),
+                Ok(None) => return self.resolve(id),
+                Err(error) => dial.note(error.into()),
+            }
+        }
+    }
+
+    /// Returns whether a socket is connecting.
+    fn attempt(&mut self, id: DialId, remote: SocketAddr) -> bool {
+        let Some(node_id) = self.dials.get(&id).map(|dial| dial.node_id) else { return false };
+        let connecting = self.connect(id, node_id, remote);
+        let Some(dial) = self.dials.get_mut(&id) else { return false };
+        dial.tried.push(remote);
+        match (&connecting, self.peers.get_mut(&node_id)) {
+            (Ok(slot), Some(peer)) if peer.dial == Some(id) => peer.connection = Some(*slot),
+            (Ok(_), _) => {}
+            (Err(error), _) => dial.note(Failure::of_connect(remote, error)),
+        }
+        connecting.is_ok()
+    }
+
+    fn connect(&mut self, id: DialId, node_id: NodeId, remote: SocketAddr) -> io::Result<usize> {
+        let (socket, phase) =
+            (self.sockets.connect(remote)?, Phase::Connecting { node_id, dial: id });
+        self.insert(Connection::new(socket, remote, phase, HANDSHAKE_BYTES_MAX))
+    }
+
+    /// Dials share the lookup of a name, so that a name server that hangs costs one thread.
+    fn resolve(&mut self, id: DialId) {
+        let Some(dial) = self.dials.get_mut(&id) else { return };
+        let is_begun =
+            self.resolving.contains(&dial.address) || self.sockets.resolve(&dial.address);
+        dial.stage = if is_begun { Stage::Resolving } else { Stage::AwaitingResolver };
+        if is_begun {
+            self.resolving.insert(dial.address.clone());
+        }
+    }
+
+    fn dials_where(&self, is_wanted: impl Fn(&Dial) -> bool) -> Vec<DialId> {
+        self.dials.iter().filter(|(_, dial)| is_wanted(dial)).map(|(id, _)| *id).collect()
+    }
+
+    pub(super) fn resolved(&mut self, name: &str, result: &Result<Vec<SocketAddr>>) {
+        self.resolving.remove(name);
+        for id in self.dials_where(|dial| dial.stage != Stage::Connecting && dial.address == name) {
+            let Some(dial) = self.dials.get_mut(&id) else { continue };
+            dial.stage = Stage::Connecting;
+            match result.clone() {
+                Ok(mut remotes) => {
+                    let reached = self.peers.get(&dial.node_id).and_then(|peer| peer.reached_at);
+                    remotes.sort_by_key(|remote| Some(*remote) != reached);
+                    dial.remotes = remotes.into();
+                }
+                Err(error) => dial.note(error.into()),
+            }
+            self.advance(id);
+        }
+    }
+
+    /// Drops abandoned dials, and begins the lookups that had to wait. Returns when to check again.
+    pub(super) fn check_dials(&mut self) -> u64 {
+        self.dials.retain(|_, dial| dial.request.as_ref().is_none_or(|it| it.strong_count() > 0));
+        for id in self.dials_where(|dial| dial.stage == Stage::AwaitingResolver) {
+            self.resolve(id);
+        }
+        let awaits_name = self.dials.values().any(|dial| dial.stage != Stage::Connecting);
+        if awaits_name {
+            self.now_ms + RESOLVED_POLL_MS
+        } else {
+            u64::MAX
+        }
+    }
+
+    /// The connection of an attempt was closed before its handshake was done.
+    pub(super) fn attempt_failed(&mut self, id: DialId, failure: Failure) {
+        if let Some(dial) = self.dials.get_mut(&id) {
+            dial.note(failure);
+            self.advance(id);
+        }
+    }
+
+    fn give_up(&mut self, id: DialId) {
+        let Some(Dial { node_id, request, failure, tried, .. }) = self.dials.remove(&id) else {
+            return;
+        };
+        let (address, failure) =
+            failure.unwrap_or_else(|| ("any address".to_string(), "none is known".into()));
+        if let Some(request) = request {
+            return request.upgrade().map_or((), |it| it.finish(Err(failure.into_error(&address))));
+        }
+        let why = failure.why;
+        let is_local = tried.is_empty() || failure.code == Code::ResourceExhausted;
+        if is_local && self.log_limit.allows(self.now_ms, &format!("dialing {node_id}: {why}")) {
+            tracing::info!(node_id, why, "cannot dial a peer");
+        }
+        if let Some(peer) = self.peers.get_mut(&node_id) {
+            peer.dial_after(self.backoff.wait_ms(peer.failures));
+            peer.dial_failed(why);
+        }
+    }
+
+    /// Whom a dial wants, and what for. `None` if it was abandoned.
+    pub(super) fn purpose_of(&self, id: DialId) -> Option<Purpose> {
+        let dial = self.dials.get(&id)?;
+        match &dial.request {
+            Some(request) => request.upgrade().map(|it| Purpose::Request(it.intent, it.expected)),
+            None => {
+                let incarnation = self.peers.get(&dial.node_id)?.target().1;
+                Some(Purpose::Messages(PeerIdentity { node_id: dial.node_id, incarnation }))
+            }
+        }
+    }
+
+    /// Passes the connection of a dial to the thread that has asked for it.
+    pub(super) fn finish_request(&mut self, id: DialId, dialed: Dialed) {
+        let request = self.dials.remove(&id).and_then(|dial| dial.request?.upgrade());
+        if let Some(request) = request {
+            request.finish(Ok(dialed));
+        }
+    }
+
+    /// Handles an event of a socket that is connecting. Once it is connected, our hello is sent.
+    pub(super) fn connected(&mut self, slot: usize, inbound: &mut Vec<Inbound>) {
+        if let Err(failure) = self.send_hello(slot) {
+            self.close(slot, failure, inbound);
+        }
+    }
+
+    fn send_hello(&mut self, slot: usize) -> std::result::Result<(), Failure> {
+        let phase = self.slots[slot].as_ref().map(|connection| connection.phase);
+        let Some(Phase::Connecting { node_id, dial }) = phase else { return Ok(()) };
+        let (intent, expected) = match self.purpose_of(dial).ok_or(ABANDONED)? {
+            Purpose::Messages(expected) => (Intent::Messages, expected),
+            Purpose::Request(intent, expected) => (intent, expected),
+        };
+        let (own, dead_after) = (self.peer_info(), self.dead_after());
+        let Some(connection) = self.slots[slot].as_mut() else { return Ok(()) };
+        let remote = connection.remote;
+        let failed = |error| Failure::of_connect(remote, &error);
+        if !connection.socket.is_connected().map_err(failed)? {
+            return Ok(());
+        }
+        connection.phase = Phase::AwaitingAnswer { node_id, dial };
+        if let Some(security) = &self.options.security {
+            // Read the generation first: if the credentials change in between, the session counts
+            // as stale.
+            let generation = security.generation();
+            let session = security.dialed().map_err(|error| Failure::refusal(error.to_string()))?;
+            connection.begin_session(session, generation);
+        }
+        connection.outgoing.push_frame(Hello::new(own, intent, expected).encode());
+        connection.socket.configure(dead_after).map_err(failed)?;
+        self.status.bytes_out += connection.write().map_err(failed)? as u64;
+        Ok(())
+    }
+}
+
+/// With the node that is expected.
+pub(super) enum Purpose {
+    Messages(PeerIdentity),
+    Request(Intent, PeerIdentity),
+}
+
+pub(super) const ABANDONED: &str = "the peer is no longer wanted at this address";

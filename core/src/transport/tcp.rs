@@ -1,0 +1,437 @@
+//! The operating system's TCP sockets, and the poll that an event loop sleeps in.
+
+use std::io::{self, ErrorKind, IoSlice, Read};
+use std::net::{Shutdown, SocketAddr};
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use mio::net::{TcpListener, TcpStream};
+use mio::{Interest, Registry, Token};
+use socket2::SockRef;
+
+use super::resolver::{self, Resolver};
+use super::sockets::{Ready, Resolved, Socket, Sockets};
+use super::TransportOptions;
+use crate::os::spin::AdaptiveSpin;
+use crate::os::stream::Stream;
+use crate::types::error::{Code, Error, Result};
+
+const WAKER: Token = Token(0);
+const LISTENER: Token = Token(1);
+/// The token of slot 0.
+const FIRST_SLOT: usize = 2;
+const EVENTS_PER_POLL: usize = 256;
+
+/// The maximum spin time. A peer whose disk is as fast as ours responds within it.
+const MOST: Duration = Duration::from_micros(200);
+const STREAK: u32 = 4;
+/// After a turn this long the loop does not spin: sleeping costs little in comparison, and lets
+/// more messages accumulate.
+const BUSY: Duration = Duration::from_millis(1);
+/// If yielding took this long, other threads need the processor: stop spinning.
+const CROWDED: Duration = Duration::from_micros(20);
+/// How long to sleep after a poll has failed, so that the loop does not spin.
+const POLL_AGAIN: Duration = Duration::from_millis(10);
+
+/// Limit on unsent bytes in the kernel's socket buffer. More would delay heartbeats on a slow link,
+/// because they cannot overtake data in that buffer.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES_MAX: u32 = 256 << 10;
+
+pub struct TcpSockets {
+    poll: mio::Poll,
+    registry: Arc<Registry>,
+    events: mio::Events,
+    listener: TcpListener,
+    local_address: SocketAddr,
+    resolver: Resolver,
+    spin: AdaptiveSpin,
+    /// When the last wait ended.
+    awake_since: Instant,
+    /// Why the last poll failed, if it did.
+    poll_failure: Option<Error>,
+}
+
+impl TcpSockets {
+    /// Starts to listen, and fills in `advertised_address` if that is empty. Also returns the waker
+    /// that ends a wait.
+    ///
+    /// **Errors**: `AddressInUse`; `AddressInvalid`; `InsecureAddress` for a non-loopback address
+    /// with neither `security` nor `insecure_transport`. A host name is resolved here, which may
+    /// block.
+    pub fn bind(options: &mut TransportOptions) -> Result<(TcpSockets, mio::Waker)> {
+        let no_poll = |error| Error::of_system("the system has no event queue for sockets", &error);
+        let poll = mio::Poll::new().map_err(no_poll)?;
+        let waker = mio::Waker::new(poll.registry(), WAKER).map_err(no_poll)?;
+        let registry = Arc::new(poll.registry().try_clone().map_err(no_poll)?);
+        let (mut listener, local_address) = listen(options)?;
+        if options.advertised_address.is_empty() {
+            options.advertised_address = advertise(local_address)?;
+        }
+        registry
+            .register(&mut listener, LISTENER, Interest::READABLE)
+            .map_err(|error| listen_error(&options.listen_address, &error))?;
+        let sockets = TcpSockets {
+            poll,
+            registry,
+            events: mio::Events::with_capacity(EVENTS_PER_POLL),
+            listener,
+            local_address,
+            resolver: Resolver::new(),
+            spin: AdaptiveSpin::new(MOST, STREAK),
+            awake_since: Instant::now(),
+            poll_failure: None,
+        };
+        Ok((sockets, waker))
+    }
+
+    /// The address on which this node listens, with the actual port.
+    pub fn local_address(&self) -> SocketAddr {
+        self.local_address
+    }
+
+    fn socket(&self, stream: TcpStream) -> Box<dyn Socket> {
+        let registry = self.registry.clone();
+        Box::new(TcpSocket { stream, registry, token: WAKER, is_watched_writable: true })
+    }
+
+    /// Polls the sockets for up to `timeout`. Returns whether there are events.
+    fn look(&mut self, timeout: Duration) -> bool {
+        match self.poll.poll(&mut self.events, Some(timeout)) {
+            Ok(()) => self.poll_failure = None,
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => {
+                self.poll_failure = Some(Error::of_system("cannot poll the sockets", &error));
+                std::thread::sleep(timeout.min(POLL_AGAIN));
+            }
+        }
+        !self.events.is_empty()
+    }
+
+    /// Polls without sleeping until there are events, but no longer than `most`, and not while
+    /// other threads need the processor.
+    fn spin(&mut self, most: Duration) -> bool {
+        let begun = Instant::now();
+        let mut looked = begun;
+        while !self.look(Duration::ZERO) {
+            if looked - begun >= most {
+                return false;
+            }
+            std::thread::yield_now();
+            let now = Instant::now();
+            if now - looked >= CROWDED {
+                return self.look(Duration::ZERO);
+            }
+            looked = now;
+        }
+        true
+    }
+}
+
+impl Sockets for TcpSockets {
+    fn wait(&mut self, timeout: Duration) {
+        if timeout.is_zero() {
+            self.look(timeout);
+            return;
+        }
+        let begun = Instant::now();
+        if begun - self.awake_since >= BUSY {
+            self.spin.reset();
+        }
+        let spins = self.spin.is_worthwhile();
+        let came = spins && self.spin(MOST.min(timeout)) || self.look(timeout);
+        self.awake_since = Instant::now();
+        match came {
+            true => self.spin.waited(self.awake_since - begun),
+            false => self.spin.reset(),
+        }
+    }
+
+    fn take_ready(&mut self, ready: &mut Vec<Ready>) {
+        for event in self.events.iter().filter(|event| event.token() != WAKER) {
+            ready.push(match event.token().0.checked_sub(FIRST_SLOT) {
+                None => Ready::Listener,
+                Some(slot) => Ready::Socket {
+                    slot,
+                    is_readable: event.is_readable(),
+                    is_writable: event.is_writable(),
+                    is_closed: event.is_read_closed() || event.is_error(),
+                },
+            });
+        }
+    }
+
+    fn wait_failure(&self) -> Option<&Error> {
+        self.poll_failure.as_ref()
+    }
+
+    fn accept(&mut self) -> io::Result<(Box<dyn Socket>, SocketAddr)> {
+        self.listener.accept().map(|(stream, remote)| (self.socket(stream), remote))
+    }
+
+    fn connect(&mut self, remote: SocketAddr) -> io::Result<Box<dyn Socket>> {
+        TcpStream::connect(remote).map(|stream| self.socket(stream))
+    }
+
+    fn resolve(&mut self, name: &str) -> bool {
+        self.resolver.start(name)
+    }
+
+    fn next_resolved(&mut self) -> Option<Resolved> {
+        self.resolver.next()
+    }
+}
+
+/// Listens on the first resolved address that can be bound.
+fn listen(options: &TransportOptions) -> Result<(TcpListener, SocketAddr)> {
+    let given = &options.listen_address;
+    let mut failure = None;
+    for candidate in resolver::resolve(given)? {
+        let is_protected = options.security.is_some() || options.insecure_transport;
+        if !candidate.ip().is_loopback() && !is_protected {
+            let message = format!(
+                "listening on {given} without protection lets anyone who can reach it read and \
+                 change the data: set `cluster_key` to the same key on all nodes (`raftctl \
+                 cluster-key` makes one), or set `insecure_transport` if every host in the \
+                 network is trusted"
+            );
+            return Err(Error::rejected(Code::InsecureAddress, message));
+        }
+        let bound = TcpListener::bind(candidate)
+            .and_then(|listener| listener.local_addr().map(|local| (listener, local)));
+        match bound {
+            Ok(bound) => return Ok(bound),
+            Err(error) => failure = Some(listen_error(given, &error)),
+        }
+    }
+    Err(failure.unwrap_or_else(|| listen_error(given, &io::ErrorKind::NotFound.into())))
+}
+
+fn listen_error(given: &str, error: &io::Error) -> Error {
+    if let Some(shortage) = Error::of_shortage(format!("cannot listen on {given}"), error) {
+        return shortage;
+    }
+    let (code, advice) = match error.kind() {
+        io::ErrorKind::AddrInUse => {
+            (Code::AddressInUse, "another process listens there; stop it, or use port 0")
+        }
+        io::ErrorKind::PermissionDenied => {
+            (Code::AddressInvalid, "ports below 1024 need privileges; use a higher one")
+        }
+        io::ErrorKind::AddrNotAvailable => {
+            (Code::AddressInvalid, "no interface of this host has that address")
+        }
+        _ => (Code::AddressInvalid, "check `listen_address`"),
+    };
+    Error::rejected(code, format!("cannot listen on {given}: {error}; {advice}"))
+}
+
+/// The address to advertise if none is configured.
+fn advertise(local: SocketAddr) -> Result<String> {
+    if local.ip().is_unspecified() {
+        let message = format!(
+            "listening on {local}, all addresses of this host: set `advertised_address` to the \
+             one that peers can reach"
+        );
+        return Err(Error::rejected(Code::AddressInvalid, message));
+    }
+    Ok(local.to_string())
+}
+
+struct TcpSocket {
+    stream: TcpStream,
+    registry: Arc<Registry>,
+    token: Token,
+    /// The system reports writability with every ACK from the peer, which causes useless wakeups
+    /// unless output is pending.
+    is_watched_writable: bool,
+}
+
+impl Socket for TcpSocket {
+    fn watch(&mut self, slot: usize) -> io::Result<()> {
+        self.token = Token(FIRST_SLOT + slot);
+        self.registry.register(
+            &mut self.stream,
+            self.token,
+            Interest::READABLE | Interest::WRITABLE,
+        )
+    }
+
+    fn watch_writable(&mut self, is_wanted: bool) -> io::Result<()> {
+        if self.is_watched_writable == is_wanted {
+            return Ok(());
+        }
+        let interest = match is_wanted {
+            true => Interest::READABLE | Interest::WRITABLE,
+            false => Interest::READABLE,
+        };
+        self.registry.reregister(&mut self.stream, self.token, interest)?;
+        self.is_watched_writable = is_wanted;
+        Ok(())
+    }
+
+    fn unwatch(&mut self) {
+        // This fails only if the stream is not registered, and then there is nothing to undo.
+        let _ = self.registry.deregister(&mut self.stream);
+    }
+
+    fn is_connected(&self) -> io::Result<bool> {
+        self.stream.take_error()?.map_or(Ok(()), Err)?;
+        match self.stream.peer_addr() {
+            Err(error) if error.kind() == ErrorKind::NotConnected => Ok(false),
+            Err(error) => Err(error),
+            // If nothing listens on a local port and the OS picks that same port for our end, TCP
+            // connects the socket to itself. That would keep the peer from binding the port when it
+            // restarts.
+            Ok(remote) if remote == self.stream.local_addr()? => {
+                Err(ErrorKind::ConnectionRefused.into())
+            }
+            Ok(_) => Ok(true),
+        }
+    }
+
+    /// A vanished peer is noticed by keep-alive when nothing is being sent, otherwise because sent
+    /// bytes stay unacknowledged. By default TCP would retry at growing intervals for a quarter of
+    /// an hour, even after the network is back.
+    fn configure(&self, dead_after: Duration) -> io::Result<()> {
+        let socket = SockRef::from(&self.stream);
+        socket.set_tcp_nodelay(true)?;
+        // Keep-alive times are whole seconds.
+        let after = dead_after.max(Duration::from_secs(1));
+        let keepalive = socket2::TcpKeepalive::new().with_time(after);
+        socket.set_tcp_keepalive(&keepalive.with_interval(Duration::from_secs(1)))?;
+        #[cfg(target_os = "linux")]
+        {
+            socket.set_tcp_user_timeout(Some(dead_after))?;
+            socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
+        }
+        Ok(())
+    }
+
+    fn receive(&mut self, room: &mut [u8]) -> io::Result<usize> {
+        self.stream.read(room)
+    }
+
+    fn receive_into(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+        let (stream, room) = (&self.stream, buffer.spare_capacity_mut());
+        let bytes = stream.try_io(|| SockRef::from(stream).recv(room))?;
+        let length = buffer.len() + bytes;
+        // SAFETY: recv has initialised the first `bytes` bytes of the spare capacity, which follow
+        // `buffer.len()` initialised ones.
+        unsafe { buffer.set_len(length) };
+        Ok(bytes)
+    }
+
+    /// The standard library's `write_vectored` is a `writev`: if the peer is gone, that raises
+    /// SIGPIPE, which kills a host program that has not disabled it. `send` and `sendmsg` with
+    /// MSG_NOSIGNAL do not raise it.
+    fn send(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.stream.try_io(|| {
+            let socket = SockRef::from(&self.stream);
+            match slices {
+                [only] => socket.send_with_flags(only, libc::MSG_NOSIGNAL),
+                _ => socket.send_vectored_with_flags(slices, libc::MSG_NOSIGNAL),
+            }
+        })
+    }
+
+    fn has_input(&self) -> bool {
+        self.stream.peek(&mut [0]).is_ok_and(|bytes| bytes > 0)
+    }
+
+    fn shut_down(&self, how: Shutdown) -> io::Result<()> {
+        self.stream.shutdown(how)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn round_trip(&self) -> Option<Duration> {
+        use std::os::fd::AsRawFd;
+        let mut found = std::mem::MaybeUninit::<libc::tcp_info>::zeroed();
+        let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
+        let (socket, target) = (self.stream.as_raw_fd(), found.as_mut_ptr().cast());
+        // SAFETY: `found` is valid for writing `length` bytes, and the socket is open as long as
+        // `self` is borrowed.
+        let result = unsafe {
+            libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, target, &mut length)
+        };
+        // SAFETY: the struct has only integers, and each is either filled in or 0.
+        let found = unsafe { found.assume_init() };
+        (result == 0).then(|| Duration::from_micros(u64::from(found.tcpi_rtt)))
+    }
+
+    fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>> {
+        let stream = std::net::TcpStream::from(OwnedFd::from(self.stream));
+        // Snapshot transfers have their own deadlines, and the application may take long to produce
+        // or take the data.
+        #[cfg(target_os = "linux")]
+        {
+            SockRef::from(&stream).set_tcp_user_timeout(None)?;
+            SockRef::from(&stream).set_tcp_notsent_lowat(0)?;
+        }
+        stream.set_nonblocking(false)?;
+        Ok(stream.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::ids::Uuid;
+    use crate::types::message::PeerIdentity;
+
+    fn sockets() -> (TcpSockets, mio::Waker) {
+        let identity = PeerIdentity { node_id: 1, incarnation: Uuid([1; 16]) };
+        TcpSockets::bind(&mut TransportOptions::new("sockets", identity)).unwrap()
+    }
+
+    /// Sockets in the state that follows a few short waits.
+    fn expecting() -> (TcpSockets, mio::Waker) {
+        let (mut sockets, waker) = sockets();
+        (0..STREAK).for_each(|_| sockets.spin.waited(Duration::ZERO));
+        (sockets, waker)
+    }
+
+    #[test]
+    fn who_worked_for_long_sleeps() {
+        let (mut sockets, waker) = expecting();
+        sockets.awake_since -= BUSY;
+        waker.wake().unwrap();
+        sockets.wait(Duration::from_secs(60));
+        assert!(!sockets.spin.is_worthwhile());
+    }
+
+    #[test]
+    fn a_ready_event_ends_a_wait_whether_it_spins_or_sleeps() {
+        for (mut sockets, waker) in [sockets(), expecting()] {
+            waker.wake().unwrap();
+            sockets.wait(Duration::from_secs(60));
+            assert!(!sockets.events.is_empty());
+        }
+    }
+
+    #[test]
+    fn an_event_that_arrives_after_the_spin_ends_the_sleep() {
+        let (mut sockets, waker) = expecting();
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                std::thread::sleep(MOST * 50);
+                waker.wake().unwrap();
+            });
+            sockets.wait(Duration::from_secs(60));
+        });
+        assert!(!sockets.events.is_empty());
+    }
+
+    #[test]
+    fn a_wait_without_events_ends_with_its_time_and_lowers_the_expectation() {
+        let (mut sockets, _waker) = expecting();
+        let timeout = MOST * 2;
+        let begun = Instant::now();
+        sockets.wait(timeout);
+        assert!(begun.elapsed() >= timeout);
+        assert!(sockets.events.is_empty());
+        assert!(!sockets.spin.is_worthwhile());
+    }
+}
