@@ -1276,6 +1276,29 @@ typedef struct {
    * 4,294,967,295.
    */
   uint64_t machine_version;
+  /**
+   * The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
+   * backup. Give all members the same archive, and the same options for it. Several groups of a
+   * cluster may share an archive. NULL by default. You may free the handle after the call.
+   */
+  libraft_storage *backup_to;
+  /**
+   * How often the group is backed up to `backup_to`. Nothing is added while the state does not
+   * change. By default 60 min; from 1 ms to 365 days.
+   */
+  uint64_t backup_interval_ms;
+  /**
+   * How many of the newest backups stay in `backup_to`. Older ones are removed once a newer one
+   * has been verified, unless `retained_backup_days` keeps them. Backups of other formations of
+   * the group are never removed. If both options are 0, all backups stay. By default 0; from 0
+   * to 100,000.
+   */
+  uint64_t retained_backups;
+  /**
+   * The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
+   * days that have one. By default 0; from 0 to 100,000.
+   */
+  uint64_t retained_backup_days;
 } libraft_group_options;
 
 /**
@@ -1581,6 +1604,27 @@ typedef struct {
    * has any. Ends with a NUL.
    */
   char pending_change[264];
+  /**
+   * The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
+   * on other members it is 0.
+   */
+  uint64_t backup_index;
+  /**
+   * How long ago a verified backup in `backup_to` was last known to hold the current state, in
+   * milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+   * since the member became the leader. Only the leader knows it; on other members it is 0.
+   */
+  uint64_t backup_age_ms;
+  /**
+   * Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
+   * knows it. One of LIBRAFT_ERR_..., or LIBRAFT_OK. libraft_group_backup_failure has it in
+   * full.
+   */
+  int32_t backup_failure_code;
+  /**
+   * Zero.
+   */
+  int32_t reserved1;
 } libraft_group_status;
 
 /**
@@ -2826,6 +2870,18 @@ int32_t libraft_group_failure(const libraft_group *group,
 int32_t libraft_group_warning(const libraft_group *group,
                               libraft_error **warning,
                               libraft_error **error);
+
+/**
+ * Gets the error of the last scheduled backup or prune: see `backup_to`. `*failure` is NULL if
+ * there is none, or if this node does not lead the group.
+ *
+ * **Threads**: any thread; never blocks for long.
+ * **Ownership**: the caller owns `*failure`, and frees it with libraft_error_free.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_group_backup_failure(const libraft_group *group,
+                                     libraft_error **failure,
+                                     libraft_error **error);
 
 /**
  * Fills a completer with zeros. Do not call this function directly: libraft_completer_init calls

@@ -324,3 +324,25 @@ pub unsafe extern "C" fn libraft_group_warning(
         })
     }
 }
+
+/// Gets the error of the last scheduled backup or prune: see `backup_to`. `*failure` is NULL if
+/// there is none, or if this node does not lead the group.
+///
+/// **Threads**: any thread; never blocks for long.
+/// **Ownership**: the caller owns `*failure`, and frees it with libraft_error_free.
+/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_backup_failure(
+    group: *const libraft_group,
+    failure: *mut *mut libraft_error,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let failure = Out::required(failure, "failure")?;
+            failure.set(own_error(handle::get(group)?.group.status()?.backup_failure)?);
+            Ok(())
+        })
+    }
+}

@@ -303,6 +303,18 @@ class Group {
     return detail::failure(asked, warning);
   }
 
+  /// The error of the last scheduled backup or prune, if there is one and this node leads the
+  /// group: see `backup_to`.
+  ///
+  /// Errors: Code::closed.
+  Result<std::optional<Error>> backup_failure() const {
+    libraft_error *failure = nullptr;
+    const Result<void> asked = detail::checked([&](libraft_error **error) {
+      return libraft_group_backup_failure(handle(), &failure, error);
+    });
+    return detail::failure(asked, failure);
+  }
+
   /// The members of the group, as this node knows them now.
   ///
   /// Errors: Code::invalid_argument, Code::invalid_handle, Code::forked.

@@ -273,6 +273,22 @@ struct GroupOptions {
   /// a rolling upgrade that enables new behaviour only when all members are ready. A member that
   /// does not support the active version is refused. By default 0; from 0 to 4,294,967,295.
   std::uint64_t machine_version = detail::default_group_options().machine_version;
+  /// The leader backs up the group to this archive every `backup_interval`, and verifies each
+  /// backup. Give all members the same archive, and the same options for it. Several groups of a
+  /// cluster may share an archive. None by default.
+  SharedStorage backup_to;
+  /// How often the group is backed up to `backup_to`. Nothing is added while the state does not
+  /// change. By default 60 min; from 1 ms to 365 days.
+  std::chrono::milliseconds backup_interval =
+      detail::from_milliseconds(detail::default_group_options().backup_interval_ms);
+  /// How many of the newest backups stay in `backup_to`. Older ones are removed once a newer one
+  /// has been verified, unless `retained_backup_days` keeps them. Backups of other formations of
+  /// the group are never removed. If both options are 0, all backups stay. By default 0; from 0 to
+  /// 100,000.
+  std::uint64_t retained_backups = detail::default_group_options().retained_backups;
+  /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent days
+  /// that have one. By default 0; from 0 to 100,000.
+  std::uint64_t retained_backup_days = detail::default_group_options().retained_backup_days;
 
   /// The same for the C API; it points into this object, and into the arguments, which it fills.
   libraft_group_options to_c(std::vector<libraft_initial_member> &members) const {
@@ -306,6 +322,10 @@ struct GroupOptions {
     options.standby_after_ms = detail::milliseconds(standby_after);
     options.member_text = detail::or_null(member_text);
     options.machine_version = machine_version;
+    options.backup_to = backup_to.handle();
+    options.backup_interval_ms = detail::milliseconds(backup_interval);
+    options.retained_backups = retained_backups;
+    options.retained_backup_days = retained_backup_days;
     return options;
   }
 };

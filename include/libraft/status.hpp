@@ -153,6 +153,16 @@ struct GroupStatus {
   /// initiated by it, and of what they are waiting for. Empty if there are none. Only a leader has
   /// any.
   std::string pending_change;
+  /// The index of the newest backup in `backup_to` that was verified. Only the leader knows it; on
+  /// other members it is 0.
+  std::uint64_t backup_index = 0;
+  /// How long ago a verified backup in `backup_to` was last known to hold the current state, in
+  /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+  /// since the member became the leader. Only the leader knows it; on other members it is 0.
+  std::uint64_t backup_age_ms = 0;
+  /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader knows
+  /// it. Else Code::ok. The function `backup_failure` has it in full.
+  Code backup_failure_code = Code::ok;
 };
 
 /// A member of a group.
@@ -255,6 +265,9 @@ inline GroupStatus group_status(const libraft_group_status &raw) {
   status.healthy = raw.healthy != 0;
   status.can_stop = raw.can_stop != 0;
   status.pending_change = raw.pending_change;
+  status.backup_index = raw.backup_index;
+  status.backup_age_ms = raw.backup_age_ms;
+  status.backup_failure_code = static_cast<Code>(raw.backup_failure_code);
   return status;
 }
 

@@ -360,6 +360,7 @@ static void calls_to_a_group_are_checked(void) {
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_members(w.group, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_failure(w.group, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_warning(w.group, NULL, &failure));
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_backup_failure(w.group, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_failure(w.node, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_forget_group(NULL, 1, &failure));
   EXPECT(LIBRAFT_ERR_GROUP_NOT_FOUND, libraft_node_forget_group(w.node, 99, &failure));

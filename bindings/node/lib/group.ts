@@ -32,7 +32,7 @@ export class Group {
   readonly #host: MachineHost;
   readonly #proposals: Proposals;
   readonly #listeners = new Set<GroupEvents>();
-  /** The archives of the backups that are being made, and of the one that the group began with. */
+  /** The archives of the backups that are being made, and those in the group's options. */
   readonly #archives = new Set<StorageHost>();
   #stopped = false;
 
@@ -41,10 +41,10 @@ export class Group {
     groupId: bigint,
     native: NativeGroup,
     host: MachineHost,
-    restoreFrom: StorageHost | undefined,
+    archives: (StorageHost | undefined)[],
     onStopped: (group: Group) => void,
   ) {
-    if (restoreFrom !== undefined) this.#archives.add(restoreFrom);
+    for (const archive of archives) if (archive !== undefined) this.#archives.add(archive);
     this.groupId = groupId;
     this.#native = native;
     this.#host = host;

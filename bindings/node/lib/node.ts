@@ -82,13 +82,13 @@ export class Node implements AsyncDisposable {
   async startGroup(options: GroupOptions, machine: StateMachine): Promise<Group> {
     const checked = checkGroupOptions(options);
     const checkedMachine = checkMachine(machine);
-    const { groupId, restoreFrom } = checked;
-    const archive = restoreFrom && new StorageHost(restoreFrom);
-    const given = { ...checked, restoreFrom: archive?.native() };
+    const { groupId, restoreFrom, backupTo } = checked;
+    const [source, target] = [restoreFrom, backupTo].map((it) => it && new StorageHost(it));
+    const given = { ...checked, restoreFrom: source?.native(), backupTo: target?.native() };
     const host = new MachineHost(checkedMachine);
     const native = this.#native.startGroup(given, host.id, checkedMachine.kind ?? 'in-memory');
     if (isNativeError(native)) throw fromNative(native);
-    const group = new Group(groupId, native, host, archive, (stopped) =>
+    const group = new Group(groupId, native, host, [source, target], (stopped) =>
       this.#onStopped(stopped, host),
     );
     this.#groups.add(group);

@@ -17,9 +17,10 @@ export function toStatus<S extends { failure?: LibraftError }>(
   host?: MachineHost,
 ): S {
   if (isNativeError(answer)) throw fromNative(answer);
-  const { failure, warning, leader } = answer as {
+  const { failure, warning, backupFailure, leader } = answer as {
     failure?: NativeError;
     warning?: NativeError;
+    backupFailure?: NativeError;
     leader?: Leader;
   };
   if (leader !== undefined) withJson(leader);
@@ -27,6 +28,9 @@ export function toStatus<S extends { failure?: LibraftError }>(
     Object.assign(answer, { failure: host?.errorOf(failure) ?? fromNative(failure) });
   }
   if (warning !== undefined) Object.assign(answer, { warning: fromNative(warning) });
+  if (backupFailure !== undefined) {
+    Object.assign(answer, { backupFailure: fromNative(backupFailure) });
+  }
   return withJson(answer) as S;
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::manifest::{BackupManifest, Origin};
+use super::mark::hex;
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::snapshot::block::BlockHash;
@@ -94,10 +95,6 @@ fn choose(places: &[Place], suits: impl Fn(&Place) -> bool) -> Option<&Place> {
     let formation = places.iter().rfind(|place| suits(place))?.formation;
     let suiting = places.iter().filter(|place| place.formation == formation && suits(place));
     suiting.max_by_key(|place| (place.number, place.index))
-}
-
-fn hex(uuid: Uuid) -> String {
-    format!("{:032x}", u128::from_be_bytes(uuid.0))
 }
 
 fn cluster_number(name: &str) -> u64 {

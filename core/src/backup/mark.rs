@@ -5,18 +5,25 @@
 //! renewed every minute. One whose time is off by more than an hour, in either direction, is
 //! *stale*, and the operation that finds it removes it. A process that was only suspended, or whose
 //! clock is wrong, notices that its mark is gone, and aborts too.
+//!
+//! The mark of a scheduled operation names its *owner*, and is removed much sooner. That is safe
+//! however long its calls take: see `pending.rs`.
 
+use super::pending::Removal;
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::Uuid;
+use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::storage::Storage;
 
-const MARKS: &str = "backup-marks/";
+pub(super) const MARKS: &str = "backup-marks/";
 const RENEWED_AFTER_SECONDS: u64 = 60;
 const DEAD_AFTER_SECONDS: u64 = 3600;
+const OWNED_DEAD_AFTER_SECONDS: u64 = 600;
+/// How often the marks are listed, while each listing has one to remove.
+const LISTINGS_MAX: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Work {
+pub(crate) enum Work {
     Backup,
     Prune,
 }
@@ -28,36 +35,78 @@ impl Work {
             Work::Prune => "prune",
         }
     }
+}
 
-    fn other(self) -> Work {
-        match self {
-            Work::Backup => Work::Prune,
-            Work::Prune => Work::Backup,
-        }
-    }
+/// The replica whose schedule runs an operation. It runs one at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Owner {
+    pub(crate) node_id: NodeId,
+    pub(crate) group_id: GroupId,
+}
+
+/// An operation in progress that excludes this one.
+pub(crate) struct Rival {
+    pub(crate) work: Work,
+    /// `Busy`, with the name of its mark.
+    pub(crate) error: Error,
 }
 
 /// The mark of a backup or prune in progress.
-pub(super) struct Mark {
+pub(crate) struct Mark {
     work: Work,
     id: Uuid,
+    owner: Option<Owner>,
     /// When it was written, in seconds since the Unix epoch; 0 if unknown.
     put_at: u64,
     has_displaced_another: bool,
+    /// The removals that earlier prunes have left unanswered.
+    removals: Vec<Removal>,
+}
+
+pub(super) fn hex(id: Uuid) -> String {
+    format!("{:032x}", u128::from_be_bytes(id.0))
+}
+
+/// Whether the time at the end of a name is off by more than `seconds`, in either direction.
+pub(super) fn is_older(name: &str, now: u64, seconds: u64) -> bool {
+    let put_at = name.rsplit('-').next().and_then(|seconds| seconds.parse::<u64>().ok());
+    now > 0 && put_at.is_some_and(|put_at| put_at.abs_diff(now) > seconds)
+}
+
+fn parse(name: &str) -> Option<(Work, Option<Owner>)> {
+    let parts: Vec<&str> = name.strip_prefix(MARKS)?.split('-').collect();
+    let work = [Work::Backup, Work::Prune].into_iter().find(|work| work.name() == parts[0])?;
+    let [_, _, node_id, group_id, _] = parts[..] else { return Some((work, None)) };
+    let ids = node_id.parse().ok().zip(group_id.parse().ok());
+    Some((work, ids.map(|(node_id, group_id)| Owner { node_id, group_id })))
 }
 
 impl Mark {
     /// **Errors**: `Busy` if an operation of the other kind is in progress; any error
     /// from the archive.
     pub(super) fn put(archive: &dyn Storage, work: Work, id: Uuid, now: u64) -> Result<Mark> {
-        let mut mark = Mark { work, id, put_at: now, has_displaced_another: false };
-        let name = mark.name();
-        archive.put(&name, name.as_bytes())?;
-        let begun = mark.check_others(archive, now);
+        let mut mark = Mark::new(work, id, None, now);
+        mark.write(archive)?;
+        let rival = mark.find_rival(archive, now, &|_| true);
+        let begun = rival.and_then(|rival| rival.map_or(Ok(()), |rival| Err(rival.error)));
         if begun.is_err() {
             mark.remove(archive);
         }
         begun.map(|()| mark)
+    }
+
+    /// The operation may begin once the mark is written, and `find_rival` has then found none.
+    pub(crate) fn new(work: Work, id: Uuid, owner: Option<Owner>, now: u64) -> Mark {
+        Mark { work, id, owner, put_at: now, has_displaced_another: false, removals: Vec::new() }
+    }
+
+    pub(crate) fn write(&self, archive: &dyn Storage) -> Result<()> {
+        let name = self.name();
+        archive.put(&name, name.as_bytes())
+    }
+
+    pub(super) fn id(&self) -> Uuid {
+        self.id
     }
 
     /// Whether a stale mark was removed for this one. Its process may still have been running.
@@ -65,65 +114,136 @@ impl Mark {
         self.has_displaced_another
     }
 
-    fn name(&self) -> String {
-        let id = u128::from_be_bytes(self.id.0);
-        format!("{MARKS}{}-{id:032x}-{}", self.work.name(), self.put_at)
+    pub(super) fn take_removals(&mut self) -> Vec<Removal> {
+        std::mem::take(&mut self.removals)
     }
 
-    fn check_others(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
-        let prefix = format!("{MARKS}{}-", self.work.other().name());
-        for name in archive.list(MARKS)?.iter().filter(|name| name.starts_with(&prefix)) {
-            let put_at = name.rsplit('-').next().and_then(|seconds| seconds.parse::<u64>().ok());
-            if now > 0 && put_at.is_some_and(|put_at| put_at.abs_diff(now) > DEAD_AFTER_SECONDS) {
-                archive.remove(name)?;
-                self.has_displaced_another = true;
-                continue;
+    fn name(&self) -> String {
+        let owner = self.owner.map(|owner| format!("-{}-{}", owner.node_id, owner.group_id));
+        let (work, owner) = (self.work.name(), owner.unwrap_or_default());
+        format!("{MARKS}{work}-{}{owner}-{}", hex(self.id), self.put_at)
+    }
+
+    /// Removes the marks of dead operations, and returns a live one that excludes this one: a prune
+    /// if there is any. `is_busy` returns whether the schedule of a group runs an operation on the
+    /// owner's node.
+    pub(crate) fn find_rival(
+        &mut self,
+        archive: &dyn Storage,
+        now: u64,
+        is_busy: &dyn Fn(GroupId) -> bool,
+    ) -> Result<Option<Rival>> {
+        let (own_name, mut rivals) = (self.name(), Vec::new());
+        for _ in 0..LISTINGS_MAX {
+            // Before its mark was removed, an operation may have renewed it or begun a removal.
+            let mut has_displaced = false;
+            rivals.clear();
+            self.removals.clear();
+            for name in archive.list(MARKS)?.into_iter().filter(|name| *name != own_name) {
+                match Removal::parse(&name) {
+                    Some(removal) if removal.has_expired(now) => archive.remove(&name)?,
+                    removal => self.removals.extend(removal),
+                }
+                let Some((work, owner)) = parse(&name) else { continue };
+                let is_abandoned = self.owner.zip(owner).is_some_and(|(own, other)| {
+                    own.node_id == other.node_id && (own == other || !is_busy(other.group_id))
+                });
+                if !self.excludes(work, owner) {
+                    if is_abandoned {
+                        // It is no obstacle to this operation, so a failure is none either.
+                        let _ = archive.remove(&name);
+                    }
+                    continue;
+                }
+                if is_abandoned || self.outlives(&name, owner, now) {
+                    archive.remove(&name)?;
+                    (has_displaced, self.has_displaced_another) = (true, true);
+                }
+                rivals.push((work, name));
             }
-            let (other, own) = (self.work.other().name(), self.work.name());
+            if !has_displaced {
+                break;
+            }
+        }
+        let rival = rivals.into_iter().max_by_key(|(work, _)| *work == Work::Prune);
+        Ok(rival.map(|(work, name)| {
+            let (other, own) = (work.name(), self.work.name());
             let message = format!(
                 "a {other} is under way in the archive, as {} says: try the {own} again when it \
                  has ended. If its process died, delete that file, or wait an hour",
-                archive.display(&printable(name, NAME_BYTES_MAX))
+                archive.display(&printable(&name, NAME_BYTES_MAX))
             );
-            return Err(Error::rejected(Code::Busy, message));
-        }
-        Ok(())
+            Rival { work, error: Error::rejected(Code::Busy, message) }
+        }))
+    }
+
+    /// Prunes by hand do not exclude each other, so that an interrupted one can be repeated.
+    fn excludes(&self, work: Work, owner: Option<Owner>) -> bool {
+        work != self.work || work == Work::Prune && self.owner.or(owner).is_some()
+    }
+
+    /// Whether another mark is stale, or is that of a former leader of the same group.
+    fn outlives(&self, name: &str, owner: Option<Owner>, now: u64) -> bool {
+        let Some(other) = owner else { return is_older(name, now, DEAD_AFTER_SECONDS) };
+        self.owner.is_some_and(|own| own.group_id == other.group_id)
+            || is_older(name, now, OWNED_DEAD_AFTER_SECONDS)
     }
 
     /// Renews the mark if renewal is due. Call it frequently.
-    pub(super) fn renew(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
+    pub(crate) fn renew(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
         if now.abs_diff(self.put_at) < RENEWED_AFTER_SECONDS {
             return Ok(());
         }
         self.check(archive)?;
-        let old = self.name();
+        let old = Mark::new(self.work, self.id, self.owner, self.put_at);
+        let new = Mark::new(self.work, self.id, self.owner, now);
+        new.write(archive)?;
+        if self.owner.is_some() {
+            // Even a fresh mark may be removed at any moment, and must then stay so.
+            old.check(archive).inspect_err(|_| new.remove(archive))?;
+        }
         self.put_at = now;
-        let name = self.name();
-        archive.put(&name, name.as_bytes())?;
-        archive.remove(&old)
+        archive.remove(&old.name())
     }
 
     /// Fails if another operation has removed the mark as stale.
     pub(super) fn check(&self, archive: &dyn Storage) -> Result<()> {
-        self.expiry(archive)?.map_or(Ok(()), Err)
+        self.list_checked(archive).map(drop)
+    }
+
+    /// Like `check`, and returns the names of all marks.
+    pub(super) fn list_checked(&self, archive: &dyn Storage) -> Result<Vec<String>> {
+        let names = archive.list(MARKS)?;
+        self.expiry_among(&names).map_or(Ok(names), Err)
     }
 
     /// The error to report if the mark is known to be gone.
     pub(super) fn expiry(&self, archive: &dyn Storage) -> Result<Option<Error>> {
-        if archive.list(MARKS)?.contains(&self.name()) {
-            return Ok(None);
-        }
-        let message = format!(
-            "the {} was presumed dead, because it stalled for more than an hour or the clocks of \
-             two hosts differ by as much: start it again",
-            self.work.name()
-        );
-        Ok(Some(Error::rejected(Code::Timeout, message)))
+        Ok(self.expiry_among(&archive.list(MARKS)?))
     }
 
-    /// Best effort: a mark that cannot be removed expires after an hour.
-    pub(super) fn remove(&self, archive: &dyn Storage) {
-        let _ = archive.remove(&self.name());
+    fn expiry_among(&self, names: &[String]) -> Option<Error> {
+        if names.contains(&self.name()) {
+            return None;
+        }
+        let cause = match self.owner {
+            None => "it stalled for more than an hour or the clocks of two hosts differ by as much",
+            Some(_) => {
+                "the group has a new leader, it stalled for more than ten minutes, or the clocks \
+                 of two hosts differ by as much"
+            }
+        };
+        let message =
+            format!("the {} was presumed dead, because {cause}: start it again", self.work.name());
+        Some(Error::rejected(Code::Timeout, message))
+    }
+
+    /// Best effort: a mark that cannot be removed becomes stale.
+    pub(crate) fn remove(&self, archive: &dyn Storage) {
+        if archive.remove(&self.name()).is_err() && self.owner.is_some() {
+            // Other nodes would wait for it.
+            let _ = archive.remove(&self.name());
+        }
     }
 }
 

@@ -1,7 +1,8 @@
 //! Backups: copies of a group's state in an archive, which can be any [`Storage`].
 //!
-//! [`Group::backup`](crate::Group::backup) creates one while the group is running. The functions in
-//! this module work without a node. See `docs/backups.md` for usage.
+//! [`Group::backup`](crate::Group::backup) creates one while the group is running, and the option
+//! `backup_to` does so on a schedule. The functions in this module work without a node.
+//! See `docs/backups.md` for usage.
 //!
 //! Like a node's snapshot store, an archive holds *blocks* and *manifests*, but under different
 //! names, so one storage can serve as both. A block that several backups share is stored once.
@@ -15,15 +16,20 @@ use crate::types::storage::Storage;
 mod archive;
 mod manifest;
 mod mark;
+mod pending;
+mod retention;
 #[cfg(test)]
 mod tests;
 mod upkeep;
 mod writer;
 
-pub(crate) use archive::Archive;
+pub(crate) use archive::{Archive, Place};
 pub(crate) use manifest::{BackupManifest, Origin};
+pub(crate) use mark::{Mark, Owner, Work};
+pub(crate) use retention::{remove_all, verify_blocks, Retention};
+pub(crate) use upkeep::remove_unused;
 pub use upkeep::{list, prune, verify, ArchivedBackup};
-pub(crate) use writer::{BackupContext, BackupWriter};
+pub(crate) use writer::{BackupContext, BackupWriter, ScheduledBackup};
 
 /// A backup of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,11 +50,10 @@ pub struct Backup {
 }
 
 /// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit.
-/// Returns `None` if there is none. To iterate over all backups, pass the index of the previous
-/// result until it returns `None`.
+/// Returns `None` if there is none. To go further back, pass the index of the previous result.
 ///
 /// If the group was re-created, so that the archive has backups of several groups with this id,
-/// only the most recently backed up group is considered.
+/// only the most recently backed up group is considered. [`list`] has all of them.
 ///
 /// With `verify`, also reads the whole backup and verifies the hash of each block.
 ///

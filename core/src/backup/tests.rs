@@ -66,7 +66,7 @@ fn back_up_cluster(
     let number = Archive::new(&**archive).places(GROUP)?.last().map_or(1, |place| place.number + 1);
     let context = Box::new(At(now));
     let mut writer =
-        BackupWriter::begin(archive.clone(), snapshot, origin, point, number, context)?;
+        BackupWriter::begin(archive.clone(), snapshot, origin, point, number, context, None)?;
     for part in [0, index / 10, index / 10 + 1] {
         let content = vec![part as u8; 1000];
         let block = Block::of(&content);
@@ -310,4 +310,45 @@ fn a_prune_whose_mark_was_taken_for_stale_stops() {
     };
     assert_eq!(prune(&*storage, &mut meanwhile).unwrap_err().code, Code::Timeout);
     assert_eq!(damage_of(&storage), "");
+}
+
+/// The indexes that a retention keeps at noon of `today`, of backups 10, 20, ... made on `days`.
+fn retained(backups: u64, kept_days: u64, days: &[u64], today: u64) -> Vec<Index> {
+    let (storage, noon) = (open(&MemoryDisk::new()), |day| day * 86_400 + 43_200);
+    for (day, number) in days.iter().zip(1..) {
+        back_up(&storage, 10 * number, noon(*day)).unwrap();
+    }
+    let places = Archive::new(&*storage).places(GROUP).unwrap();
+    let expired = Retention { backups, days: kept_days }.expired(&*storage, &places, noon(today));
+    let expired = expired.unwrap();
+    places.iter().filter(|place| !expired.contains(place)).map(|place| place.index).collect()
+}
+
+#[test]
+fn a_retention_keeps_the_newest_backups_and_the_last_one_of_each_day() {
+    let days = [100, 101, 101, 102, 102, 102, 102];
+    assert_eq!(retained(0, 0, &days, 102).len(), 7);
+    assert_eq!(retained(2, 0, &days, 102), [60, 70]);
+    assert_eq!(retained(0, 2, &days, 102), [30, 70]);
+    assert_eq!(retained(2, 3, &days, 102), [10, 30, 60, 70]);
+}
+
+#[test]
+fn a_wrong_clock_costs_no_daily_backup() {
+    assert_eq!(retained(1, 3, &[100, 101, 102], 9000), [10, 20, 30], "it is ahead");
+    assert_eq!(retained(1, 3, &[100, 101, 102, 9000], 9000), [10, 20, 30, 40], "and backs up");
+    assert_eq!(retained(1, 3, &[100, 9000, 9001, 101, 102], 102).len(), 5, "it was corrected");
+    assert_eq!(retained(1, 3, &[100, 101, 102, 1], 1), [10, 20, 30, 40], "it is behind");
+}
+
+#[test]
+fn a_full_directory_is_pruned_although_it_takes_no_more_blocks() {
+    let disk = MemoryDisk::new();
+    for index in [10, 30] {
+        back_up(&open(&disk), index, 0).unwrap();
+    }
+    let full = DirectoryStorage::open(Arc::new(disk), u64::MAX).unwrap();
+    assert_eq!(full.put("backup-blocks/more", b"more").unwrap_err().code, Code::NoSpace);
+    remove(&full, GROUP, 10).unwrap();
+    assert_eq!(prune(&full, &mut |_, _| ()).unwrap(), 2);
 }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::archive::{block_name, Archive, Place};
+use super::archive::{Archive, Place};
 use super::mark::{Mark, Work};
-use super::{Backup, BackupManifest};
+use super::pending::{drafted_blocks, Removal};
+use super::{Backup, BackupContext, BackupManifest};
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
@@ -87,53 +88,86 @@ pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resu
 /// Removes unreferenced blocks, left over from removed or failed backups, and returns their number.
 /// Calls `progress` with the blocks removed and the total to remove. It is safe to interrupt.
 ///
-/// **Errors**: `Busy` if a backup to this archive is in progress; `Corrupted` or `NewerFormat` if a
-/// manifest cannot be read, because its blocks are then unknown; any error from the archive.
+/// **Errors**: `Busy` if a backup or a scheduled prune of this archive is in progress; `Corrupted`
+/// or `NewerFormat` if a manifest cannot be read, because its blocks are then unknown; any error
+/// from the archive.
 pub fn prune(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<u64> {
     let mut mark = Mark::put(archive, Work::Prune, random_id()?, unix_seconds())?;
-    let pruned = remove_unused(archive, &mut mark, progress);
+    let pruned = remove_unused(archive, &mut mark, &ByHand, progress);
     mark.remove(archive);
     pruned
 }
 
-fn remove_unused(
+/// The work of a prune whose mark has no rival.
+pub(crate) fn remove_unused(
     storage: &dyn Storage,
     mark: &mut Mark,
+    context: &dyn BackupContext,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<u64> {
     let archive = Archive::new(storage);
     if let Some(error) = archive.strays()?.pop() {
         return Err(Error { message: format!("{}. Nothing was pruned", error.message), ..error });
     }
+    let mut proceed = || {
+        context.check_not_cancelled()?;
+        mark.renew(storage, context.unix_seconds())
+    };
     // If a backup is removed after its manifest was read, the next prune removes its blocks.
-    let mut needed: BTreeSet<BlockHash> = BTreeSet::new();
+    let mut needed: BTreeSet<BlockHash> =
+        drafted_blocks(storage, context.unix_seconds())?.into_iter().collect();
     for place in archive.all_places()? {
-        let manifest = archive.read_manifest(&place).map_err(|error| {
-            let message = format!(
-                "{}. Nothing was pruned, because it is not known which blocks this backup needs: if you can do without it, \
-                 delete {}",
-                error.message,
-                storage.display(&place.name())
-            );
-            Error { message, ..error }
-        })?;
-        needed.extend(manifest.snapshot.blocks.iter().map(|block| block.hash));
-        mark.renew(storage, unix_seconds())?;
+        match archive.read_manifest(&place) {
+            Ok(manifest) => needed.extend(manifest.snapshot.blocks.iter().map(|block| block.hash)),
+            // The retention of another group has just removed it.
+            Err(_) if !archive.all_places()?.contains(&place) => {}
+            Err(error) if error.code != Code::Corrupted && error.code != Code::NewerFormat => {
+                return Err(error)
+            }
+            Err(error) => {
+                let message = format!(
+                    "{}. Nothing was pruned, because it is not known which blocks this backup \
+                     needs: if you can do without it, delete {}",
+                    error.message,
+                    storage.display(&place.name())
+                );
+                return Err(Error { message, ..error });
+            }
+        }
+        proceed()?;
     }
+    // A power cut must not bring back a manifest whose blocks are gone.
+    storage.sync()?;
     let mut unused = archive.blocks()?;
     unused.retain(|hash| !needed.contains(hash));
-    let all = unused.len() as u64;
-    for (hash, removed) in unused.iter().zip(1..) {
+    let (all, mut removed) = (unused.len() as u64, 0);
+    for (hash, done) in unused.into_iter().zip(1..) {
+        context.check_not_cancelled()?;
+        let now = context.unix_seconds();
+        mark.renew(storage, now)?;
         // A process whose clock differs by an hour takes even a new mark for stale.
-        mark.renew(storage, unix_seconds()).and_then(|()| mark.check(storage))?;
-        storage.remove(&block_name(hash))?;
-        progress(removed, all);
+        let marks = || mark.list_checked(storage);
+        removed += u64::from(Removal::new(hash, mark.id(), now).run(storage, marks)?);
+        progress(done, all);
     }
     storage.sync()?;
-    Ok(all)
+    Ok(removed)
 }
 
-#[allow(clippy::disallowed_methods)] // Only people and their tools prune, never a node.
+/// The context of a prune that runs without a node.
+struct ByHand;
+
+impl BackupContext for ByHand {
+    fn check_not_cancelled(&self) -> Result<()> {
+        Ok(())
+    }
+
+    fn unix_seconds(&self) -> u64 {
+        unix_seconds()
+    }
+}
+
+#[allow(clippy::disallowed_methods)] // A node prunes with its own clock.
 fn unix_seconds() -> u64 {
     let now = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH);
     now.map_or(0, |since| since.as_secs())

@@ -7,8 +7,11 @@ use std::sync::Arc;
 use super::archive::{block_name, Archive, Place};
 use super::manifest::{BackupManifest, Origin};
 use super::mark::{Mark, Work};
+use super::pending::{put_with_draft, Removal};
 use super::Backup;
 use crate::deliberate::{is_on, Bug};
+use crate::os::lock::Mutex;
+use crate::replica::Membership;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::manifest::BLOCKS_MAX;
 use crate::snapshot::writer::BlockSink;
@@ -17,12 +20,27 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
-/// What a backup needs from the runtime.
+/// What a backup or a prune needs from the runtime.
 pub(crate) trait BackupContext: Send {
     /// Fails if the backup has been cancelled. Called before each block.
     fn check_not_cancelled(&self) -> Result<()>;
     /// Seconds since the Unix epoch; 0 if unknown.
     fn unix_seconds(&self) -> u64;
+    /// Whether the group has `backup_to`, so that a prune may follow a failed backup at once.
+    fn has_schedule(&self) -> bool {
+        false
+    }
+}
+
+/// What the schedule has prepared for a backup.
+#[derive(Clone)]
+pub(crate) struct ScheduledBackup {
+    /// Written before the state is saved, so that no prune can make that work useless.
+    pub(crate) mark: Arc<Mutex<Mark>>,
+    /// The blocks to write again, although the archive lists them.
+    pub(crate) damaged: BTreeSet<BlockHash>,
+    /// The group's newest backup, if it is of this formation.
+    pub(crate) previous: Option<BackupManifest>,
 }
 
 /// A backup in progress. It keeps the hashes of all blocks in memory. If it is dropped unfinished,
@@ -34,7 +52,10 @@ pub(crate) struct BackupWriter {
     /// The sequence number of this backup in the archive: see [`Place`].
     number: u64,
     context: Box<dyn BackupContext>,
-    mark: Mark,
+    mark: Arc<Mutex<Mark>>,
+    scheduled: Option<ScheduledBackup>,
+    /// The blocks that may be removed at any moment.
+    removals: Vec<Removal>,
     /// The blocks that the archive has.
     present: BTreeSet<BlockHash>,
     blocks: Vec<Block>,
@@ -51,11 +72,17 @@ impl BackupWriter {
         point: SnapshotPoint,
         number: u64,
         context: Box<dyn BackupContext>,
+        scheduled: Option<ScheduledBackup>,
     ) -> Result<BackupWriter> {
         Archive::new(&*archive).check_cluster(&origin.cluster)?;
         let now = context.unix_seconds();
-        let mark =
-            Mark::put(&*archive, Work::Backup, id, now).map_err(|error| not_written("", error))?;
+        let mark = match &scheduled {
+            Some(scheduled) => scheduled.mark.clone(),
+            None => {
+                let mark = Mark::put(&*archive, Work::Backup, id, now);
+                Arc::new(Mutex::new(mark.map_err(|error| not_written("", error))?))
+            }
+        };
         let (present, blocks, stream_bytes, written_bytes) = Default::default();
         let mut writer = BackupWriter {
             archive,
@@ -64,6 +91,8 @@ impl BackupWriter {
             number,
             context,
             mark,
+            scheduled,
+            removals: Vec::new(),
             present,
             blocks,
             stream_bytes,
@@ -71,6 +100,17 @@ impl BackupWriter {
         };
         // From here on, the mark keeps a prune from removing blocks.
         writer.present = Archive::new(&*writer.archive).blocks()?;
+        let removals = writer.mark.lock().take_removals();
+        for removal in removals {
+            if writer.present.contains(&removal.hash) {
+                writer.removals.push(removal);
+            } else {
+                writer.archive.remove(&removal.name)?;
+            }
+        }
+        if let Some(scheduled) = &writer.scheduled {
+            writer.present.retain(|hash| !scheduled.damaged.contains(hash));
+        }
         Ok(writer)
     }
 
@@ -78,7 +118,10 @@ impl BackupWriter {
     /// `put` must follow.
     pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
         self.context.check_not_cancelled()?;
-        self.mark.renew(&*self.archive, self.context.unix_seconds())?;
+        self.mark.lock().renew(&*self.archive, self.context.unix_seconds())?;
+        if let Some(removal) = self.removals.iter().find(|removal| removal.hash == block.hash) {
+            return Err(removal.refusal(&*self.archive));
+        }
         if self.blocks.len() == BLOCKS_MAX {
             let message =
                 format!("a backup has at most {BLOCKS_MAX} blocks, and this one has more");
@@ -115,25 +158,53 @@ impl BackupWriter {
         let place = Place::new(&self.origin, &self.point, self.number);
         self.check_not_overtaken(&place)?;
         Archive::new(&*self.archive).check_cluster(&self.origin.cluster)?;
-        if self.mark.has_displaced_another() && !self.has_blocks_of(&manifest)? {
+        if let Some(previous) = self.previous_with_state_of(&manifest) {
+            return Ok(Backup { written_bytes: self.written_bytes, ..previous.backup() });
+        }
+        let has_displaced_another = self.mark.lock().has_displaced_another();
+        if has_displaced_another && !self.has_blocks_of(&manifest)? {
             let message = "a prune that was presumed dead has removed a block that the backup \
                            needs: try again";
             return Err(Error::rejected(Code::Busy, message));
         }
-        self.mark.check(&*self.archive)?;
         let name = place.name();
-        self.put_object(&name, &manifest.encode())?;
+        self.put_manifest(&name, &manifest.encode())?;
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
         // manifest, or the mark is gone. An overlapping backup may have returned the same manifest,
         // so it is removed only if a block is gone.
-        if let Some(error) = self.mark.expiry(&*self.archive)? {
+        let expiry = self.mark.lock().expiry(&*self.archive)?;
+        if let Some(error) = expiry {
             if !self.has_blocks_of(&manifest)? {
                 self.archive.remove(&name)?;
             }
             return Err(error);
         }
         Ok(manifest.backup())
+    }
+
+    /// Internal entries, such as that of a new leader, raise the index of an idle group. A second
+    /// backup of its state would push an older state out of the retention.
+    fn previous_with_state_of(&self, manifest: &BackupManifest) -> Option<&BackupManifest> {
+        let version = |manifest: &BackupManifest| {
+            let membership = Membership::from_bytes(&manifest.snapshot.point.membership);
+            membership.ok().map(|membership| membership.machine_version())
+        };
+        self.scheduled.as_ref()?.previous.as_ref().filter(|previous| {
+            previous.snapshot.blocks == manifest.snapshot.blocks
+                && version(previous) == version(manifest)
+        })
+    }
+
+    fn put_manifest(&self, name: &str, content: &[u8]) -> Result<()> {
+        let check = || self.mark.lock().check(&*self.archive);
+        if self.context.has_schedule() {
+            let draft = (self.mark.lock().id(), self.context.unix_seconds());
+            let stored = put_with_draft(&*self.archive, draft, (name, content), check);
+            return stored.map_err(|error| not_written("", error));
+        }
+        check()?;
+        self.put_object(name, content)
     }
 
     fn has_blocks_of(&self, manifest: &BackupManifest) -> Result<bool> {
@@ -169,7 +240,10 @@ impl BackupWriter {
 
 impl Drop for BackupWriter {
     fn drop(&mut self) {
-        self.mark.remove(&*self.archive);
+        // The schedule removes its own mark.
+        if self.scheduled.is_none() {
+            self.mark.lock().remove(&*self.archive);
+        }
     }
 }
 

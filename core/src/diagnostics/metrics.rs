@@ -53,6 +53,8 @@ pub struct GroupMetrics {
     snapshot_index: AtomicU64,
     /// When the latest snapshot was first seen, in Unix seconds.
     snapshot_at_seconds: AtomicU64,
+    /// 0 unless the group has `backup_to`.
+    pub backup_interval_ms: AtomicU64,
     /// Latency from the program's call to its completion.
     pub call_times: Histogram,
     /// Latency from an apply request to the state machine's response.
@@ -127,6 +129,7 @@ pub fn text(
     snapshot_ages(&mut text, now_seconds, groups);
     group_metrics(&mut text, groups);
     leader_metrics(&mut text, groups);
+    backup_metrics(&mut text, groups);
     text.text
 }
 
@@ -370,6 +373,33 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     for group in led() {
         for member in newest_members(group) {
             text.sample("", &of_member(group, member), seconds(member.last_contact_ms));
+        }
+    }
+}
+
+/// The leader runs the schedule, so only it reports on the backups.
+fn backup_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
+    fn interval_ms(group: &GroupView<'_>) -> u64 {
+        group.metrics.backup_interval_ms.load(Ordering::Relaxed)
+    }
+    type Value = fn(&GroupView<'_>) -> f64;
+    let values: [(&str, &str, Value); 3] = [
+        ("age_seconds", "How long ago a verified backup last held the current state.", |group| {
+            seconds(group.status.backup_age_ms)
+        }),
+        ("interval_seconds", "How often a backup is due.", |group| seconds(interval_ms(group))),
+        (
+            "failed",
+            "1 if the last scheduled backup or prune failed. The status says why.",
+            |group| f64::from(group.status.backup_failure.is_some()),
+        ),
+    ];
+    for (name, help, value) in values {
+        text.family(&format!("libraft_group_backup_{name}"), "gauge", help);
+        for group in groups.iter().filter(|it| it.status.role == Role::Leader) {
+            if interval_ms(group) > 0 {
+                text.sample("", &labels(group), value(group));
+            }
         }
     }
 }

@@ -306,6 +306,20 @@ pub struct GroupOptions {
     /// This allows a rolling upgrade that enables new behaviour only when all members are ready. A
     /// member that does not support the active version is refused.
     pub machine_version: u64,
+    /// The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
+    /// backup. Give all members the same archive, and the same options for it. Several groups of a
+    /// cluster may share an archive.
+    pub backup_to: Option<Arc<dyn Storage>>,
+    /// How often the group is backed up to `backup_to`. Nothing is added while the state does not
+    /// change.
+    pub backup_interval_ms: u64,
+    /// How many of the newest backups stay in `backup_to`. Older ones are removed once a newer one
+    /// has been verified, unless `retained_backup_days` keeps them. Backups of other formations of
+    /// the group are never removed. If both options are 0, all backups stay.
+    pub retained_backups: u64,
+    /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
+    /// days that have one.
+    pub retained_backup_days: u64,
 }
 
 impl GroupOptions {
@@ -351,6 +365,10 @@ impl Default for GroupOptions {
             standby_after_ms: 0,
             member_text: String::new(),
             machine_version: 0,
+            backup_to: None,
+            backup_interval_ms: 3_600_000,
+            retained_backups: 0,
+            retained_backup_days: 0,
         }
     }
 }
@@ -395,6 +413,9 @@ ranges!(GroupOptions {
     snapshot_transfer_timeout_ms: 1..=YEAR_MS,
     snapshot_restore_timeout_ms: 1..=YEAR_MS,
     machine_version: 0..=MACHINE_VERSION_MAX,
+    backup_interval_ms: 1..=YEAR_MS,
+    retained_backups: 0..=100_000,
+    retained_backup_days: 0..=100_000,
 });
 
 const ID_MAX: u64 = (1 << 62) - 1;

@@ -14,6 +14,8 @@ use crate::types::error::{Code, Error, Result};
 
 /// Limit on queued jobs of one kind that peers can request.
 const WAITING_MAX: usize = 16;
+/// Limit on scheduled backups and prunes in progress, including those whose archive hangs.
+pub(in crate::runtime) const SCHEDULED_JOBS_MAX: usize = 64;
 
 /// The background jobs of a node, by kind. Kinds that could wait for each other have separate
 /// threads.
@@ -33,6 +35,12 @@ pub(in crate::runtime) struct Background {
     pub(in crate::runtime) snapshots_in: Arc<Jobs>,
     /// Writes backups. An archive may be slow or hang, and must not hold up the snapshots.
     pub(in crate::runtime) backups: Arc<Jobs>,
+    /// Starts the scheduled backups and prunes that are due.
+    pub(in crate::runtime) backup_timer: Arc<Jobs>,
+    /// Runs them.
+    pub(in crate::runtime) backup_schedule: Arc<Jobs>,
+    /// Writes the states that those wait for.
+    pub(in crate::runtime) scheduled_backups: Arc<Jobs>,
     /// Queries the identity of nodes that are to be added. This must not wait for a snapshot, which
     /// may take hours.
     pub(in crate::runtime) identify: Arc<Jobs>,
@@ -53,13 +61,16 @@ impl Background {
             snapshots_out: Jobs::new(system, "libraft-snap-tx", transfers_max),
             snapshots_in: Jobs::new(system, "libraft-snap-rx", transfers_max),
             backups: Jobs::new(system, "libraft-backup", 2),
+            backup_timer: Jobs::new(system, "libraft-timer", 1),
+            backup_schedule: Jobs::new(system, "libraft-archive", SCHEDULED_JOBS_MAX),
+            scheduled_backups: Jobs::new(system, "libraft-backup", SCHEDULED_JOBS_MAX),
             identify: Jobs::new(system, "libraft-peer-id", 2),
             control: Jobs::new(system, "libraft-control", request_slots::THREADS_MAX),
             control_of_peers: Jobs::new(system, "libraft-remote", 16),
         }
     }
 
-    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 10] {
+    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 13] {
         [
             &self.log_reads,
             &self.replica_openings,
@@ -68,6 +79,9 @@ impl Background {
             &self.snapshots_out,
             &self.snapshots_in,
             &self.backups,
+            &self.backup_timer,
+            &self.backup_schedule,
+            &self.scheduled_backups,
             &self.identify,
             &self.control,
             &self.control_of_peers,

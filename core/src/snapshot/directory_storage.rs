@@ -124,11 +124,12 @@ impl DirectoryStorage {
         self.on_disk("delete", &unsynced, self.disk.delete(&unsynced))
     }
 
-    fn check_space(&self, bytes: usize) -> Result<()> {
+    fn check_space(&self, name: &str, bytes: usize) -> Result<()> {
         let root = Path::new("");
         let available = self.disk.available_bytes();
         let available = self.on_disk("ask for the free space of", root, available)?;
-        let min = self.free_bytes_min;
+        // A prune must be able to write its marks, or a full archive would stay full.
+        let min = if name.starts_with("backup-marks/") { 0 } else { self.free_bytes_min };
         if available >= min.saturating_add(bytes as u64) {
             return Ok(());
         }
@@ -307,7 +308,7 @@ impl Storage for DirectoryStorage {
         let path = Path::new(name);
         let folder = path.parent().unwrap_or(Path::new(""));
         self.on_disk("create", folder, self.disk.create_dir(folder))?;
-        self.check_space(content.len())?;
+        self.check_space(name, content.len())?;
         let (new, file) = self.create(name)?;
         let written = self.write(&new, file, path, content);
         if written.is_err() {
@@ -370,11 +371,18 @@ impl Storage for DirectoryStorage {
         let earlier = unsynced.failure.take();
         let synced = self.sync_blocks(&mut unsynced);
         earlier.map_or(synced, Err)?;
+        let mut result = Ok(());
         while let Some(folder) = unsynced.folders.first() {
-            self.on_disk("sync", folder, self.disk.sync_dir(folder))?;
+            match self.disk.sync_dir(folder) {
+                // Its objects are lost, which fails this call. Later calls do not depend on them.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    result = self.on_disk("sync", folder, Err(error));
+                }
+                synced => self.on_disk("sync", folder, synced)?,
+            }
             unsynced.folders.pop_first();
         }
-        Ok(())
+        result
     }
 
     fn display(&self, name: &str) -> String {

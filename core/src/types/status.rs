@@ -137,6 +137,16 @@ pub struct GroupStatus {
     /// initiated by it, and of what they are waiting for. Empty if there are none. Only a leader
     /// has any.
     pub pending_change: String,
+    /// The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
+    /// on other members it is 0.
+    pub backup_index: Index,
+    /// How long ago a verified backup in `backup_to` was last known to hold the current state, in
+    /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+    /// since the member became the leader. Only the leader knows it; on other members it is 0.
+    pub backup_age_ms: u64,
+    /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
+    /// knows it.
+    pub backup_failure: Option<Error>,
 }
 
 /// The role of a replica in its group.

@@ -256,7 +256,7 @@ fn a_group_that_cannot_get_its_backup_says_what_is_wrong() {
 /// If the hook fails, so does the method.
 struct Hooked<F>(Arc<dyn Storage>, F);
 
-fn hooked(
+pub fn hooked(
     archive: &Arc<dyn Storage>,
     hook: impl Fn(&str, &str) -> Result<(), Error> + Send + Sync + 'static,
 ) -> Arc<dyn Storage> {

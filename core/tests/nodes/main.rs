@@ -25,6 +25,7 @@ mod progress;
 mod removal;
 mod returning;
 mod runtime;
+mod scheduled_backups;
 mod snapshots;
 mod stopping;
 mod storages;

@@ -319,6 +319,21 @@ pub struct libraft_group_options {
     /// member that does not support the active version is refused. By default 0; from 0 to
     /// 4,294,967,295.
     pub machine_version: u64,
+    /// The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
+    /// backup. Give all members the same archive, and the same options for it. Several groups of a
+    /// cluster may share an archive. NULL by default. You may free the handle after the call.
+    pub backup_to: *mut libraft_storage,
+    /// How often the group is backed up to `backup_to`. Nothing is added while the state does not
+    /// change. By default 60 min; from 1 ms to 365 days.
+    pub backup_interval_ms: u64,
+    /// How many of the newest backups stay in `backup_to`. Older ones are removed once a newer one
+    /// has been verified, unless `retained_backup_days` keeps them. Backups of other formations of
+    /// the group are never removed. If both options are 0, all backups stay. By default 0; from 0
+    /// to 100,000.
+    pub retained_backups: u64,
+    /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
+    /// days that have one. By default 0; from 0 to 100,000.
+    pub retained_backup_days: u64,
 }
 
 // SAFETY: pointers and integers, for which zero is a value; the size first.
@@ -355,6 +370,10 @@ unsafe impl SizeFirst for libraft_group_options {
             standby_after_ms: default.standby_after_ms,
             member_text: std::ptr::null(),
             machine_version: default.machine_version,
+            backup_to: std::ptr::null_mut(),
+            backup_interval_ms: default.backup_interval_ms,
+            retained_backups: default.retained_backups,
+            retained_backup_days: default.retained_backup_days,
         }
     }
 }
@@ -401,6 +420,10 @@ impl libraft_group_options {
                 member_text: boundary::optional_text(self.member_text, "`member_text`")?
                     .unwrap_or(default.member_text),
                 machine_version: self.machine_version,
+                backup_to: read_storage(self.backup_to)?,
+                backup_interval_ms: self.backup_interval_ms,
+                retained_backups: self.retained_backups,
+                retained_backup_days: self.retained_backup_days,
             })
         }
     }

@@ -192,6 +192,19 @@ pub struct libraft_group_status {
     /// initiated by it, and of what they are waiting for. Empty if there are none. Only a leader
     /// has any. Ends with a NUL.
     pub pending_change: [c_char; 264],
+    /// The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
+    /// on other members it is 0.
+    pub backup_index: u64,
+    /// How long ago a verified backup in `backup_to` was last known to hold the current state, in
+    /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+    /// since the member became the leader. Only the leader knows it; on other members it is 0.
+    pub backup_age_ms: u64,
+    /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
+    /// knows it. One of LIBRAFT_ERR_..., or LIBRAFT_OK. libraft_group_backup_failure has it in
+    /// full.
+    pub backup_failure_code: i32,
+    /// Zero.
+    pub reserved1: i32,
 }
 
 // SAFETY: integers only, the size first.
@@ -232,6 +245,13 @@ impl From<&GroupStatus> for libraft_group_status {
             healthy: i32::from(status.healthy),
             can_stop: i32::from(status.can_stop),
             pending_change: boundary::fixed_text(&status.pending_change),
+            backup_index: status.backup_index,
+            backup_age_ms: status.backup_age_ms,
+            backup_failure_code: status
+                .backup_failure
+                .as_ref()
+                .map_or(LIBRAFT_OK, |error| error.code.number()),
+            reserved1: 0,
         }
     }
 }

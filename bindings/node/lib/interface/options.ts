@@ -274,6 +274,28 @@ export interface GroupOptions {
    * does not support the active version is refused. By default 0; from 0 to 4,294,967,295.
    */
   machineVersion?: number | undefined;
+  /**
+   * The leader backs up the group to this archive every `backupIntervalMs`, and verifies each
+   * backup. Give all members the same archive, and the same options for it. Several groups of a
+   * cluster may share an archive.
+   */
+  backupTo?: Storage | undefined;
+  /**
+   * How often the group is backed up to `backupTo`. Nothing is added while the state does not
+   * change. By default 60 min; from 1 ms to 365 days.
+   */
+  backupIntervalMs?: number | undefined;
+  /**
+   * How many of the newest backups stay in `backupTo`. Older ones are removed once a newer one has
+   * been verified, unless `retainedBackupDays` keeps them. Backups of other formations of the group
+   * are never removed. If both options are 0, all backups stay. By default 0; from 0 to 100,000.
+   */
+  retainedBackups?: number | undefined;
+  /**
+   * The last backup of each day (UTC) stays in `backupTo`, for this many of the most recent days
+   * that have one. By default 0; from 0 to 100,000.
+   */
+  retainedBackupDays?: number | undefined;
 }
 
 /** One of the members that form a group. */
@@ -343,6 +365,10 @@ export const GROUP_OPTIONS: Shape<GroupOptions> = {
     standbyAfterMs: 'number',
     memberText: 'text',
     machineVersion: 'number',
+    backupTo: 'storage',
+    backupIntervalMs: 'number',
+    retainedBackups: 'number',
+    retainedBackupDays: 'number',
   },
   required: ['groupId'],
 };

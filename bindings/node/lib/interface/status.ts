@@ -146,6 +146,22 @@ export interface GroupStatus {
    * any.
    */
   pendingChange: string;
+  /**
+   * The index of the newest backup in `backupTo` that was verified. Only the leader knows it; on
+   * other members it is 0.
+   */
+  backupIndex: bigint;
+  /**
+   * How long ago a verified backup in `backupTo` was last known to hold the current state, in
+   * milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+   * since the member became the leader. Only the leader knows it; on other members it is 0.
+   */
+  backupAgeMs: number;
+  /**
+   * Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader knows
+   * it.
+   */
+  backupFailure?: LibraftError;
 }
 
 /**

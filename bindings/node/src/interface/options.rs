@@ -61,6 +61,10 @@ pub fn group_options(given: &Object<'_>) -> Result<GroupOptions> {
     read(given, "standbyAfterMs", &mut options.standby_after_ms)?;
     read(given, "memberText", &mut options.member_text)?;
     read(given, "machineVersion", &mut options.machine_version)?;
+    read(given, "backupTo", &mut options.backup_to)?;
+    read(given, "backupIntervalMs", &mut options.backup_interval_ms)?;
+    read(given, "retainedBackups", &mut options.retained_backups)?;
+    read(given, "retainedBackupDays", &mut options.retained_backup_days)?;
     Ok(options)
 }
 
@@ -111,6 +115,10 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "standby_after_ms" => "standbyAfterMs",
         "member_text" => "memberText",
         "machine_version" => "machineVersion",
+        "backup_to" => "backupTo",
+        "backup_interval_ms" => "backupIntervalMs",
+        "retained_backups" => "retainedBackups",
+        "retained_backup_days" => "retainedBackupDays",
         "forget_group" => "forgetGroup",
         "prepare_snapshot" => "prepareSnapshot",
         "save_snapshot" => "saveSnapshot",

@@ -85,6 +85,9 @@ pub struct NativeGroupStatus {
     pub healthy: bool,
     pub can_stop: bool,
     pub pending_change: String,
+    pub backup_index: u64,
+    pub backup_age_ms: f64,
+    pub backup_failure: Option<NativeError>,
 }
 
 impl From<GroupStatus> for NativeGroupStatus {
@@ -114,6 +117,9 @@ impl From<GroupStatus> for NativeGroupStatus {
             healthy: value.healthy,
             can_stop: value.can_stop,
             pending_change: value.pending_change,
+            backup_index: value.backup_index,
+            backup_age_ms: value.backup_age_ms as f64,
+            backup_failure: value.backup_failure.map(NativeError::from),
         }
     }
 }

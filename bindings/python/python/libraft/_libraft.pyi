@@ -332,6 +332,10 @@ class Node:
         standby_after_ms: int = 0,
         member_text: str = "",
         machine_version: int = 0,
+        backup_to: Storage | None = None,
+        backup_interval_ms: int = 3600000,
+        retained_backups: int = 0,
+        retained_backup_days: int = 0,
     ) -> Group:
         """Starts a group on this node, or resumes the one that is in its data directory.
 
@@ -425,6 +429,17 @@ class Node:
                 `apply` sees it with each entry. This allows a rolling upgrade that enables new
                 behaviour only when all members are ready. A member that does not support the active
                 version is refused. By default 0; from 0 to 4,294,967,295.
+            backup_to: The leader backs up the group to this archive every `backup_interval_ms`,
+                and verifies each backup. Give all members the same archive, and the same options
+                for it. Several groups of a cluster may share an archive.
+            backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is
+                added while the state does not change. By default 60 min; from 1 ms to 365 days.
+            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
+                removed once a newer one has been verified, unless `retained_backup_days` keeps
+                them. Backups of other formations of the group are never removed. If both options
+                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for
+                this many of the most recent days that have one. By default 0; from 0 to 100,000.
 
         Raises:
             UsageError: An option is wrong, or the group runs on this node already.

@@ -194,6 +194,23 @@ class GroupStatus:
 
     Empty if there are none. Only a leader has any.
     """
+    backup_index: int
+    """The index of the newest backup in `backup_to` that was verified.
+
+    Only the leader knows it; on other members it is 0.
+    """
+    backup_age_ms: int
+    """How long ago a verified backup in `backup_to` was last known to hold the current state, in
+    milliseconds.
+
+    It stays low while the group is idle. If no backup is known, this is the time since the member
+    became the leader. Only the leader knows it; on other members it is 0.
+    """
+    backup_failure: Error | None
+    """Why the last scheduled backup or prune failed, if it did.
+
+    It is retried. Only the leader knows it.
+    """
 
 
 @dataclass(frozen=True)

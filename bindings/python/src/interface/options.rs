@@ -154,7 +154,8 @@ macro_rules! start_group_signature {
         snapshot_transfer_timeout_ms=600000, snapshot_restore_timeout_ms=600000, priority=0, \
         restore_from=None, restore_index=0, snapshot_interval_ms=0, \
         state_comparison_interval_ms=0, snapshot_reuse_state=False, refuse_emptied_nodes=False, \
-        standby_after_ms=0, member_text='', machine_version=0)\n--\n"
+        standby_after_ms=0, member_text='', machine_version=0, backup_to=None, \
+        backup_interval_ms=3600000, retained_backups=0, retained_backup_days=0)\n--\n"
 };
 }
 pub(crate) use start_group_signature;
@@ -247,7 +248,18 @@ macro_rules! start_group_options {
         version rises once all members support it, at the same index on all of them, and
         `apply` sees it with each entry. This allows a rolling upgrade that enables new
         behaviour only when all members are ready. A member that does not support the active
-        version is refused. By default 0; from 0 to 4,294,967,295."
+        version is refused. By default 0; from 0 to 4,294,967,295.
+    backup_to: The leader backs up the group to this archive every `backup_interval_ms`,
+        and verifies each backup. Give all members the same archive, and the same options
+        for it. Several groups of a cluster may share an archive.
+    backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is
+        added while the state does not change. By default 60 min; from 1 ms to 365 days.
+    retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
+        removed once a newer one has been verified, unless `retained_backup_days` keeps
+        them. Backups of other formations of the group are never removed. If both options
+        are 0, all backups stay. By default 0; from 0 to 100,000.
+    retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for
+        this many of the most recent days that have one. By default 0; from 0 to 100,000."
     };
 }
 pub(crate) use start_group_options;
@@ -291,6 +303,10 @@ pub fn group_options(
             "standby_after_ms" => options.standby_after_ms = number(&value, &what)?,
             "member_text" => options.member_text = text(&value, &what)?,
             "machine_version" => options.machine_version = number(&value, &what)?,
+            "backup_to" => options.backup_to = optional_storage(&value, &what)?,
+            "backup_interval_ms" => options.backup_interval_ms = number(&value, &what)?,
+            "retained_backups" => options.retained_backups = number(&value, &what)?,
+            "retained_backup_days" => options.retained_backup_days = number(&value, &what)?,
             _ => return Err(unknown(py, "Node.start_group", &name)),
         }
     }

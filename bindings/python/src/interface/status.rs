@@ -95,6 +95,12 @@ pub fn group_status<'py>(py: Python<'py>, value: &GroupStatus) -> PyResult<Bound
     fields.set_item("healthy", value.healthy)?;
     fields.set_item("can_stop", value.can_stop)?;
     fields.set_item("pending_change", &value.pending_change)?;
+    fields.set_item("backup_index", value.backup_index)?;
+    fields.set_item("backup_age_ms", value.backup_age_ms)?;
+    fields.set_item(
+        "backup_failure",
+        value.backup_failure.as_ref().map(|found| new_exception(py, found)).transpose()?,
+    )?;
     CLASS.import(py, "libraft.status", "GroupStatus")?.call((), Some(&fields))
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::closed;
 use super::completions::{Completions, Delivered};
 use super::group_handle::GroupHandle;
-use crate::backup::{Archive, Backup, BackupContext, BackupWriter, Origin};
+use crate::backup::{Archive, Backup, BackupContext, BackupWriter, Origin, ScheduledBackup};
 use crate::replica::{Membership, ReplicaStatus};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
@@ -36,6 +36,7 @@ pub(crate) struct BackupCall {
     last_formation: Option<Uuid>,
     /// The number of this backup in the archive.
     number: u64,
+    scheduled: Option<ScheduledBackup>,
 }
 
 impl BackupCall {
@@ -57,7 +58,17 @@ impl BackupCall {
             formation: Uuid::NIL,
             last_formation: None,
             number: 0,
+            scheduled: None,
         }
+    }
+
+    /// Makes this a call of the group's schedule.
+    pub(in crate::runtime) fn set_scheduled(&mut self, scheduled: ScheduledBackup) {
+        self.scheduled = Some(scheduled);
+    }
+
+    pub(in crate::runtime) fn is_scheduled(&self) -> bool {
+        self.scheduled.is_some()
     }
 
     pub(crate) fn group(&self) -> &Arc<GroupHandle> {
@@ -81,7 +92,8 @@ impl BackupCall {
                 let membership = Membership::from_bytes(&manifest.snapshot.point.membership)?;
                 let backup = Backup { written_bytes: 0, ..manifest.backup() };
                 let (present, mut blocks) = (archive.blocks()?, manifest.snapshot.blocks.iter());
-                self.is_previous_incomplete = blocks.any(|block| !present.contains(&block.hash));
+                self.is_previous_incomplete = blocks.any(|block| !present.contains(&block.hash))
+                    || self.scheduled.as_ref().is_some_and(|it| !it.damaged.is_empty());
                 self.previous = Some((backup, membership.last_user_index));
             }
             Err(error) if error.code == Code::Corrupted => {
@@ -159,7 +171,8 @@ impl BackupCall {
         point: SnapshotPoint,
         context: Box<dyn BackupContext>,
     ) -> Result<BackupWriter> {
-        BackupWriter::begin(self.archive()?, self.id, origin, point, self.number, context)
+        let (archive, scheduled) = (self.archive()?, self.scheduled.clone());
+        BackupWriter::begin(archive, self.id, origin, point, self.number, context, scheduled)
     }
 
     /// Passes the result to the program, on the completion thread.
@@ -169,7 +182,8 @@ impl BackupCall {
 
     fn complete(&mut self, result: Result<Backup>) {
         let Some(done) = self.done.take() else { return };
-        if let Err(error) = &result {
+        // The schedule logs its own failures.
+        if let (Err(error), None) = (&result, &self.scheduled) {
             let group = self.group.options.group_id;
             tracing::warn!(group, %error, "a group was not backed up");
         }

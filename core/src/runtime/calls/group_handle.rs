@@ -12,7 +12,7 @@ use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Wanted};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::NodeId;
+use crate::types::ids::{Index, NodeId, Term};
 use crate::types::status::{GroupStatus, Member, Role};
 
 /// How many events may wait for a group's listener.
@@ -72,9 +72,30 @@ struct View {
     sending: Vec<(NodeId, Moved)>,
     /// The snapshot that is being received.
     receiving: Option<Moved>,
+    backups: BackupReport,
+}
+
+/// The state of a group's backup schedule.
+#[derive(Debug, Default)]
+pub(crate) struct BackupReport {
+    /// The term in which this replica leads the group, and so runs the schedule.
+    pub(crate) term: Term,
+    pub(crate) index: Index,
+    pub(crate) age_ms: u64,
+    pub(crate) failure: Option<Error>,
+    /// Whether that failure is a problem for the group's health.
+    pub(crate) is_lasting: bool,
 }
 
 impl View {
+    fn leader_term(&self) -> Option<Term> {
+        (self.status.role == Role::Leader).then_some(self.status.term)
+    }
+
+    fn backups(&self) -> Option<&BackupReport> {
+        (self.leader_term() == Some(self.backups.term)).then_some(&self.backups)
+    }
+
     fn problems(&self) -> Vec<String> {
         let mut problems = match (&self.status.failure, &self.condition) {
             (Some(failure), _) => {
@@ -89,6 +110,8 @@ impl View {
             0 => format!("this node receives a snapshot: {bytes} bytes so far"),
             _ => format!("this node receives a snapshot: {bytes} of {total_bytes} bytes"),
         }));
+        let lasting = self.backups().filter(|backups| backups.is_lasting);
+        problems.extend(lasting.and_then(|it| it.failure.as_ref()).map(|it| it.message.clone()));
         problems
     }
 
@@ -233,12 +256,30 @@ impl GroupHandle {
             status.failures_tolerated = condition.failures_tolerated;
             status.pending_change.clone_from(&condition.pending_change);
         }
+        if let Some(backups) = view.backups() {
+            (status.backup_index, status.backup_age_ms) = (backups.index, backups.age_ms);
+            status.backup_failure.clone_from(&backups.failure);
+        }
         drop(view);
         status.received_snapshot_bytes = received.bytes;
         status.received_snapshot_total_bytes = received.total_bytes;
         status.pending_proposals = self.pending_count.load(Ordering::Relaxed) as u64;
         status.pending_bytes = self.pending_bytes.load(Ordering::Relaxed) as u64;
         status
+    }
+
+    /// The current term, if this replica leads the group.
+    pub(crate) fn leader_term(&self) -> Option<Term> {
+        self.view().leader_term()
+    }
+
+    pub(crate) fn publish_backups(&self, backups: BackupReport) {
+        self.view().backups = backups;
+    }
+
+    /// Whether the state machine has been dropped.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.end.lock().gone
     }
 
     /// Whether its replica has yet to open.

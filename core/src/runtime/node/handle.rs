@@ -19,6 +19,7 @@ use super::super::control::Control;
 use super::super::machine::threads::MachineThreads;
 use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
+use super::super::snapshots::backup_schedule::BackupSchedule;
 use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::snapshots::rate_limit::RateLimit;
 use super::super::snapshots::transfers::{Transfers, DIAL_TIMEOUT_MIN};
@@ -63,6 +64,7 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) backups: Arc<Backups>,
+    backup_schedule: Arc<BackupSchedule>,
     /// Time to write and sync the log.
     pub(in crate::runtime) sync_times: Histogram,
     /// Round-trip time to each peer.
@@ -168,10 +170,12 @@ impl NodeHandle {
             cluster: identity.cluster.clone(),
             store: snapshots.clone(),
             jobs: background.backups.clone(),
+            scheduled_jobs: background.scheduled_backups.clone(),
             delayed_fetches: Mutex::default(),
             inbox: inbox.clone(),
             system: system.clone(),
         });
+        let backup_schedule = BackupSchedule::new(&identity, &backups, &completions, &background);
         let control = Arc::new(Control::new(&background, system.clone()));
         let (saves, sends) = (background.snapshots_saved.clone(), background.snapshots_out.clone());
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
@@ -200,6 +204,7 @@ impl NodeHandle {
             snapshots,
             transfers,
             backups,
+            backup_schedule,
             connections,
             groups,
             recovered_groups,
@@ -253,6 +258,7 @@ impl NodeHandle {
             end_group(&group, error.clone());
             return Err(error);
         }
+        self.backup_schedule.add(&group, &self.program_storages);
         Ok(group)
     }
 

@@ -32,6 +32,8 @@ pub(in crate::runtime) struct Backups {
     pub(in crate::runtime) cluster: String,
     pub(in crate::runtime) store: Arc<SnapshotStore>,
     pub(in crate::runtime) jobs: Arc<Jobs>,
+    /// The threads that write scheduled backups. Those never wait for the program's own.
+    pub(in crate::runtime) scheduled_jobs: Arc<Jobs>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
     /// The groups whose `restore_from` has met a shortage, and has not been copied yet.
@@ -138,7 +140,8 @@ impl Backups {
         work: impl FnOnce(&Backups, &BackupCall) -> Result<Backup> + Send + 'static,
     ) {
         let backups = self.clone();
-        self.jobs.run(move || {
+        let jobs = if call.is_scheduled() { &self.scheduled_jobs } else { &self.jobs };
+        jobs.run(move || {
             let result = catch_panic("the backup", || work(&backups, &call));
             // A stop fails the state machine's request, which is not its fault.
             let cause = |error| call.group().check_in_service().err().unwrap_or(error);
@@ -149,9 +152,9 @@ impl Backups {
 }
 
 /// Lets a backup continue for as long as its group is in service.
-struct Running {
-    system: Arc<dyn System>,
-    group: Arc<GroupHandle>,
+pub(super) struct Running {
+    pub(super) system: Arc<dyn System>,
+    pub(super) group: Arc<GroupHandle>,
 }
 
 impl BackupContext for Running {
@@ -161,5 +164,9 @@ impl BackupContext for Running {
 
     fn unix_seconds(&self) -> u64 {
         self.system.unix_seconds()
+    }
+
+    fn has_schedule(&self) -> bool {
+        self.group.options.backup_to.is_some()
     }
 }

@@ -21,6 +21,7 @@ use saves::Saves;
 use watched_storage::StorageCalls;
 
 pub(super) mod back_up;
+pub(super) mod backup_schedule;
 pub(super) mod fetch;
 mod hash;
 mod opening;

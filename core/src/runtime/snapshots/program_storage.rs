@@ -26,8 +26,8 @@ const LIST_WAIT_MAX: Duration = Duration::from_secs(600);
 /// The timeout while the storage responds to no call at all. This keeps `apply` of an in-memory
 /// state machine from stalling repeatedly.
 const SILENT_WAIT_MAX: Duration = Duration::from_secs(1);
-/// Limit on abandoned calls that are still running: one for the snapshot storage, and one for all
-/// archives together.
+/// Limit on abandoned calls that are still running: one for the snapshot storage, one for each
+/// archive of a schedule, and one for all other archives together.
 const ABANDONED_MAX: usize = 8;
 /// Limit on concurrent calls. Further ones wait.
 const THREADS_MAX: usize = 16;
@@ -73,12 +73,23 @@ impl ProgramStorages {
     ) -> Arc<ProgramStorage> {
         let is_archive = prefix.is_empty();
         let mut added = ProgramStorage::new(storage, prefix, (self.new_system)());
-        let mut state = self.state.lock();
         if is_archive {
-            let abandoned_count = state.abandoned_by_archives.clone();
+            let abandoned_count = self.state.lock().abandoned_by_archives.clone();
             added.calls = Arc::new(Mutex::new(Calls { abandoned_count, ..Calls::default() }));
         }
-        let added = Arc::new(added);
+        self.register(added)
+    }
+
+    /// Wraps the archive of a schedule. Its abandoned calls do not count against other archives.
+    pub(in crate::runtime) fn add_scheduled(
+        &self,
+        storage: Arc<dyn Storage>,
+    ) -> Arc<ProgramStorage> {
+        self.register(ProgramStorage::new(storage, String::new(), (self.new_system)()))
+    }
+
+    fn register(&self, added: ProgramStorage) -> Arc<ProgramStorage> {
+        let (added, mut state) = (Arc::new(added), self.state.lock());
         state.storages.retain(|storage| storage.strong_count() > 0);
         state.storages.push(Arc::downgrade(&added));
         if state.is_closing {

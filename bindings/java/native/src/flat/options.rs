@@ -73,6 +73,10 @@ pub fn group_options(reader: &mut Reader, storages: &[Arc<dyn Storage>]) -> Resu
             22 => options.standby_after_ms = reader.long()?,
             23 => options.member_text = reader.text()?,
             24 => options.machine_version = reader.long()?,
+            25 => options.backup_to = Some(reader.one_of(storages)?),
+            26 => options.backup_interval_ms = reader.long()?,
+            27 => options.retained_backups = reader.long()?,
+            28 => options.retained_backup_days = reader.long()?,
             other => return Err(unknown("option of GroupOptions", other)),
         }
     }
@@ -126,6 +130,10 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "standby_after_ms" => "standbyAfter",
         "member_text" => "memberText",
         "machine_version" => "machineVersion",
+        "backup_to" => "backupTo",
+        "backup_interval_ms" => "backupInterval",
+        "retained_backups" => "retainedBackups",
+        "retained_backup_days" => "retainedBackupDays",
         "forget_group" => "forgetGroup",
         "prepare_snapshot" => "prepareSnapshot",
         "save_snapshot" => "saveSnapshot",

@@ -54,6 +54,9 @@ pub fn group_status(writer: &mut Writer, status: &GroupStatus) {
     writer.byte(u8::from(status.healthy));
     writer.byte(u8::from(status.can_stop));
     writer.text(&status.pending_change);
+    writer.long(status.backup_index);
+    writer.long(status.backup_age_ms);
+    writer.optional(status.backup_failure.as_ref(), error::write);
 }
 
 pub fn leader(writer: &mut Writer, leader: &Leader) {

@@ -318,6 +318,56 @@ public final class GroupOptions {
         return this;
     }
 
+    /**
+     * The leader backs up the group to this archive every {@code backupInterval}, and verifies each
+     * backup. Give all members the same archive, and the same options for it. Several groups of a
+     * cluster may share an archive.
+     *
+     * @param backupTo The storage.
+     * @return this
+     */
+    public GroupOptions backupTo(Storage backupTo) {
+        options.storage(25, "backupTo", backupTo);
+        return this;
+    }
+
+    /**
+     * How often the group is backed up to {@code backupTo}. Nothing is added while the state does
+     * not change.
+     *
+     * @param backupInterval By default 60 min; from 1 ms to 365 days.
+     * @return this
+     */
+    public GroupOptions backupInterval(Duration backupInterval) {
+        options.duration(26, "backupInterval", backupInterval);
+        return this;
+    }
+
+    /**
+     * How many of the newest backups stay in {@code backupTo}. Older ones are removed once a newer
+     * one has been verified, unless {@code retainedBackupDays} keeps them. Backups of other
+     * formations of the group are never removed. If both options are 0, all backups stay.
+     *
+     * @param retainedBackups By default 0; from 0 to 100,000.
+     * @return this
+     */
+    public GroupOptions retainedBackups(long retainedBackups) {
+        options.number(27, "retainedBackups", retainedBackups);
+        return this;
+    }
+
+    /**
+     * The last backup of each day (UTC) stays in {@code backupTo}, for this many of the most recent
+     * days that have one.
+     *
+     * @param retainedBackupDays By default 0; from 0 to 100,000.
+     * @return this
+     */
+    public GroupOptions retainedBackupDays(long retainedBackupDays) {
+        options.number(28, "retainedBackupDays", retainedBackupDays);
+        return this;
+    }
+
     long groupId() {
         return groupId;
     }

@@ -46,6 +46,14 @@ import java.util.UUID;
  * @param pendingChange A human-readable description of the membership changes that were requested
  *     on this node or initiated by it, and of what they are waiting for. Empty if there are none.
  *     Only a leader has any.
+ * @param backupIndex The index of the newest backup in {@code backupTo} that was verified. Only the
+ *     leader knows it; on other members it is 0.
+ * @param backupAge How long ago a verified backup in {@code backupTo} was last known to hold the
+ *     current state, in milliseconds. It stays low while the group is idle. If no backup is known,
+ *     this is the time since the member became the leader. Only the leader knows it; on other
+ *     members it is 0.
+ * @param backupFailure Why the last scheduled backup or prune failed, if it did. It is retried.
+ *     Only the leader knows it.
  */
 public record GroupStatus(
         long groupId,
@@ -71,7 +79,10 @@ public record GroupStatus(
         long failuresTolerated,
         boolean healthy,
         boolean canStop,
-        String pendingChange) {
+        String pendingChange,
+        long backupIndex,
+        long backupAge,
+        Optional<LibraftException> backupFailure) {
 
     static GroupStatus read(FlatReader reader) {
         return new GroupStatus(
@@ -98,6 +109,9 @@ public record GroupStatus(
                 reader.readLong(),
                 reader.readBoolean(),
                 reader.readBoolean(),
-                reader.readText());
+                reader.readText(),
+                reader.readLong(),
+                reader.readLong(),
+                reader.readOptional(LibraftException::read));
     }
 }

@@ -1,0 +1,109 @@
+//! Records of calls that may take effect after they have timed out, or after their process has
+//! died. Each is written before its call, and protects only the blocks that the call concerns. So
+//! the mark of a dead process can be removed at once.
+
+use super::archive::block_name;
+use super::manifest::BackupManifest;
+use super::mark::{hex, is_older, MARKS};
+use crate::snapshot::block::BlockHash;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
+use crate::types::storage::Storage;
+
+const DRAFTS: &str = "backup-drafts/";
+/// A draft costs only space, so it is kept for long.
+const DRAFT_SECONDS: u64 = 86_400;
+const REMOVAL_SECONDS: u64 = 3600;
+
+/// Stores a manifest. Until that has succeeded, a *draft* with the same content keeps prunes from
+/// removing its blocks. `check` runs once the draft is in place.
+pub(super) fn put_with_draft(
+    archive: &dyn Storage,
+    (id, now): (Uuid, u64),
+    (name, content): (&str, &[u8]),
+    check: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let draft = format!("{DRAFTS}{}-{now}", hex(id));
+    let mut may_arrive = false;
+    let stored = archive.put(&draft, content).and_then(|()| check()).and_then(|()| {
+        archive.put(name, content).inspect_err(|error| may_arrive = error.code != Code::NoSpace)
+    });
+    if !may_arrive {
+        // A draft that cannot be removed expires.
+        let _ = archive.remove(&draft);
+    }
+    stored
+}
+
+/// The blocks of the manifests that may still arrive. Call this before listing the manifests: a
+/// draft is removed after its manifest was stored.
+pub(super) fn drafted_blocks(archive: &dyn Storage, now: u64) -> Result<Vec<BlockHash>> {
+    let (mut blocks, mut content) = (Vec::new(), Vec::new());
+    for name in archive.list(DRAFTS)? {
+        if is_older(&name, now, DRAFT_SECONDS) {
+            archive.remove(&name)?;
+        } else if archive.get(&name, &mut content)? {
+            let manifest = BackupManifest::decode(&content, &archive.display(&name))?;
+            blocks.extend(manifest.snapshot.blocks.iter().map(|block| block.hash));
+        }
+    }
+    Ok(blocks)
+}
+
+/// The record of a block's removal. While both exist, no backup may rely on the block, even by
+/// writing it again, and no other prune removes it. So once the block is gone, the call is over.
+pub(super) struct Removal {
+    pub(super) hash: BlockHash,
+    pub(super) name: String,
+}
+
+impl Removal {
+    /// `id` is that of the prune.
+    pub(super) fn new(hash: BlockHash, id: Uuid, now: u64) -> Removal {
+        Removal { hash, name: format!("{MARKS}removal-{hash}-{}-{now}", hex(id)) }
+    }
+
+    pub(super) fn parse(name: &str) -> Option<Removal> {
+        let hash = name.strip_prefix(MARKS)?.strip_prefix("removal-")?.split('-').next()?;
+        Some(Removal { hash: BlockHash::parse(hash)?, name: name.to_string() })
+    }
+
+    pub(super) fn has_expired(&self, now: u64) -> bool {
+        is_older(&self.name, now, REMOVAL_SECONDS)
+    }
+
+    /// Removes the block, and returns whether it did. `marks` lists the marks once the record is in
+    /// place, and fails if the prune must end.
+    pub(super) fn run(
+        &self,
+        archive: &dyn Storage,
+        marks: impl FnOnce() -> Result<Vec<String>>,
+    ) -> Result<bool> {
+        let is_rival = |other: Removal| other.hash == self.hash && other.name != self.name;
+        let mut may_arrive = false;
+        let recorded = archive.put(&self.name, self.name.as_bytes());
+        let removed = recorded.and_then(|()| marks()).and_then(|marks| {
+            if marks.iter().filter_map(|name| Removal::parse(name)).any(is_rival) {
+                return Ok(false);
+            }
+            let removed = archive.remove(&block_name(&self.hash));
+            may_arrive = removed.as_ref().is_err_and(|error| error.code == Code::Timeout);
+            removed.map(|()| true)
+        });
+        if !may_arrive {
+            // A record that cannot be removed expires.
+            let _ = archive.remove(&self.name).or_else(|_| archive.remove(&self.name));
+        }
+        removed
+    }
+
+    /// The error of a backup that needs the block.
+    pub(super) fn refusal(&self, archive: &dyn Storage) -> Error {
+        let message = format!(
+            "the backup needs a block whose removal was not answered, and may still take effect, \
+             as {} says: try again when the block is gone, or in an hour",
+            archive.display(&self.name)
+        );
+        Error::rejected(Code::Busy, message)
+    }
+}

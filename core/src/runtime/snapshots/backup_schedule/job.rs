@@ -1,0 +1,283 @@
+//! The jobs of a schedule. Each blocks its thread, and ends early if its group stops.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::super::super::background::catch_panic;
+use super::super::super::calls::backup_call::BackupCall;
+use super::super::super::calls::closed;
+use super::super::super::calls::completions::{Call, Callback};
+use super::super::super::calls::inbox::Command;
+use super::super::super::system::Signal;
+use super::super::back_up::Running;
+use super::timetable::{GoodBackup, Setback, Task};
+use super::{BackupSchedule, POLL_EVERY};
+use crate::backup::{
+    remove_all, remove_unused, verify_blocks, Archive, BackupContext, BackupManifest, Mark, Owner,
+    Place, Retention, ScheduledBackup, Work,
+};
+use crate::os::lock::Mutex;
+use crate::replica::Event;
+use crate::snapshot::block::BlockHash;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
+use crate::types::storage::Storage;
+
+/// What the jobs of a group have learned about its archive.
+#[derive(Default)]
+pub(super) struct Findings {
+    /// Whether the archive has ever listed a backup of the group.
+    pub(super) has_seen_backup: bool,
+    /// The newest backup, if it was intact when it was last read.
+    verified: Option<(Place, GoodBackup)>,
+    /// The blocks of the newest backup that were not.
+    damaged: BTreeSet<BlockHash>,
+}
+
+pub(super) struct Job {
+    pub(super) schedule: Arc<BackupSchedule>,
+    /// The id of its mark.
+    pub(super) id: Uuid,
+    pub(super) context: Running,
+    pub(super) archive: Arc<dyn Storage>,
+    pub(super) findings: Findings,
+}
+
+/// What a backup job has achieved, even if it has failed.
+#[derive(Default)]
+struct Progress {
+    good: Option<GoodBackup>,
+    has_garbage: bool,
+}
+
+type Attempt = std::result::Result<(), Setback>;
+
+/// The result of a call to the group.
+struct Answer {
+    result: Mutex<Option<Result<()>>>,
+    arrived: Signal,
+}
+
+impl Job {
+    pub(super) fn run(mut self, task: Task) {
+        let mut progress = Progress::default();
+        let attempt = catch_panic("the schedule", || {
+            Ok(match task {
+                Task::BackUp => self.back_up(&mut progress),
+                Task::Prune => self.prune(),
+                Task::Look => self.places().map(drop).map_err(Setback::from),
+            })
+        });
+        let setback = attempt.unwrap_or_else(|error| Err(error.into())).err();
+        let (group, prunes) = (&self.context.group, !self.retention().keeps_all());
+        if let (Some(Setback::Failed(error)), Ok(())) = (&setback, group.check_in_service()) {
+            let group = group.options.group_id;
+            tracing::warn!(group, ?task, %error, "a job of the backup schedule has failed");
+        }
+        self.schedule.finish(group.key, self.findings, |timetable, now_ms| match task {
+            Task::BackUp => {
+                timetable.backed_up(progress.good, setback, now_ms);
+                if prunes {
+                    timetable.plan_prune(progress.has_garbage, now_ms);
+                }
+            }
+            Task::Prune => timetable.pruned(setback, now_ms),
+            Task::Look => timetable.looked(now_ms),
+        });
+    }
+
+    fn back_up(&mut self, progress: &mut Progress) -> Attempt {
+        let (begun_ms, formation) = (self.schedule.now_ms(), self.context.group.status().formation);
+        let newest = self.places()?.pop().filter(|place| place.formation == formation);
+        let previous =
+            match newest.as_ref().map(|it| Archive::new(&*self.archive).read_manifest(it)) {
+                Some(Err(error)) if error.code == Code::Corrupted => None,
+                read => read.transpose()?,
+            };
+        let known = newest.as_ref().zip(previous.as_ref());
+        let current_at_ms = known.and_then(|(place, manifest)| self.current_at_ms(place, manifest));
+        let is_due = !self.findings.damaged.is_empty()
+            || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + self.interval_ms());
+        let written = if is_due { self.write(previous) } else { Ok(()) };
+        match &written {
+            Err(Setback::Blocked(_)) => return written,
+            Err(Setback::Failed(error)) => progress.has_garbage = error.code == Code::NoSpace,
+            Ok(()) => {}
+        }
+        // The retention also follows a failure, which may be that of a full archive.
+        let confirmed_at_ms = (is_due && written.is_ok()).then_some(begun_ms);
+        let retained = self.verify_and_retain(formation, confirmed_at_ms, progress);
+        written.and(retained.map_err(Setback::from))
+    }
+
+    /// Lists the group's backups of all formations, oldest first.
+    fn places(&mut self) -> Result<Vec<Place>> {
+        let places = Archive::new(&*self.archive).places(self.context.group.options.group_id)?;
+        if places.is_empty() && self.findings.has_seen_backup {
+            let message = format!(
+                "{} has lost all backups of the group, so its disk may not be mounted: mount it. \
+                 To continue with an empty archive, make one backup into it by hand",
+                self.archive.display("backups")
+            );
+            return Err(Error::rejected(Code::NotFound, message));
+        }
+        self.findings.has_seen_backup = !places.is_empty();
+        Ok(places)
+    }
+
+    /// When a backup was last known to hold the current state; `None` if it is dated in the future.
+    fn current_at_ms(&self, place: &Place, manifest: &BackupManifest) -> Option<i64> {
+        if let Some((_, good)) = self.findings.verified.as_ref().filter(|(it, _)| it == place) {
+            return good.current_at_ms;
+        }
+        let age = self.context.unix_seconds().checked_sub(manifest.origin.made_at_seconds)?;
+        Some(self.schedule.now_ms() - i64::from(u32::try_from(age).ok()?) * 1000)
+    }
+
+    fn write(&self, previous: Option<BackupManifest>) -> Attempt {
+        let mark = Arc::new(Mutex::new(self.mark(Work::Backup)));
+        let damaged = self.findings.damaged.clone();
+        let written = self.write_marked(ScheduledBackup { mark: mark.clone(), damaged, previous });
+        mark.lock().remove(&*self.archive);
+        written
+    }
+
+    /// An archive that is in use or refuses writes is noticed before a snapshot is taken for it.
+    fn write_marked(&self, scheduled: ScheduledBackup) -> Attempt {
+        let (mark, group) = (scheduled.mark.clone(), &self.context.group);
+        mark.lock().write(&*self.archive)?;
+        let (now, is_busy) = (self.context.unix_seconds(), |id| self.schedule.is_busy(id));
+        if let Some(rival) = mark.lock().find_rival(&*self.archive, now, &is_busy)? {
+            return Err(Setback::Blocked(rival.error));
+        }
+        let inbox = &self.schedule.backups.inbox;
+        // The linearizable read shows that this replica has the current state.
+        self.call(&mark, |done| {
+            let callback = Callback::quick(move |read| done(read.map(drop)));
+            let (completion, timeout_ticks) =
+                (Call::One { callback, bytes: 0 }, group.proposal_timeout_ticks);
+            let event = Event::ReadIndex { completion, timeout_ticks };
+            let sent = inbox.command(Command::Event { key: group.key, event });
+            sent.map_err(|_| closed()).inspect_err(|_| group.release(1, 0))
+        })?;
+        Ok(self.call(&mark, |done| {
+            let (completions, archive) = (self.schedule.completions.clone(), self.archive.clone());
+            let done = Box::new(move |backup: Result<_>| done(backup.map(drop)));
+            let mut call = Box::new(BackupCall::new(group.clone(), completions, archive, done));
+            call.set_scheduled(scheduled);
+            call.read_archive()?;
+            inbox.command(Command::BackUp { key: group.key, call }).map_err(|_| closed())
+        })?)
+    }
+
+    /// Submits a call, which counts as pending in the group, and renews the mark until it ends.
+    fn call(
+        &self,
+        mark: &Mutex<Mark>,
+        submit: impl FnOnce(Box<dyn FnOnce(Result<()>) + Send>) -> Result<()>,
+    ) -> Result<()> {
+        let answer = Arc::new(Answer { result: Mutex::new(None), arrived: Signal::default() });
+        let for_call = answer.clone();
+        self.context.group.reserve_continuation();
+        submit(Box::new(move |result| {
+            *for_call.result.lock() = Some(result);
+            for_call.arrived.give();
+        }))?;
+        let mut renews = true;
+        loop {
+            self.context.system.wait(&answer.arrived, POLL_EVERY);
+            if let Some(result) = answer.result.lock().take() {
+                return result;
+            }
+            self.context.check_not_cancelled()?;
+            // After a failure, the writer renews the mark or reports why it cannot.
+            renews =
+                renews && mark.lock().renew(&*self.archive, self.context.unix_seconds()).is_ok();
+        }
+    }
+
+    /// Reads the newest backup if it is new, or if others are to be removed in its favour.
+    /// `confirmed_at_ms` is when it was found to hold the current state, if it just was.
+    fn verify_and_retain(
+        &mut self,
+        formation: Uuid,
+        confirmed_at_ms: Option<i64>,
+        progress: &mut Progress,
+    ) -> Result<()> {
+        let mut places = self.places()?;
+        places.retain(|place| place.formation == formation);
+        let Some(newest) = places.last() else {
+            return Err(Error::rejected(Code::NotFound, "the archive does not list the backup"));
+        };
+        let (archive, context) = (&*self.archive, &self.context);
+        let expired = self.retention().expired(archive, &places, context.unix_seconds());
+        let manifest = Archive::new(archive).read_manifest(newest)?;
+        let current_at_ms = confirmed_at_ms.or_else(|| self.current_at_ms(newest, &manifest));
+        let was_verified = self.findings.verified.take().is_some_and(|(place, _)| place == *newest);
+        if !was_verified || expired.as_ref().is_ok_and(|expired| !expired.is_empty()) {
+            self.findings.damaged.clear();
+            verify_blocks(archive, &manifest, context, &mut self.findings.damaged)?;
+        }
+        let good = GoodBackup { index: newest.index, current_at_ms };
+        (self.findings.verified, progress.good) = (Some((newest.clone(), good)), Some(good));
+        let expired = expired?;
+        if expired.is_empty() {
+            return Ok(());
+        }
+        progress.has_garbage = true;
+        remove_all(archive, &expired, context)
+    }
+
+    fn prune(&self) -> Attempt {
+        let mut mark = self.mark(Work::Prune);
+        let pruned = self.await_backups(&mut mark).and_then(|()| {
+            let begun_ms = self.schedule.now_ms();
+            remove_unused(&*self.archive, &mut mark, &self.context, &mut |_, _| ())?;
+            self.schedule.pause_prunes(self.schedule.now_ms() - begun_ms);
+            Ok(())
+        });
+        mark.remove(&*self.archive);
+        pruned
+    }
+
+    /// Writes the mark, and waits for the backups in progress. No new one begins meanwhile, so
+    /// backups that overlap cannot starve the prune.
+    fn await_backups(&self, mark: &mut Mark) -> Attempt {
+        mark.write(&*self.archive)?;
+        let wait_ms = (self.interval_ms() / 2).clamp(5000, 900_000);
+        let end_ms = self.schedule.now_ms() + wait_ms;
+        loop {
+            let (now, is_busy) = (self.context.unix_seconds(), |id| self.schedule.is_busy(id));
+            mark.renew(&*self.archive, now)?;
+            let Some(rival) = mark.find_rival(&*self.archive, now, &is_busy)? else {
+                return Ok(());
+            };
+            if rival.work == Work::Prune {
+                return Err(Setback::Blocked(rival.error));
+            }
+            let now_ms = self.schedule.now_ms();
+            if now_ms >= end_ms {
+                return Err(Setback::Failed(rival.error));
+            }
+            while self.schedule.now_ms() < now_ms + (wait_ms / 100).min(2000) {
+                self.context.check_not_cancelled()?;
+                self.context.system.sleep(POLL_EVERY);
+            }
+        }
+    }
+
+    fn mark(&self, work: Work) -> Mark {
+        let group_id = self.context.group.options.group_id;
+        let owner = Owner { node_id: self.schedule.node_id, group_id };
+        Mark::new(work, self.id, Some(owner), self.context.unix_seconds())
+    }
+
+    fn retention(&self) -> Retention {
+        let options = &self.context.group.options;
+        Retention { backups: options.retained_backups, days: options.retained_backup_days }
+    }
+
+    fn interval_ms(&self) -> i64 {
+        self.context.group.options.backup_interval_ms as i64
+    }
+}
