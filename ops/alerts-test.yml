@@ -126,3 +126,18 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "a does not serve. `raftctl health` says why."
+  - interval: 1m
+    input_series:
+      # The backups of group 1 have stopped. Group 2 misses one.
+      - {series: 'libraft_group_backup_age_seconds{group="1",instance="a"}', values: '0+60x150'}
+      - {series: 'libraft_group_backup_interval_seconds{group="1",instance="a"}', values: '3600x150'}
+      - {series: 'libraft_group_backup_age_seconds{group="2",instance="a"}', values: '0+60x125 0+60x24'}
+      - {series: 'libraft_group_backup_interval_seconds{group="2",instance="a"}', values: '3600x150'}
+    alert_rule_test:
+      - {eval_time: 124m, alertname: LibraftBackupTooOld, exp_alerts: []}
+      - eval_time: 140m
+        alertname: LibraftBackupTooOld
+        exp_alerts:
+          - exp_labels: {severity: critical, group: "1", instance: a}
+            exp_annotations:
+              summary: "The last good backup of group 1 is more than two intervals old. Its status on a says why."

@@ -70,3 +70,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in less than 14 days. Replace it while the node runs."
+      - alert: LibraftBackupTooOld
+        expr: libraft_group_backup_age_seconds > 2 * libraft_group_backup_interval_seconds
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "The last good backup of group {{ $labels.group }} is more than two intervals old. Its status on {{ $labels.instance }} says why."
