@@ -1992,6 +1992,36 @@ typedef struct {
 } libraft_backup;
 
 /**
+ * A backup and its origin. Later versions may add fields at the end.
+ */
+typedef struct {
+  /**
+   * The name of the cluster. Ends with a NUL.
+   */
+  const char *cluster;
+  /**
+   * Identifies the formation of the group.
+   */
+  uint8_t formation[16];
+  /**
+   * When it was created, in seconds since the Unix epoch; 0 if unknown.
+   */
+  uint64_t made_at_seconds;
+  /**
+   * Its group, index and size.
+   */
+  const libraft_backup *backup;
+} libraft_archived_backup;
+
+/**
+ * Receives an item of libraft_backup_list: either a `backup`, or the `problem` of a manifest that
+ * cannot be read. The other one is NULL. Both are valid only during the call.
+ */
+typedef void (*libraft_backup_list_callback)(void *user_data,
+                                             const libraft_archived_backup *backup,
+                                             const char *problem);
+
+/**
  * The keys from `start` on and below `end`, which is greater than `start`.
  */
 typedef struct {
@@ -3498,8 +3528,8 @@ int32_t libraft_group_backup_wait(libraft_group *group,
                                   libraft_error **error);
 
 /**
- * Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. To see
- * all backups, pass the index of the last one, until there is none. This needs no node.
+ * Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. Only
+ * the formation that was backed up last counts: libraft_backup_list has all. This needs no node.
  *
  * If `verify` is 1, this reads all of the backup, and checks each part of it. Otherwise pass 0.
  *
@@ -3531,6 +3561,35 @@ int32_t libraft_backup_remove(const libraft_storage *archive,
                               uint64_t group_id,
                               uint64_t index,
                               libraft_error **error);
+
+/**
+ * Lists all backups in an archive, of all formations, by group and oldest first. A manifest that
+ * is damaged or renamed does not hide the others. This needs no node.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks while the manifests are read, and then
+ * calls `each` on this thread.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE,
+ * LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_FORKED, and what the callbacks of the archive return.
+ */
+int32_t libraft_backup_list(const libraft_storage *archive,
+                            libraft_backup_list_callback each,
+                            void *user_data,
+                            libraft_error **error);
+
+/**
+ * Frees the space of removed and failed backups, and stores the number of blocks that it has
+ * removed in `*removed_count`, which may be NULL. It is safe to interrupt. This needs no node.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks until the removals are durable.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_BUSY if a backup or a scheduled prune of this archive is in progress;
+ * LIBRAFT_ERR_CORRUPTED or LIBRAFT_ERR_NEWER_FORMAT if a manifest cannot be read; as
+ * libraft_backup_list.
+ */
+int32_t libraft_backup_prune(const libraft_storage *archive,
+                             uint64_t *removed_count,
+                             libraft_error **error);
 
 /**
  * Fills a table of callbacks with zeros and NULL. Do not call this function directly:

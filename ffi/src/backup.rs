@@ -1,11 +1,11 @@
-//! Backups: create, find and remove them.
+//! Backups: create, find, list, remove and prune them.
 
-use std::ffi::c_void;
+use std::ffi::{c_char, c_void, CString};
 
 use bytes::Bytes;
 use libraft::{backup, Backup, Code, Completion, Error};
 
-use crate::boundary::{self, SizeFirst};
+use crate::boundary::{self, Out, SizeFirst};
 use crate::callback;
 use crate::completion::{libraft_completer, Destination};
 use crate::error::libraft_error;
@@ -151,8 +151,8 @@ pub unsafe extern "C" fn libraft_group_backup_wait(
     }
 }
 
-/// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. To see
-/// all backups, pass the index of the last one, until there is none. This needs no node.
+/// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. Only
+/// the formation that was backed up last counts: libraft_backup_list has all. This needs no node.
 ///
 /// If `verify` is 1, this reads all of the backup, and checks each part of it. Otherwise pass 0.
 ///
@@ -213,6 +213,102 @@ pub unsafe extern "C" fn libraft_backup_remove(
             let archive = storage::get(archive)?;
             callback::refuse_to_block("libraft_backup_remove")?;
             backup::remove(&*archive, group_id, index)
+        })
+    }
+}
+
+/// A backup and its origin. Later versions may add fields at the end.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_archived_backup {
+    /// The name of the cluster. Ends with a NUL.
+    pub cluster: *const c_char,
+    /// Identifies the formation of the group.
+    pub formation: [u8; 16],
+    /// When it was created, in seconds since the Unix epoch; 0 if unknown.
+    pub made_at_seconds: u64,
+    /// Its group, index and size.
+    pub backup: *const libraft_backup,
+}
+
+/// Receives an item of libraft_backup_list: either a `backup`, or the `problem` of a manifest that
+/// cannot be read. The other one is NULL. Both are valid only during the call.
+pub type libraft_backup_list_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        backup: *const libraft_archived_backup,
+        problem: *const c_char,
+    ),
+>;
+
+/// Lists all backups in an archive, of all formations, by group and oldest first. A manifest that
+/// is damaged or renamed does not hide the others. This needs no node.
+///
+/// **Threads**: any thread, but not in a callback. Blocks while the manifests are read, and then
+/// calls `each` on this thread.
+/// **Ownership**: not transferred.
+/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE,
+/// LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_FORKED, and what the callbacks of the archive return.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_backup_list(
+    archive: *const libraft_storage,
+    each: libraft_backup_list_callback,
+    user_data: *mut c_void,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    let text = |text: &str| CString::new(text.replace('\0', " ")).unwrap_or_default();
+    // SAFETY: `error` is as the crate's contract says. The program declared `each` for
+    // `user_data`, and its other arguments outlive the call.
+    unsafe {
+        boundary::call(error, || {
+            let archive = storage::get(archive)?;
+            let each = each.ok_or_else(|| boundary::invalid("`each` is NULL"))?;
+            callback::refuse_to_block("libraft_backup_list")?;
+            for item in backup::list(&*archive)? {
+                match item {
+                    Ok(item) => {
+                        let (cluster, backup) = (text(&item.cluster), (&item.backup).into());
+                        let archived = libraft_archived_backup {
+                            cluster: cluster.as_ptr(),
+                            formation: item.formation.0,
+                            made_at_seconds: item.made_at_seconds,
+                            backup: &raw const backup,
+                        };
+                        callback::run(|| each(user_data, &raw const archived, std::ptr::null()));
+                    }
+                    Err(problem) => {
+                        let problem = text(&problem.message);
+                        callback::run(|| each(user_data, std::ptr::null(), problem.as_ptr()));
+                    }
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
+/// Frees the space of removed and failed backups, and stores the number of blocks that it has
+/// removed in `*removed_count`, which may be NULL. It is safe to interrupt. This needs no node.
+///
+/// **Threads**: any thread, but not in a callback. Blocks until the removals are durable.
+/// **Ownership**: not transferred.
+/// **Errors**: LIBRAFT_ERR_BUSY if a backup or a scheduled prune of this archive is in progress;
+/// LIBRAFT_ERR_CORRUPTED or LIBRAFT_ERR_NEWER_FORMAT if a manifest cannot be read; as
+/// libraft_backup_list.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_backup_prune(
+    archive: *const libraft_storage,
+    removed_count: *mut u64,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let archive = storage::get(archive)?;
+            let removed_count = Out::optional(removed_count, "removed_count")?;
+            callback::refuse_to_block("libraft_backup_prune")?;
+            removed_count.set(backup::prune(&*archive, &mut |_, _| ())?);
+            Ok(())
         })
     }
 }

@@ -152,10 +152,86 @@ static void a_new_group_begins_with_the_state_of_a_backup(void) {
   memory_free(restored);
 }
 
+typedef struct {
+  uint64_t backups, problems, index;
+} listing;
+
+static void add_to_listing(void *user_data, const libraft_archived_backup *archived,
+                           const char *problem) {
+  listing *l = user_data;
+  CHECK((archived == NULL) != (problem == NULL));
+  if (problem != NULL) {
+    CHECK(strstr(problem, "backups/stray") != NULL);
+    l->problems++;
+    return;
+  }
+  CHECK(archived->cluster[0] != 0 && archived->made_at_seconds > 0);
+  l->backups++;
+  l->index = archived->backup->index;
+}
+
+/* The test fails after a minute. */
+static void await_verified_backup(libraft_group *group) {
+  const struct timespec pause = {0, 5000000};
+  const time_t deadline = time(NULL) + 60;
+  libraft_group_status status;
+  OK(libraft_group_status_init(&status));
+  while (status.backup_index == 0) {
+    CHECK(time(NULL) < deadline);
+    nanosleep(&pause, NULL);
+    OK(libraft_group_get_status(group, &status, &failure));
+  }
+}
+
+static void a_scheduled_backup_is_listed_and_pruned_once_it_is_removed(void) {
+  const char *path = fresh_directory();
+  libraft_storage *archive = open_archive(path);
+  libraft_node *node = open_node(1, fresh_directory());
+  memory *state = memory_new();
+  libraft_state_machine machine = memory_machine(state);
+  libraft_group_options options;
+  libraft_group *group = NULL;
+  libraft_error *backup_failure = NULL;
+  char address[64], command[128];
+  libraft_initial_member member = {1, address, {0, 0}};
+  listing l = {0, 0, 0};
+  uint64_t removed = 0;
+  node_address(node, address, sizeof(address));
+  OK(libraft_group_options_init(&options));
+  options.group_id = 1;
+  options.initial_members = &member;
+  options.initial_members_count = 1;
+  options.backup_to = archive;
+  OK(libraft_group_start(node, &options, &machine, &group, &failure));
+  await_verified_backup(group);
+  OK(libraft_group_backup_failure(group, &backup_failure, &failure));
+  CHECK(backup_failure == NULL);
+  OK(libraft_group_propose_wait(group, "state", 5, NULL, NULL, NULL, &failure));
+  OK(libraft_group_backup_wait(group, archive, NULL, &failure));
+  OK(libraft_node_close(node, &failure));
+
+  OK(libraft_backup_list(archive, add_to_listing, &l, &failure));
+  CHECK(l.backups == 2 && l.problems == 0);
+  OK(libraft_backup_remove(archive, 1, l.index, &failure));
+  OK(libraft_backup_prune(archive, &removed, &failure));
+  CHECK_EQ(removed, 1);
+  snprintf(command, sizeof(command), "touch %s/backups/stray", path);
+  CHECK(system(command) == 0);
+  OK(libraft_backup_list(archive, add_to_listing, &l, &failure));
+  CHECK(l.backups == 3 && l.problems == 1);
+  EXPECT(LIBRAFT_ERR_CORRUPTED, libraft_backup_prune(archive, NULL, &failure));
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_backup_list(archive, NULL, NULL, &failure));
+  libraft_storage_free(archive);
+  libraft_group_free(group);
+  libraft_node_free(node);
+  memory_free(state);
+}
+
 int main(void) {
   RUN(backups_are_found_from_the_newest_on_until_they_are_removed);
   RUN(a_backup_is_delivered_by_a_callback_or_a_queue_and_costs_nothing_if_nothing_is_new);
   RUN(a_damaged_backup_is_found_out_by_verifying_it);
   RUN(a_new_group_begins_with_the_state_of_a_backup);
+  RUN(a_scheduled_backup_is_listed_and_pruned_once_it_is_removed);
   return 0;
 }

@@ -77,6 +77,8 @@ static void null_is_an_invalid_argument_everywhere(void) {
   EXPECT(E, libraft_group_backup_wait(NULL, NULL, NULL, &failure));
   EXPECT(E, libraft_backup_find(NULL, 1, 0, 0, NULL, &failure));
   EXPECT(E, libraft_backup_remove(NULL, 1, 1, &failure));
+  EXPECT(E, libraft_backup_list(NULL, NULL, NULL, &failure));
+  EXPECT(E, libraft_backup_prune(NULL, NULL, &failure));
   EXPECT(E, libraft_queue_open(NULL, NULL, &failure));
   EXPECT(E, libraft_queue_fd(NULL, &fd, &failure));
   EXPECT(E, libraft_queue_poll(NULL, &event, 1, 0, &count, &failure));

@@ -234,6 +234,30 @@ TEST_CASE("a new group begins with the state of a backup") {
   CHECK(machine->state.bytes == "kept");
 }
 
+TEST_CASE("a scheduled backup is listed, and pruned once it is removed") {
+  const libraft::SharedStorage archive = std::make_shared<Objects>();
+  libraft::Node node = ok(libraft::Node::open(node_options(fresh_directory())));
+  libraft::GroupOptions options = group_options(node);
+  options.backup_to = archive;
+  libraft::Group group = ok(node.start_group(options, std::make_shared<Memory>()));
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (ok(group.status()).backup_index == 0) {
+    REQUIRE((std::chrono::steady_clock::now() < deadline));
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  }
+  CHECK_FALSE(ok(group.backup_failure()));
+  ok(get(group.propose("state")));
+  const libraft::Backup made = ok(get(group.backup(archive)));
+
+  const libraft::BackupList list = ok(libraft::list_backups(archive));
+  REQUIRE(list.backups.size() == 2);
+  CHECK(list.problems.empty());
+  CHECK(list.backups[1].backup.index == made.index);
+  CHECK(list.backups[1].formation == ok(group.status()).formation);
+  ok(libraft::remove_backup(archive, 1, made.index));
+  CHECK(ok(libraft::prune_backups(archive)) == 1);
+}
+
 TEST_CASE("a folder is saved and restored, and the reader says what it yields") {
   const std::string directory = fresh_directory(), from = fresh_directory(),
                     to = fresh_directory();

@@ -24,6 +24,26 @@ export interface Backup {
   readonly writtenBytes: number;
 }
 
+/** A backup and its origin. */
+export interface ArchivedBackup {
+  /** The name of the cluster. */
+  readonly cluster: string;
+  /** Identifies the formation of the group. */
+  readonly formation: string;
+  /** When it was created, in seconds since the Unix epoch; 0 if unknown. */
+  readonly madeAtSeconds: number;
+  /** Its group, index and size. */
+  readonly backup: Backup;
+}
+
+/** What an archive holds. */
+export interface BackupList {
+  /** The backups of all formations, by group and oldest first. */
+  readonly backups: readonly ArchivedBackup[];
+  /** One sentence for each manifest that cannot be read. */
+  readonly problems: readonly string[];
+}
+
 /** Which backup {@link findBackup} finds. */
 export interface FindBackupOptions {
   /** Only backups whose index is below this one. 0, the default, means no limit. */
@@ -33,8 +53,8 @@ export interface FindBackupOptions {
 }
 
 /**
- * Finds the newest backup of a group. Resolves to `undefined` if there is none. To see all backups,
- * pass the index of the last one as `beforeIndex`, until there is none.
+ * Finds the newest backup of a group. Resolves to `undefined` if there is none. Only the formation
+ * that was backed up last counts: {@link listBackups} has all.
  *
  * This needs no node. Rejects with `CORRUPTED`, and then the message names the damaged object; with
  * `NEWER_FORMAT`; with `INVALID_ARGUMENT` if several clusters have backups of such a group in the
@@ -61,6 +81,26 @@ export async function removeBackup(archive: Storage, groupId: Id, index: Id): Pr
   const native = toArchive(archive);
   const [id, checkedIndex] = [toId('groupId', groupId), toId('index', index)];
   await ask<void>((call) => native.removeBackup(call, id, checkedIndex));
+}
+
+/** Lists all backups in an archive. This needs no node. Rejects with the errors of the archive. */
+export async function listBackups(archive: Storage): Promise<BackupList> {
+  const native = toArchive(archive);
+  const list = await ask<BackupList>((call) => native.listBackups(call));
+  for (const { backup } of list.backups) withJson(backup);
+  return list;
+}
+
+/**
+ * Frees the space of removed and failed backups, and resolves to the number of blocks removed.
+ *
+ * This needs no node. Rejects with `BUSY` if a backup or a scheduled prune of this archive is in
+ * progress; with `CORRUPTED` or `NEWER_FORMAT` if a manifest cannot be read; and with the errors of
+ * the archive.
+ */
+export async function pruneBackups(archive: Storage): Promise<number> {
+  const native = toArchive(archive);
+  return ask<number>((call) => native.pruneBackups(call));
 }
 
 function toArchive(given: unknown): NativeStorage {

@@ -157,6 +157,10 @@ function deliver(delivery: Delivery): void {
       return settle(delivery.call).resolve(delivery.names);
     case Kind.Backup:
       return settle(delivery.call).resolve(delivery.backup);
+    case Kind.BackupList:
+      return settle(delivery.call).resolve(delivery.list);
+    case Kind.Pruned:
+      return settle(delivery.call).resolve(delivery.count);
     case Kind.StoragePut:
     case Kind.StorageGet:
     case Kind.StorageRemove:

@@ -11,7 +11,16 @@
 
 import { native } from './native';
 
-export { findBackup, removeBackup, type Backup, type FindBackupOptions } from './backup';
+export {
+  findBackup,
+  listBackups,
+  pruneBackups,
+  removeBackup,
+  type ArchivedBackup,
+  type Backup,
+  type BackupList,
+  type FindBackupOptions,
+} from './backup';
 export { Completion, Entry, type EntryBatch } from './columns';
 export { generateClusterKey, type Credentials } from './credentials';
 export { DirectoryStorage } from './directory';

@@ -4,7 +4,7 @@
  * @internal
  */
 
-import type { Backup } from './backup';
+import type { Backup, BackupList } from './backup';
 import type { Health } from './health';
 import type { Code, Leader, Outcome } from './interface/error';
 import type { GroupEvent } from './interface/event';
@@ -31,6 +31,8 @@ export const enum Kind {
   GroupEvent = 22,
   Logged = 23,
   GroupEventsEnded = 24,
+  BackupList = 25,
+  Pruned = 26,
   StoragePut = 30,
   StorageGet = 31,
   StorageRemove = 32,
@@ -106,6 +108,8 @@ export type Delivery =
   | { kind: Kind.Chunk; call: number; data: ArrayBuffer }
   | { kind: Kind.Names; call: number; names: string[] }
   | { kind: Kind.Backup; call: number; backup: Backup }
+  | { kind: Kind.BackupList; call: number; list: BackupList }
+  | { kind: Kind.Pruned; call: number; count: number }
   | { kind: Kind.StorageCallCancelled; storage: number; number: number }
   | { kind: Kind.StorageDropped; storage: number }
   | { kind: Kind.SnapshotReleased; host: number; prepared: number }
@@ -161,6 +165,8 @@ export interface NativeStorage {
   list(call: number, prefix: string): void;
   sync(call: number): void;
   findBackup(call: number, groupId: bigint, beforeIndex: bigint, verify: boolean): void;
+  listBackups(call: number): void;
+  pruneBackups(call: number): void;
   removeBackup(call: number, groupId: bigint, index: bigint): void;
 }
 

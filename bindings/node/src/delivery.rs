@@ -10,7 +10,7 @@ use napi::{Env, Result};
 use crate::bridge::Shared;
 use crate::columns::{array_buffer, filled, Row};
 use crate::error::NativeError;
-use crate::group::NativeBackup;
+use crate::group::{NativeBackup, NativeBackupList};
 use crate::interface::event::NativeEvent;
 use crate::machine::HostId;
 use crate::mailbox::{CallId, Item};
@@ -32,6 +32,8 @@ const MACHINE_DROPPED: u32 = 21;
 const GROUP_EVENT: u32 = 22;
 const LOGGED: u32 = 23;
 const GROUP_EVENTS_ENDED: u32 = 24;
+const BACKUP_LIST: u32 = 25;
+const PRUNED: u32 = 26;
 const STORAGE_PUT: u32 = 30;
 const STORAGE_GET: u32 = 31;
 const STORAGE_REMOVE: u32 = 32;
@@ -57,6 +59,12 @@ pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Obje
         Item::Names(call, names) => with(numbered(env, NAMES, "call", call)?, "names", names),
         Item::Backup(call, backup) => {
             with(numbered(env, BACKUP, "call", call)?, "backup", NativeBackup::from(backup))
+        }
+        Item::BackupList(call, items) => {
+            with(numbered(env, BACKUP_LIST, "call", call)?, "list", NativeBackupList::from(items))
+        }
+        Item::Pruned(call, count) => {
+            with(numbered(env, PRUNED, "call", call)?, "count", count as f64)
         }
         Item::Requested(host, request) => requested(env, shared, host, request),
         Item::SnapshotReleased(host, number) => {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use libraft::backup::ArchivedBackup;
 use libraft::{Backup, Change, Completion, Group, GroupEvent, Pending, Result};
 use napi::bindgen_prelude::{BigInt, Either};
 use napi_derive::napi;
@@ -172,6 +173,38 @@ impl From<Backup> for NativeBackup {
             bytes: backup.bytes as f64,
             written_bytes: backup.written_bytes as f64,
         }
+    }
+}
+
+#[napi(object, object_from_js = false)]
+pub struct NativeArchivedBackup {
+    pub cluster: String,
+    pub formation: String,
+    pub made_at_seconds: f64,
+    pub backup: NativeBackup,
+}
+
+#[napi(object, object_from_js = false)]
+pub struct NativeBackupList {
+    pub backups: Vec<NativeArchivedBackup>,
+    pub problems: Vec<String>,
+}
+
+impl From<Vec<Result<ArchivedBackup>>> for NativeBackupList {
+    fn from(items: Vec<Result<ArchivedBackup>>) -> NativeBackupList {
+        let (mut backups, mut problems) = (Vec::new(), Vec::new());
+        for item in items {
+            match item {
+                Ok(item) => backups.push(NativeArchivedBackup {
+                    cluster: item.cluster,
+                    formation: item.formation.to_string(),
+                    made_at_seconds: item.made_at_seconds as f64,
+                    backup: item.backup.into(),
+                }),
+                Err(problem) => problems.push(problem.message),
+            }
+        }
+        NativeBackupList { backups, problems }
     }
 }
 

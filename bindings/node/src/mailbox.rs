@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
+use libraft::backup::ArchivedBackup;
 use libraft::lock::Mutex;
 use libraft::{Backup, Completion, Error, GroupEvent, Node, Result};
 use libraft_delivery::{Queue, Wake};
@@ -30,6 +31,10 @@ pub enum Item {
     /// What a storage lists.
     Names(CallId, Vec<String>),
     Backup(CallId, Backup),
+    /// The backups in an archive, and the manifests that cannot be read.
+    BackupList(CallId, Vec<Result<ArchivedBackup>>),
+    /// The number of blocks that a prune has removed.
+    Pruned(CallId, u64),
     Requested(HostId, MachineRequest),
     SnapshotReleased(HostId, u32),
     MachineDropped(HostId),

@@ -214,6 +214,18 @@ impl NativeStorage {
         });
     }
 
+    #[napi(catch_unwind)]
+    pub fn list_backups(&self, call: u32) {
+        self.run(call, move |archive| Ok(Item::BackupList(call, backup::list(archive)?)));
+    }
+
+    #[napi(catch_unwind)]
+    pub fn prune_backups(&self, call: u32) {
+        self.run(call, move |archive| {
+            Ok(Item::Pruned(call, backup::prune(archive, &mut |_, _| ())?))
+        });
+    }
+
     fn run(&self, call: CallId, job: impl FnOnce(&dyn Storage) -> Result<Item> + Send + 'static) {
         let mut jobs = self.jobs.lock();
         if !jobs.is_running {

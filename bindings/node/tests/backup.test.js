@@ -5,7 +5,13 @@
 const assert = require('node:assert/strict');
 const { join } = require('node:path');
 const test = require('node:test');
-const { DirectoryStorage, findBackup, removeBackup } = require('libraft');
+const {
+  DirectoryStorage,
+  findBackup,
+  listBackups,
+  pruneBackups,
+  removeBackup,
+} = require('libraft');
 const {
   MemoryStorage,
   Recorder,
@@ -39,6 +45,31 @@ test('backups are made while the group runs, and are found and removed without a
     assert.deepEqual(await findBackup(archive, 1), first);
   }
   await node.close();
+});
+
+test('a scheduled backup is listed, and pruned once it is removed', async (t) => {
+  const archive = new MemoryStorage();
+  const group = await startAlone(await openNode(folder(t)), new Recorder(), { backupTo: archive });
+  await eventually('a backup', () => group.status().backupIndex > 0n);
+  await group.propose('a');
+  const made = await group.backup(archive);
+  const { backups } = await listBackups(archive);
+  assert.equal(backups.length, 2);
+  assert.deepEqual([backups[1].backup, backups[1].formation], [made, group.status().formation]);
+  assert.equal(JSON.parse(JSON.stringify(backups))[1].backup.index, Number(made.index));
+  await removeBackup(archive, 1, made.index);
+  assert.equal(await pruneBackups(archive), 1);
+  archive.objects.set('backups/stray', Buffer.alloc(0));
+  assert.match((await listBackups(archive)).problems[0], /backups\/stray/);
+});
+
+test('the status has the error of a scheduled backup', async (t) => {
+  const backupTo = new MemoryStorage();
+  backupTo.list = () => Promise.reject(new Error('no network'));
+  const group = await startAlone(await openNode(folder(t)), new Recorder(), { backupTo });
+  await eventually('a failure', () => group.status().backupFailure !== undefined);
+  assert.ok(group.status().backupFailure instanceof Error);
+  assert.match(group.status().backupFailure.message, /no network/);
 });
 
 test('a new group begins with the state of a backup, the newest one or another', async (t) => {

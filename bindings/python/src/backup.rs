@@ -11,8 +11,8 @@ use crate::storage::storage;
 
 /// Finds the newest backup of a group, or the newest one whose index is below `before_index`.
 ///
-/// Returns a Backup, or None if there is none. To see all backups, pass the index of the last one,
-/// until there is none. With `verify`, reads all of the backup and checks every byte.
+/// Returns a Backup, or None if there is none. Only the formation that was backed up last counts:
+/// `list_backups` has all. With `verify`, reads all of the backup and checks every byte.
 ///
 /// Blocks while the archive is read; other threads continue.
 ///
@@ -56,6 +56,46 @@ pub fn remove_backup(
     let archive = storage(archive, "`archive`")?;
     let (group_id, index) = (number(group_id, "`group_id`")?, number(index, "`index`")?);
     py.detach(|| backup::remove(&*archive, group_id, index)).or_raise(py)
+}
+
+/// Lists all backups in an archive, and returns a BackupList.
+///
+/// Blocks while the manifests are read; other threads continue.
+#[pyfunction]
+pub fn list_backups<'py>(
+    py: Python<'py>,
+    archive: &Bound<'py, PyAny>,
+) -> PyResult<Bound<'py, PyAny>> {
+    check_process().or_raise(py)?;
+    let archive = storage(archive, "`archive`")?;
+    let module = py.import("libraft.backup")?;
+    let (mut backups, mut problems) = (Vec::new(), Vec::new());
+    for item in py.detach(|| backup::list(&*archive)).or_raise(py)? {
+        match item {
+            Ok(item) => {
+                let (formation, backup) =
+                    (item.formation.to_string(), to_python(py, &item.backup)?);
+                let fields = (item.cluster, formation, item.made_at_seconds, backup);
+                backups.push(module.call_method1("ArchivedBackup", fields)?);
+            }
+            Err(problem) => problems.push(problem.message),
+        }
+    }
+    module.call_method1("BackupList", (backups, problems))
+}
+
+/// Frees the space of removed and failed backups, and returns the number of blocks removed.
+///
+/// Blocks until the removals are durable; other threads continue.
+///
+/// Raises:
+///     Error: A backup or a scheduled prune of this archive is in progress (Code.BUSY), a manifest
+///         cannot be read (Code.CORRUPTED), or the archive failed.
+#[pyfunction]
+pub fn prune_backups(py: Python<'_>, archive: &Bound<'_, PyAny>) -> PyResult<u64> {
+    check_process().or_raise(py)?;
+    let archive = storage(archive, "`archive`")?;
+    py.detach(|| backup::prune(&*archive, &mut |_, _| ())).or_raise(py)
 }
 
 pub fn to_python<'py>(py: Python<'py>, backup: &libraft::Backup) -> PyResult<Bound<'py, PyAny>> {

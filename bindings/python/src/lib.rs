@@ -50,6 +50,8 @@ fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(lifecycle::close_all_at_exit, module)?)?;
     module.add_function(wrap_pyfunction!(backup::find_backup, module)?)?;
     module.add_function(wrap_pyfunction!(backup::remove_backup, module)?)?;
+    module.add_function(wrap_pyfunction!(backup::list_backups, module)?)?;
+    module.add_function(wrap_pyfunction!(backup::prune_backups, module)?)?;
     module.add_class::<node::Node>()?;
     module.add_class::<group::Group>()?;
     module.add_class::<future::NativeFuture>()?;

@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import time
 
 import libraft
 import pytest
@@ -34,6 +35,24 @@ def test_backups_are_found_from_the_newest_to_the_oldest(large: libraft.Group) -
     assert libraft.find_backup(archive, 2) is None
     libraft.remove_backup(archive, 1, second.index)
     assert libraft.find_backup(archive, 1) == first
+
+
+def test_a_scheduled_backup_is_listed_and_pruned_once_it_is_removed(open_node: OpenNode) -> None:
+    archive = Memory()
+    group = open_node().start_group(1, Counter(), initial_members=ALONE, backup_to=archive)
+    deadline = time.monotonic() + TIMEOUT_S
+    while group.status().backup_index == 0:
+        assert time.monotonic() < deadline
+        time.sleep(0.005)
+    assert group.status().backup_failure is None
+    made = backed_up(group, archive, 1)
+    _, newest = libraft.list_backups(archive).backups
+    assert (newest.backup, newest.formation) == (made, group.status().formation)
+    libraft.remove_backup(archive, 1, made.index)
+    assert libraft.prune_backups(archive) == 1
+    archive.objects["backups/stray"] = b""
+    listed = libraft.list_backups(archive)
+    assert (len(listed.backups), len(listed.problems)) == (1, 1)
 
 
 def test_a_backup_of_an_unchanged_state_writes_nothing(large: libraft.Group) -> None:

@@ -51,3 +51,44 @@ pub extern "system" fn Java_io_libraft_NativeBackup_remove<'local>(
         Ok(None)
     })
 }
+
+/// Answers with an item after another: 1 and a backup, or 0 and a problem.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeBackup_list<'local>(
+    env: EnvUnowned<'local>,
+    _class: JClass<'local>,
+    archive: JObject<'local>,
+) -> JByteArray<'local> {
+    answer(env, |env| {
+        let archive = from_bridge(env, &archive)?;
+        let mut data = boundary::data();
+        for item in backup::list(&*archive)? {
+            data.byte(u8::from(item.is_ok()));
+            match item {
+                Ok(item) => {
+                    data.text(&item.cluster);
+                    data.text(&item.formation.to_string());
+                    data.long(item.made_at_seconds);
+                    write(&mut data, &item.backup);
+                }
+                Err(problem) => data.text(&problem.message),
+            }
+        }
+        Ok(Some(data))
+    })
+}
+
+/// Answers with the number of blocks removed.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeBackup_prune<'local>(
+    env: EnvUnowned<'local>,
+    _class: JClass<'local>,
+    archive: JObject<'local>,
+) -> JByteArray<'local> {
+    answer(env, |env| {
+        let archive = from_bridge(env, &archive)?;
+        let mut data = boundary::data();
+        data.long(backup::prune(&*archive, &mut |_, _| ())?);
+        Ok(Some(data))
+    })
+}

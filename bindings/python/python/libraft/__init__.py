@@ -22,10 +22,12 @@ from libraft._libraft import (
     close_all_at_exit,
     find_backup,
     generate_cluster_key,
+    list_backups,
+    prune_backups,
     remove_backup,
     version,
 )
-from libraft.backup import Backup
+from libraft.backup import ArchivedBackup, Backup, BackupList
 from libraft.codes import Code, Leader, Outcome
 from libraft.credentials import Certificate, ClusterKey
 from libraft.errors import Error
@@ -53,8 +55,10 @@ from libraft.storage import DirectoryStorage, Storage
 
 __version__ = version()
 __all__ = [
+    "ArchivedBackup",
     "ArgumentTypeError",
     "Backup",
+    "BackupList",
     "Certificate",
     "Change",
     "ClosedError",
@@ -94,6 +98,8 @@ __all__ = [
     "UsageError",
     "find_backup",
     "generate_cluster_key",
+    "list_backups",
+    "prune_backups",
     "remove_backup",
     "version",
 ]

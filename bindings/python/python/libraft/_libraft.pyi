@@ -11,7 +11,7 @@ from typing import Any, Generic, NoReturn, TypeVar, final
 from _typeshed import ReadableBuffer
 from typing_extensions import disjoint_base
 
-from libraft.backup import Backup
+from libraft.backup import Backup, BackupList
 from libraft.credentials import Certificate, ClusterKey
 from libraft.errors import Error
 from libraft.events import Event
@@ -30,6 +30,8 @@ __all__ = [
     "close_all_at_exit",
     "find_backup",
     "generate_cluster_key",
+    "list_backups",
+    "prune_backups",
     "remove_backup",
     "Node",
     "Group",
@@ -60,8 +62,8 @@ def find_backup(
 ) -> Backup | None:
     """Finds the newest backup of a group, or the newest one whose index is below `before_index`.
 
-    Returns a Backup, or None if there is none. To see all backups, pass the index of the last one,
-    until there is none. With `verify`, reads all of the backup and checks every byte.
+    Returns a Backup, or None if there is none. Only the formation that was backed up last counts:
+    `list_backups` has all. With `verify`, reads all of the backup and checks every byte.
 
     Blocks while the archive is read; other threads continue.
 
@@ -69,6 +71,22 @@ def find_backup(
         OperationalError: The backup is damaged (Code.CORRUPTED); the message names the object.
         UsageError: Several clusters have backups of such a group in the archive.
         Error: The archive failed.
+    """
+
+def list_backups(archive: Storage) -> BackupList:
+    """Lists all backups in an archive, and returns a BackupList.
+
+    Blocks while the manifests are read; other threads continue.
+    """
+
+def prune_backups(archive: Storage) -> int:
+    """Frees the space of removed and failed backups, and returns the number of blocks removed.
+
+    Blocks until the removals are durable; other threads continue.
+
+    Raises:
+        Error: A backup or a scheduled prune of this archive is in progress (Code.BUSY), a manifest
+            cannot be read (Code.CORRUPTED), or the archive failed.
     """
 
 def remove_backup(archive: Storage, group_id: int, index: int) -> None:

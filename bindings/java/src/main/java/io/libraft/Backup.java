@@ -20,8 +20,8 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
      *
      * @param archive where the backups are
      * @param groupId the group's id
-     * @param beforeIndex only a backup with a smaller index counts; 0 for no limit. To see all
-     *     backups, pass the index of the last one until there is none.
+     * @param beforeIndex only a backup with a smaller index counts; 0 for no limit. Only the
+     *     formation that was backed up last counts: {@link #list} has all.
      * @param verify whether to read all of the backup, and to check each part of it
      * @return the backup, or empty if there is none
      * @throws LibraftException {@link ErrorCode#CORRUPTED}, which names what is damaged or missing,
@@ -54,6 +54,30 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
                         LibraftException.notNegative(groupId, "groupId"),
                         LibraftException.notNegative(index, "index"));
         FlatReader.answer(answer);
+    }
+
+    /**
+     * Lists all backups in an archive. Blocks while the manifests are read.
+     *
+     * @param archive where the backups are
+     * @return the backups, and the manifests that cannot be read
+     * @throws LibraftException the error of the archive
+     */
+    public static BackupList list(Storage archive) {
+        return BackupList.read(FlatReader.answer(NativeBackup.list(StorageBridge.of(archive))));
+    }
+
+    /**
+     * Frees the space of removed and failed backups. Blocks until the removals are durable.
+     *
+     * @param archive where the backups are
+     * @return the number of blocks removed
+     * @throws LibraftException {@link ErrorCode#BUSY} if a backup or a scheduled prune of this
+     *     archive is in progress, {@link ErrorCode#CORRUPTED} if a manifest cannot be read, or the
+     *     error of the archive
+     */
+    public static long prune(Storage archive) {
+        return FlatReader.answer(NativeBackup.prune(StorageBridge.of(archive))).readLong();
     }
 
     static Backup read(FlatReader reader) {

@@ -12,4 +12,8 @@ final class NativeBackup {
             StorageBridge archive, long groupId, long beforeIndex, boolean verify);
 
     static native byte[] remove(StorageBridge archive, long groupId, long index);
+
+    static native byte[] list(StorageBridge archive);
+
+    static native byte[] prune(StorageBridge archive);
 }

@@ -9,6 +9,7 @@ import org.junit.jupiter.api.Test;
 
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 
@@ -35,6 +36,31 @@ class BackupTest {
             Backup.remove(archive, 1, second.index());
             assertEquals(Optional.of(first), Backup.find(archive, 1, 0, false));
         }
+    }
+
+    @Test
+    void aScheduledBackupIsListedAndPrunedOnceItIsRemoved() throws Exception {
+        MemoryStorage archive = new MemoryStorage();
+        assertEquals(new BackupList(List.of(), List.of()), Backup.list(archive));
+        GroupOptions options = OneNode.groupOptions().backupTo(archive);
+        try (OneNode one = new OneNode(OneNode.folder(), new Ledger(), options).ready()) {
+            Instant deadline = Instant.now().plusSeconds(60);
+            while (one.group.status().backupIndex() == 0) {
+                assertTrue(Instant.now().isBefore(deadline));
+                Thread.sleep(5);
+            }
+            assertEquals(Optional.empty(), one.group.status().backupFailure());
+            one.propose("a");
+            Backup made = OneNode.await(one.group.backup(archive));
+            ArchivedBackup newest = Backup.list(archive).backups().get(1);
+            assertEquals(made, newest.backup());
+            assertEquals(one.group.status().formation(), newest.formation());
+            Backup.remove(archive, 1, made.index());
+        }
+        assertEquals(1, Backup.prune(archive));
+        archive.put("backups/stray", new byte[0]);
+        BackupList list = Backup.list(archive);
+        assertEquals(List.of(1, 1), List.of(list.backups().size(), list.problems().size()));
     }
 
     @Test
