@@ -386,7 +386,7 @@ fn archives_that_hang_are_named_and_do_not_stop_the_backups_into_another() {
 }
 
 #[test]
-fn an_archive_that_has_vanished_is_not_replaced_by_an_empty_one() {
+fn an_archive_that_has_vanished_is_not_replaced_by_an_empty_one_even_after_a_restart() {
     let folder = Folder::new();
     let (path, unmounted) = (folder.node(9), folder.node(8));
     let archive = open_archive(&path);
@@ -394,6 +394,10 @@ fn an_archive_that_has_vanished_is_not_replaced_by_an_empty_one() {
     backed_up(&group, "a");
     std::fs::rename(&path, &unmounted).unwrap();
     propose(&group, "b").unwrap();
+    unhealthy(&node, "has lost all backups");
+    node.close().wait().unwrap();
+    let options = scheduled(&archive, OFTEN_MS, group_options(&[]));
+    let Member { node, group, .. } = reopen(&folder, 1, options, Behaviour::default());
     unhealthy(&node, "has lost all backups");
     assert!(indexes(&archive).is_empty());
     // The first sync reports the folders that are gone.

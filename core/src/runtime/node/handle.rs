@@ -175,7 +175,8 @@ impl NodeHandle {
             inbox: inbox.clone(),
             system: system.clone(),
         });
-        let backup_schedule = BackupSchedule::new(&identity, &backups, &completions, &background);
+        let backup_schedule =
+            BackupSchedule::new(&identity, &options.directory, &backups, &completions, &background);
         let control = Arc::new(Control::new(&background, system.clone()));
         let (saves, sends) = (background.snapshots_saved.clone(), background.snapshots_out.clone());
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());

@@ -10,6 +10,7 @@ use super::super::super::calls::completions::{Call, Callback};
 use super::super::super::calls::inbox::Command;
 use super::super::super::system::Signal;
 use super::super::back_up::Running;
+use super::known_archives::KnownArchive;
 use super::timetable::{GoodBackup, Setback, Task};
 use super::{BackupSchedule, POLL_EVERY};
 use crate::backup::{
@@ -112,16 +113,26 @@ impl Job {
 
     /// Lists the group's backups of all formations, oldest first.
     fn places(&mut self) -> Result<Vec<Place>> {
-        let places = Archive::new(&*self.archive).places(self.context.group.options.group_id)?;
-        if places.is_empty() && self.findings.has_seen_backup {
+        let group = self.context.group.options.group_id;
+        let places = Archive::new(&*self.archive).places(group)?;
+        if self.findings.has_seen_backup && !places.is_empty() {
+            return Ok(places);
+        }
+        let place = self.archive.display("backups");
+        let known = KnownArchive::new(&self.schedule.directory, group, place.clone())?;
+        if !places.is_empty() {
+            self.findings.has_seen_backup = true;
+            // A node whose own disk is full needs its backups most.
+            if let Err(error) = known.record() {
+                tracing::warn!(group, %error, "the archive of `backup_to` was not recorded");
+            }
+        } else if self.findings.has_seen_backup || known.is_recorded()? {
             let message = format!(
-                "{} has lost all backups of the group, so its disk may not be mounted: mount it. \
-                 To continue with an empty archive, make one backup into it by hand",
-                self.archive.display("backups")
+                "{place} has lost all backups of the group, so its disk may not be mounted: mount \
+                 it. To continue with an empty archive, make one backup into it by hand"
             );
             return Err(Error::rejected(Code::NotFound, message));
         }
-        self.findings.has_seen_backup = !places.is_empty();
         Ok(places)
     }
 

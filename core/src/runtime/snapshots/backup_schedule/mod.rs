@@ -2,10 +2,11 @@
 //!
 //! The leader of a group runs its schedule. The event loop takes no part in it: a timer thread,
 //! which exists only while there is such a group, starts the jobs that are due (`job.rs`), and
-//! publishes their outcome (`timetable.rs`). Nothing is stored on the node: a new leader learns
-//! from the archive when the next backup is due.
+//! publishes their outcome (`timetable.rs`). A new leader learns from the archive when the next
+//! backup is due.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,6 +26,7 @@ use job::{Findings, Job};
 use timetable::{Task, Timetable};
 
 mod job;
+mod known_archives;
 mod timetable;
 
 /// How often the timer, and a job that waits, check whether there is something to do.
@@ -41,6 +43,8 @@ const PRUNE_PAUSE_MS_MAX: i64 = 600_000;
 /// The schedules of a node's groups.
 pub(in crate::runtime) struct BackupSchedule {
     node_id: NodeId,
+    /// The data directory.
+    directory: PathBuf,
     /// Differs between the openings of a node, so that the ids of their marks do.
     first_id: u128,
     backups: Arc<Backups>,
@@ -79,6 +83,7 @@ impl ScheduledGroup {
 impl BackupSchedule {
     pub(in crate::runtime) fn new(
         identity: &Identity,
+        directory: &Path,
         backups: &Arc<Backups>,
         completions: &Arc<Completions>,
         background: &Background,
@@ -86,6 +91,8 @@ impl BackupSchedule {
         let opening = u128::from(identity.boot_counter) << 64;
         Arc::new(BackupSchedule {
             node_id: identity.node_id,
+            // The program may change the current directory.
+            directory: std::path::absolute(directory).unwrap_or_else(|_| directory.into()),
             first_id: u128::from_be_bytes(identity.incarnation.0) ^ opening,
             backups: backups.clone(),
             completions: completions.clone(),
