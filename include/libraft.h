@@ -1276,6 +1276,29 @@ typedef struct {
    * 4,294,967,295.
    */
   uint64_t machine_version;
+  /**
+   * The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
+   * backup. Give all members the same archive, and the same options for it. Several groups of a
+   * cluster may share an archive. NULL by default. You may free the handle after the call.
+   */
+  libraft_storage *backup_to;
+  /**
+   * How often the group is backed up to `backup_to`. Nothing is added while the state does not
+   * change. By default 60 min; from 1 ms to 365 days.
+   */
+  uint64_t backup_interval_ms;
+  /**
+   * How many of the newest backups stay in `backup_to`. Older ones are removed once a newer one
+   * has been verified, unless `retained_backup_days` keeps them. Backups of other formations of
+   * the group are never removed. If both options are 0, all backups stay. By default 0; from 0
+   * to 100,000.
+   */
+  uint64_t retained_backups;
+  /**
+   * The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
+   * days that have one. By default 0; from 0 to 100,000.
+   */
+  uint64_t retained_backup_days;
 } libraft_group_options;
 
 /**
@@ -1581,6 +1604,27 @@ typedef struct {
    * has any. Ends with a NUL.
    */
   char pending_change[264];
+  /**
+   * The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
+   * on other members it is 0.
+   */
+  uint64_t backup_index;
+  /**
+   * How long ago a verified backup in `backup_to` was last known to hold the current state, in
+   * milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+   * since the member became the leader. Only the leader knows it; on other members it is 0.
+   */
+  uint64_t backup_age_ms;
+  /**
+   * Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
+   * knows it. One of LIBRAFT_ERR_..., or LIBRAFT_OK. libraft_group_backup_failure has it in
+   * full.
+   */
+  int32_t backup_failure_code;
+  /**
+   * Zero.
+   */
+  int32_t reserved1;
 } libraft_group_status;
 
 /**
@@ -1946,6 +1990,36 @@ typedef struct {
    */
   uint64_t written_bytes;
 } libraft_backup;
+
+/**
+ * A backup and its origin. Later versions may add fields at the end.
+ */
+typedef struct {
+  /**
+   * The name of the cluster. Ends with a NUL.
+   */
+  const char *cluster;
+  /**
+   * Identifies the formation of the group.
+   */
+  uint8_t formation[16];
+  /**
+   * When it was created, in seconds since the Unix epoch; 0 if unknown.
+   */
+  uint64_t made_at_seconds;
+  /**
+   * Its group, index and size.
+   */
+  const libraft_backup *backup;
+} libraft_archived_backup;
+
+/**
+ * Receives an item of libraft_backup_list: either a `backup`, or the `problem` of a manifest that
+ * cannot be read. The other one is NULL. Both are valid only during the call.
+ */
+typedef void (*libraft_backup_list_callback)(void *user_data,
+                                             const libraft_archived_backup *backup,
+                                             const char *problem);
 
 /**
  * The keys from `start` on and below `end`, which is greater than `start`.
@@ -2828,6 +2902,18 @@ int32_t libraft_group_warning(const libraft_group *group,
                               libraft_error **error);
 
 /**
+ * Gets the error of the last scheduled backup or prune: see `backup_to`. `*failure` is NULL if
+ * there is none, or if this node does not lead the group.
+ *
+ * **Threads**: any thread; never blocks for long.
+ * **Ownership**: the caller owns `*failure`, and frees it with libraft_error_free.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_group_backup_failure(const libraft_group *group,
+                                     libraft_error **failure,
+                                     libraft_error **error);
+
+/**
  * Fills a completer with zeros. Do not call this function directly: libraft_completer_init calls
  * it with the right size.
  *
@@ -3442,8 +3528,8 @@ int32_t libraft_group_backup_wait(libraft_group *group,
                                   libraft_error **error);
 
 /**
- * Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. To see
- * all backups, pass the index of the last one, until there is none. This needs no node.
+ * Finds the newest backup of a group whose index is below `before_index`; 0 means no limit. Only
+ * the formation that was backed up last counts: libraft_backup_list has all. This needs no node.
  *
  * If `verify` is 1, this reads all of the backup, and checks each part of it. Otherwise pass 0.
  *
@@ -3475,6 +3561,35 @@ int32_t libraft_backup_remove(const libraft_storage *archive,
                               uint64_t group_id,
                               uint64_t index,
                               libraft_error **error);
+
+/**
+ * Lists all backups in an archive, of all formations, by group and oldest first. A manifest that
+ * is damaged or renamed does not hide the others. This needs no node.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks while the manifests are read, and then
+ * calls `each` on this thread.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE,
+ * LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_FORKED, and what the callbacks of the archive return.
+ */
+int32_t libraft_backup_list(const libraft_storage *archive,
+                            libraft_backup_list_callback each,
+                            void *user_data,
+                            libraft_error **error);
+
+/**
+ * Frees the space of removed and failed backups, and stores the number of blocks that it has
+ * removed in `*removed_count`, which may be NULL. It is safe to interrupt. This needs no node.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks until the removals are durable.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_BUSY if a backup or a scheduled prune of this archive is in progress;
+ * LIBRAFT_ERR_CORRUPTED or LIBRAFT_ERR_NEWER_FORMAT if a manifest cannot be read; as
+ * libraft_backup_list.
+ */
+int32_t libraft_backup_prune(const libraft_storage *archive,
+                             uint64_t *removed_count,
+                             libraft_error **error);
 
 /**
  * Fills a table of callbacks with zeros and NULL. Do not call this function directly:

@@ -77,6 +77,8 @@ static void null_is_an_invalid_argument_everywhere(void) {
   EXPECT(E, libraft_group_backup_wait(NULL, NULL, NULL, &failure));
   EXPECT(E, libraft_backup_find(NULL, 1, 0, 0, NULL, &failure));
   EXPECT(E, libraft_backup_remove(NULL, 1, 1, &failure));
+  EXPECT(E, libraft_backup_list(NULL, NULL, NULL, &failure));
+  EXPECT(E, libraft_backup_prune(NULL, NULL, &failure));
   EXPECT(E, libraft_queue_open(NULL, NULL, &failure));
   EXPECT(E, libraft_queue_fd(NULL, &fd, &failure));
   EXPECT(E, libraft_queue_poll(NULL, &event, 1, 0, &count, &failure));
@@ -360,6 +362,7 @@ static void calls_to_a_group_are_checked(void) {
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_members(w.group, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_failure(w.group, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_warning(w.group, NULL, &failure));
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_group_backup_failure(w.group, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_failure(w.node, NULL, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_node_forget_group(NULL, 1, &failure));
   EXPECT(LIBRAFT_ERR_GROUP_NOT_FOUND, libraft_node_forget_group(w.node, 99, &failure));

@@ -17,8 +17,8 @@
 //!
 //! Nothing here blocks, and a slow peer does not delay the others. Each peer's send queue is
 //! bounded in bytes; excess messages are dropped, and Raft retransmits them. Sockets are read in
-//! rounds of bounded size. Readiness is edge-triggered, so bytes left over from a round raise
-//! no second event. Such a socket is kept in a list and read again at the next [`Transport::receive`],
+//! rounds of bounded size. Readiness is edge-triggered, so bytes left over from a round raise no
+//! second event. Such a socket is kept in a list and read again at the next [`Transport::receive`],
 //! which [`Transport::next_deadline_ms`] then requests immediately.
 //!
 //! **Time** advances only through `receive`. An operation that starts between two calls gets its

@@ -11,7 +11,7 @@ from typing import Any, Generic, NoReturn, TypeVar, final
 from _typeshed import ReadableBuffer
 from typing_extensions import disjoint_base
 
-from libraft.backup import Backup
+from libraft.backup import Backup, BackupList
 from libraft.credentials import Certificate, ClusterKey
 from libraft.errors import Error
 from libraft.events import Event
@@ -30,6 +30,8 @@ __all__ = [
     "close_all_at_exit",
     "find_backup",
     "generate_cluster_key",
+    "list_backups",
+    "prune_backups",
     "remove_backup",
     "Node",
     "Group",
@@ -60,8 +62,8 @@ def find_backup(
 ) -> Backup | None:
     """Finds the newest backup of a group, or the newest one whose index is below `before_index`.
 
-    Returns a Backup, or None if there is none. To see all backups, pass the index of the last one,
-    until there is none. With `verify`, reads all of the backup and checks every byte.
+    Returns a Backup, or None if there is none. Only the formation that was backed up last counts:
+    `list_backups` has all. With `verify`, reads all of the backup and checks every byte.
 
     Blocks while the archive is read; other threads continue.
 
@@ -69,6 +71,22 @@ def find_backup(
         OperationalError: The backup is damaged (Code.CORRUPTED); the message names the object.
         UsageError: Several clusters have backups of such a group in the archive.
         Error: The archive failed.
+    """
+
+def list_backups(archive: Storage) -> BackupList:
+    """Lists all backups in an archive, and returns a BackupList.
+
+    Blocks while the manifests are read; other threads continue.
+    """
+
+def prune_backups(archive: Storage) -> int:
+    """Frees the space of removed and failed backups, and returns the number of blocks removed.
+
+    Blocks until the removals are durable; other threads continue.
+
+    Raises:
+        Error: A backup or a scheduled prune of this archive is in progress (Code.BUSY), a manifest
+            cannot be read (Code.CORRUPTED), or the archive failed.
     """
 
 def remove_backup(archive: Storage, group_id: int, index: int) -> None:
@@ -332,6 +350,10 @@ class Node:
         standby_after_ms: int = 0,
         member_text: str = "",
         machine_version: int = 0,
+        backup_to: Storage | None = None,
+        backup_interval_ms: int = 3600000,
+        retained_backups: int = 0,
+        retained_backup_days: int = 0,
     ) -> Group:
         """Starts a group on this node, or resumes the one that is in its data directory.
 
@@ -425,6 +447,17 @@ class Node:
                 `apply` sees it with each entry. This allows a rolling upgrade that enables new
                 behaviour only when all members are ready. A member that does not support the active
                 version is refused. By default 0; from 0 to 4,294,967,295.
+            backup_to: The leader backs up the group to this archive every `backup_interval_ms`,
+                and verifies each backup. Give all members the same archive, and the same options
+                for it. Several groups of a cluster may share an archive.
+            backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is
+                added while the state does not change. By default 60 min; from 1 ms to 365 days.
+            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
+                removed once a newer one has been verified, unless `retained_backup_days` keeps
+                them. Backups of other formations of the group are never removed. If both options
+                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for
+                this many of the most recent days that have one. By default 0; from 0 to 100,000.
 
         Raises:
             UsageError: An option is wrong, or the group runs on this node already.

@@ -19,6 +19,7 @@ use super::super::control::Control;
 use super::super::machine::threads::MachineThreads;
 use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
+use super::super::snapshots::backup_schedule::BackupSchedule;
 use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::snapshots::rate_limit::RateLimit;
 use super::super::snapshots::transfers::Transfers;
@@ -61,6 +62,7 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) backups: Arc<Backups>,
+    backup_schedule: Arc<BackupSchedule>,
     /// Time to write and sync the log.
     pub(in crate::runtime) sync_times: Histogram,
     /// Round-trip time to each peer.
@@ -161,10 +163,13 @@ impl NodeHandle {
             cluster: identity.cluster.clone(),
             store: snapshots.clone(),
             jobs: background.backups.clone(),
+            scheduled_jobs: background.scheduled_backups.clone(),
             delayed_fetches: Mutex::default(),
             inbox: inbox.clone(),
             system: system.clone(),
         });
+        let backup_schedule =
+            BackupSchedule::new(&identity, &options.directory, &backups, &completions, &background);
         let control = Arc::new(Control::new(&background, system.clone()));
         let (saves, sends) = (background.snapshots_saved.clone(), background.snapshots_out.clone());
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
@@ -192,6 +197,7 @@ impl NodeHandle {
             snapshots,
             transfers,
             backups,
+            backup_schedule,
             connections,
             groups,
             recovered_groups,
@@ -245,6 +251,7 @@ impl NodeHandle {
             end_group(&group, error.clone());
             return Err(error);
         }
+        self.backup_schedule.add(&group, &self.program_storages);
         Ok(group)
     }
 
