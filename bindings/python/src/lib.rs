@@ -9,6 +9,7 @@ use pyo3::prelude::*;
 use crate::error::OrRaise;
 
 mod arguments;
+mod awaited;
 mod backup;
 mod call;
 mod change;
@@ -58,6 +59,7 @@ fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<future::Completion>()?;
     module.add_class::<event::EventQueue>()?;
     module.add_class::<snapshot::NativeWriter>()?;
+    module.add_class::<awaited::AwaitedCalls>()?;
     module.add_class::<snapshot::NativeReader>()?;
     module.add_class::<storage::NativeStorage>()?;
     Ok(())

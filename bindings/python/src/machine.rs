@@ -12,6 +12,7 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::PyTuple;
 
 use crate::arguments::{object_name, type_name};
+use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{invalid, wrong_type};
 use crate::interpreter::{attach, call};
@@ -116,9 +117,10 @@ impl Program {
             _ => 0,
         };
         let cancellation = reply.cancellation().clone();
-        let request = Unanswered { kind, reply, entries_count };
+        let mut request = Unanswered { kind, reply, entries_count, calls: None };
         let answer = attach(|py| {
-            let returned = arguments(py, argument, snapshot, cancellation).and_then(|arguments| {
+            let arguments = arguments(py, argument, snapshot, cancellation, &mut request.calls);
+            let returned = arguments.and_then(|arguments| {
                 let machine = self.machine.as_ref().map(|machine| machine.bind(py));
                 let callback = machine.unwrap_or(py.None().bind(py)).getattr(kind.name())?;
                 call(&callback, &arguments)
@@ -136,18 +138,25 @@ impl Program {
     }
 }
 
-/// The arguments of the callback for a request.
+/// The arguments of the callback for a request. Sets `calls` if one of them is a stream.
 fn arguments<'py>(
     py: Python<'py>,
     argument: Argument,
     snapshot: Option<&Py<PyAny>>,
     cancellation: Cancellation,
+    calls: &mut Option<AwaitedCalls>,
 ) -> PyResult<Bound<'py, PyTuple>> {
     let argument = match argument {
         Argument::None => return Ok(PyTuple::empty(py)),
         Argument::Entries(entries) => entry::to_list(py, &entries)?.into_any(),
-        Argument::Writer(writer) => writer_file(py, NativeWriter::new(writer, cancellation))?,
-        Argument::Reader(reader) => reader_file(py, NativeReader::new(reader, cancellation))?,
+        Argument::Writer(writer) => {
+            let calls = calls.insert(AwaitedCalls::default());
+            writer_file(py, NativeWriter::new(writer, cancellation, calls), calls.clone())?
+        }
+        Argument::Reader(reader) => {
+            let calls = calls.insert(AwaitedCalls::default());
+            reader_file(py, NativeReader::new(reader, cancellation, calls), calls.clone())?
+        }
     };
     match snapshot {
         Some(snapshot) => PyTuple::new(py, [snapshot.bind(py), &argument]),
@@ -222,12 +231,20 @@ impl Drop for Prepared {
     }
 }
 
-fn writer_file(py: Python<'_>, native: NativeWriter) -> PyResult<Bound<'_, PyAny>> {
+fn writer_file(
+    py: Python<'_>,
+    native: NativeWriter,
+    calls: AwaitedCalls,
+) -> PyResult<Bound<'_, PyAny>> {
     static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-    CLASS.import(py, "libraft.snapshot", "SnapshotWriter")?.call1((native,))
+    CLASS.import(py, "libraft.snapshot", "SnapshotWriter")?.call1((native, calls))
 }
 
-fn reader_file(py: Python<'_>, native: NativeReader) -> PyResult<Bound<'_, PyAny>> {
+fn reader_file(
+    py: Python<'_>,
+    native: NativeReader,
+    calls: AwaitedCalls,
+) -> PyResult<Bound<'_, PyAny>> {
     static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-    CLASS.import(py, "libraft.snapshot", "SnapshotReader")?.call1((native,))
+    CLASS.import(py, "libraft.snapshot", "SnapshotReader")?.call1((native, calls))
 }

@@ -2,6 +2,7 @@
 //! it was awaited on an event loop.
 
 use std::sync::Arc;
+use std::thread;
 
 use libraft::lock::Mutex;
 use libraft::machine::{AnyReply, MachineResult, Opened, Reply, RequestKind};
@@ -11,6 +12,7 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyList, PyString};
 
 use crate::arguments::{bytes, number, type_name};
+use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{of_callback, wrong_type};
 use crate::interpreter::drop_detached;
@@ -22,6 +24,8 @@ pub struct Unanswered {
     pub reply: AnyReply,
     /// How many results `apply` must return.
     pub entries_count: usize,
+    /// The calls on the request's writer or reader, if it has one.
+    pub calls: Option<AwaitedCalls>,
 }
 
 /// An answer that is ready to be sent. It is better sent without the interpreter's lock.
@@ -35,11 +39,32 @@ impl Answer {
     fn of<T: Send + 'static>(reply: Reply<T>, result: MachineResult<T>) -> Answer {
         Answer(Box::new(move || reply.send(result)))
     }
+
+    /// Makes `send` return at once.
+    fn on_own_thread(self) -> Answer {
+        Answer(Box::new(move || {
+            // Without a thread the reply is dropped, which answers the request with an error too.
+            let _ = thread::Builder::new().name("libraft-answer".into()).spawn(|| self.send());
+        }))
+    }
 }
 
 impl Unanswered {
     /// Converts what the callback returned or raised to an answer.
     pub fn answer(
+        self,
+        py: Python<'_>,
+        program: &Arc<Program>,
+        returned: PyResult<Bound<'_, PyAny>>,
+    ) -> Answer {
+        match self.calls.as_ref().map_or(Ok(()), |calls| calls.finish(py)) {
+            Ok(()) => self.convert(py, program, returned),
+            // The answer waits for a read or write that still runs, and an event loop must not.
+            Err(error) => self.convert(py, program, returned.and(Err(error))).on_own_thread(),
+        }
+    }
+
+    fn convert(
         self,
         py: Python<'_>,
         program: &Arc<Program>,

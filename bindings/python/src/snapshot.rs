@@ -12,6 +12,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
 use crate::arguments::{bytes, path};
+use crate::awaited::{AwaitedCalls, Guarded};
 
 /// How much memory a read reserves before it is known how many bytes there are.
 const READ_BYTES: usize = 1 << 20;
@@ -20,12 +21,19 @@ const READ_BYTES: usize = 1 << 20;
 #[pyclass(frozen, module = "libraft._libraft")]
 pub struct NativeWriter {
     cancellation: Cancellation,
-    writer: Mutex<Box<dyn SnapshotWriter>>,
+    /// A copy, because an event loop must not wait for the writer while `awrite` uses it.
+    is_comparison: bool,
+    writer: Mutex<Guarded<Box<dyn SnapshotWriter>>>,
 }
 
 impl NativeWriter {
-    pub fn new(writer: Box<dyn SnapshotWriter>, cancellation: Cancellation) -> NativeWriter {
-        NativeWriter { cancellation, writer: Mutex::new(writer) }
+    pub fn new(
+        writer: Box<dyn SnapshotWriter>,
+        cancellation: Cancellation,
+        calls: &AwaitedCalls,
+    ) -> NativeWriter {
+        let is_comparison = writer.is_comparison();
+        NativeWriter { cancellation, is_comparison, writer: Mutex::new(calls.guard(writer)) }
     }
 }
 
@@ -36,13 +44,14 @@ impl NativeWriter {
         let data = bytes(data, "data")?;
         let data = data.as_bytes();
         // Release the interpreter meanwhile, because this may wait for the disk.
-        py.detach(|| self.writer.lock().write_all(data)).map_err(raised)?;
+        py.detach(|| self.writer.lock().write_all(data))
+            .map_err(|error| raised(error, &self.cancellation))?;
         Ok(data.len())
     }
 
     /// Whether the state is only compared with those of other members.
     fn is_comparison(&self) -> bool {
-        self.writer.lock().is_comparison()
+        self.is_comparison
     }
 
     /// Whether the snapshot was cancelled.
@@ -53,7 +62,8 @@ impl NativeWriter {
     /// Writes all files and folders in a folder.
     fn write_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder = path(folder, "`path`")?;
-        py.detach(|| folder::write_folder(&mut *self.writer.lock(), &folder)).map_err(raised)
+        py.detach(|| folder::write_folder(&mut *self.writer.lock(), &folder))
+            .map_err(|error| raised(error, &self.cancellation))
     }
 }
 
@@ -62,12 +72,16 @@ impl NativeWriter {
 pub struct NativeReader {
     cancellation: Cancellation,
     info: SnapshotInfo,
-    reader: Mutex<SnapshotReader>,
+    reader: Mutex<Guarded<SnapshotReader>>,
 }
 
 impl NativeReader {
-    pub fn new(reader: SnapshotReader, cancellation: Cancellation) -> NativeReader {
-        NativeReader { cancellation, info: reader.info(), reader: Mutex::new(reader) }
+    pub fn new(
+        reader: SnapshotReader,
+        cancellation: Cancellation,
+        calls: &AwaitedCalls,
+    ) -> NativeReader {
+        NativeReader { cancellation, info: reader.info(), reader: Mutex::new(calls.guard(reader)) }
     }
 }
 
@@ -82,13 +96,14 @@ impl NativeReader {
             let mut data = Vec::with_capacity(size.min(READ_BYTES));
             reader.by_ref().take(size as u64).read_to_end(&mut data).map(|_| data)
         });
-        Ok(PyBytes::new(py, &read.map_err(raised)?))
+        Ok(PyBytes::new(py, &read.map_err(|error| raised(error, &self.cancellation))?))
     }
 
     /// Creates a folder with what `write_folder` wrote.
     fn read_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder = path(folder, "`path`")?;
-        py.detach(|| folder::read_folder(&mut *self.reader.lock(), &folder)).map_err(raised)
+        py.detach(|| folder::read_folder(&mut *self.reader.lock(), &folder))
+            .map_err(|error| raised(error, &self.cancellation))
     }
 
     /// Whether the restore was cancelled.
@@ -102,8 +117,12 @@ impl NativeReader {
     }
 }
 
-fn raised(error: io::Error) -> PyErr {
+fn raised(error: io::Error, cancellation: &Cancellation) -> PyErr {
     match error.kind() {
+        io::ErrorKind::BrokenPipe if cancellation.is_cancelled() => PyValueError::new_err(
+            "the snapshot is closed: it was cancelled, or the callback that it was handed to has \
+             answered",
+        ),
         // The library has taken the reader or writer back.
         io::ErrorKind::BrokenPipe => PyValueError::new_err(
             "the snapshot is closed: the callback that it was handed to has answered",

@@ -96,12 +96,10 @@ class Coroutines(libraft.StateMachine):
         return [entry.data for entry in entries]
 
     async def save_snapshot(self, writer: libraft.SnapshotWriter) -> None:
-        await asyncio.sleep(0)
-        writer.write(b"%d" % self.count)
+        await writer.awrite(b"%d" % self.count)
 
     async def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
-        await asyncio.sleep(0)
-        self.count = int(reader.read())
+        self.count = int(await reader.aread())
 
 
 def start(node: libraft.Node, machine: Any, **options: Any) -> libraft.Group:

@@ -88,14 +88,17 @@ class Store(libraft.StateMachine):
 
     async def save_snapshot(self, writer: libraft.SnapshotWriter) -> None:
         """A snapshot is what `dump` prints."""
-        with io.BufferedWriter(writer, 1 << 20) as file:
-            file.write(b"dump %d %d\n" % (self.applied_index, len(self.items)))
-            for key, value in sorted(self.items.items()):
-                file.write(b"%d %s\n%s\n" % (len(value), key, value))
+        piece = bytearray(b"dump %d %d\n" % (self.applied_index, len(self.items)))
+        for key, value in sorted(self.items.items()):
+            piece += b"%d %s\n%s\n" % (len(value), key, value)
+            if len(piece) >= 1 << 20:
+                await writer.awrite(piece)
+                piece.clear()
+        await writer.awrite(piece)
 
     async def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
         """Replaces the state only once the whole snapshot was read."""
-        file = io.BufferedReader(reader, 1 << 20)
+        file = io.BytesIO(await reader.aread())
         word, index, count = file.readline().split()
         if word != b"dump":
             raise ValueError("this is not a snapshot of kv's")

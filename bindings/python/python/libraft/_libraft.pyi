@@ -26,6 +26,7 @@ from libraft.storage import Storage
 _T = TypeVar("_T")
 
 __all__ = [
+    "AwaitedCalls",
     "version",
     "close_all_at_exit",
     "find_backup",
@@ -671,6 +672,19 @@ class EventQueue:
 
     def changed(self) -> Future[None]:
         """Completes when an event has arrived since `take` last returned None, or at their end."""
+
+@final
+class AwaitedCalls:
+    """The awaitable calls on one stream. At most one is pending at a time."""
+
+    def admit(self, name: str) -> None:
+        """Admits the blocking call `name`. If another call is pending, the stream fails."""
+
+    def begin(self, name: str) -> None:
+        """Admits the awaitable call `name`, which is pending until `end`."""
+
+    def end(self, error: str | None) -> None:
+        """Ends the pending call. If it has raised `error`, the stream fails."""
 
 @final
 class NativeWriter:

@@ -4,6 +4,9 @@ Derive a class from the kind you need, and pass an instance to `Node.start_group
 the library's threads, one at a time. Callbacks that are coroutines run on the event loop that
 `start_group` was called on. An exception in a callback stops the group on this node, and every call
 then raises it. Only a failed `save_snapshot` does not stop the group.
+
+In a coroutine, use `await writer.awrite(data)` and `await reader.aread(size)`: `write` and `read`
+block the event loop.
 """
 
 import abc

@@ -1,14 +1,23 @@
 """Snapshots as files: what `save_snapshot` writes to and `restore_snapshot` reads from."""
 
+import asyncio
+import concurrent.futures
 import io
 import os
+import sys
+import threading
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, TypeVar
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
-    from libraft._libraft import NativeReader, NativeWriter
+    from libraft._libraft import AwaitedCalls, NativeReader, NativeWriter
+
+_Result = TypeVar("_Result")
+# How often an awaitable call checks whether its snapshot was cancelled.
+_CHECK_INTERVAL_S = 0.1
 
 
 class SnapshotWriter(io.RawIOBase):
@@ -16,11 +25,14 @@ class SnapshotWriter(io.RawIOBase):
 
     For many small writes, wrap it in an `io.BufferedWriter`; for text, in an `io.TextIOWrapper`.
     `pickle.dump` and similar functions accept it as it is.
+
+    `write` and `write_folder` block. In an `async def`, await `awrite` and `awrite_folder` instead.
     """
 
-    def __init__(self, native: "NativeWriter") -> None:
+    def __init__(self, native: "NativeWriter", calls: "AwaitedCalls") -> None:
         super().__init__()
         self._native = native
+        self._calls = calls
 
     def writable(self) -> bool:
         """True."""
@@ -28,7 +40,20 @@ class SnapshotWriter(io.RawIOBase):
 
     def write(self, data: "ReadableBuffer", /) -> int:
         """Writes all of `data`, and returns its length in bytes."""
+        self._calls.admit("write")
         return self._native.write(data)
+
+    def awrite(self, data: "ReadableBuffer", /) -> Coroutine[Any, Any, int]:
+        """Like `write`, but the event loop continues while it waits for the disk or the network.
+
+        Await it before the next call, and before the callback returns. Otherwise the save fails,
+        as it does if this call fails or its task is cancelled. A call that is made too early raises
+        UsageError. If the snapshot is cancelled, the call raises ValueError within 0.1 s.
+
+        `data` may be changed at once. Each call starts a thread, so pass about 1 MiB at a time.
+        """
+        unchanging = data if isinstance(data, bytes) else memoryview(data).tobytes()
+        return _awaitable(self, "awrite", lambda: self._native.write(unchanging))
 
     @property
     def is_comparison(self) -> bool:
@@ -56,7 +81,12 @@ class SnapshotWriter(io.RawIOBase):
 
         Raises OSError if a file cannot be read, or is a link or another special file.
         """
+        self._calls.admit("write_folder")
         self._native.write_folder(path)
+
+    def awrite_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
+        """Like `write_folder`, but awaitable. The rules of `awrite` apply."""
+        return _awaitable(self, "awrite_folder", lambda: self._native.write_folder(path))
 
 
 @dataclass(frozen=True)
@@ -78,11 +108,14 @@ class SnapshotReader(io.RawIOBase):
 
     `read(n)` returns n bytes unless the snapshot ends first. For many small reads, wrap it in an
     `io.BufferedReader`.
+
+    `read` and `read_folder` block. In an `async def`, await `aread` and `aread_folder` instead.
     """
 
-    def __init__(self, native: "NativeReader") -> None:
+    def __init__(self, native: "NativeReader", calls: "AwaitedCalls") -> None:
         super().__init__()
         self._native = native
+        self._calls = calls
 
     @property
     def info(self) -> SnapshotInfo:
@@ -104,6 +137,7 @@ class SnapshotReader(io.RawIOBase):
 
     def readinto(self, buffer: "WriteableBuffer", /) -> int:
         """Fills `buffer`, and returns the number of bytes read, which is smaller at the end."""
+        self._calls.admit("read")
         with memoryview(buffer) as view, view.cast("B") as target:
             data = self._native.read(len(target))
             target[: len(data)] = data
@@ -113,7 +147,20 @@ class SnapshotReader(io.RawIOBase):
         """Reads `size` bytes, or the rest of the snapshot if that is less or if `size` is -1."""
         if size is None or size < 0:
             return self.readall()
+        self._calls.admit("read")
         return self._native.read(size)
+
+    def aread(self, size: int = -1, /) -> Coroutine[Any, Any, bytes]:
+        """Like `read`, but the event loop continues while it waits for the storage.
+
+        Await it before the next call, and before the callback returns. Otherwise the restore fails,
+        as it does if this call fails or its task is cancelled. A call that is made too early raises
+        UsageError. If the restore is cancelled, the call raises ValueError within 0.1 s.
+
+        Each call starts a thread, so read about 1 MiB at a time.
+        """
+        size = sys.maxsize if size < 0 else size
+        return _awaitable(self, "aread", lambda: self._native.read(size))
 
     def read_folder(self, path: "str | os.PathLike[str]") -> None:
         """Creates the folder `path` with what `write_folder` wrote. It is durable on return.
@@ -123,4 +170,66 @@ class SnapshotReader(io.RawIOBase):
 
         Raises OSError if a file cannot be written, or if no folder was written at this position.
         """
+        self._calls.admit("read_folder")
         self._native.read_folder(path)
+
+    def aread_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
+        """Like `read_folder`, but awaitable. The rules of `aread` apply.
+
+        If it is cancelled, it may still write one more piece to the folder.
+        """
+        return _awaitable(self, "aread_folder", lambda: self._native.read_folder(path))
+
+
+def _awaitable(
+    stream: SnapshotWriter | SnapshotReader, name: str, blocking: Callable[[], _Result]
+) -> Coroutine[Any, Any, _Result]:
+    """Not a coroutine itself: the call must count as pending even if it is never awaited."""
+    calls = stream._calls
+
+    async def call() -> _Result:
+        try:
+            result = await _unless_cancelled(stream, _on_thread(blocking))
+        except BaseException as error:
+            calls.end(repr(error))
+            raise
+        calls.end(None)
+        return result
+
+    calls.begin(name)
+    call.__qualname__ = name  # for Python's warning that it was never awaited
+    return call()
+
+
+async def _unless_cancelled(
+    stream: SnapshotWriter | SnapshotReader, running: "concurrent.futures.Future[_Result]"
+) -> _Result:
+    """A blocking call sees its cancellation only once the storage or the network has answered."""
+    future = asyncio.wrap_future(running)
+    try:
+        while not future.done() and not stream.cancelled:
+            await asyncio.wait([future], timeout=_CHECK_INTERVAL_S)
+        if stream.cancelled:
+            raise ValueError("the snapshot was cancelled: its group has stopped or its node closes")
+        return future.result()
+    finally:
+        future.cancel()
+
+
+def _on_thread(blocking: Callable[[], _Result]) -> "concurrent.futures.Future[_Result]":
+    """Runs a call on a thread of its own.
+
+    In the event loop's executor, slow receivers could occupy all threads. And the interpreter would
+    wait for them at exit, before the nodes are closed.
+    """
+    future: concurrent.futures.Future[_Result] = concurrent.futures.Future()
+
+    def run() -> None:
+        if future.set_running_or_notify_cancel():
+            try:
+                future.set_result(blocking())
+            except BaseException as error:
+                future.set_exception(error)
+
+    threading.Thread(target=run, name="libraft-snapshot", daemon=True).start()
+    return future

@@ -134,9 +134,9 @@ class Behaviour:
         destroyed += 1
 
 
-def write(writer: libraft.SnapshotWriter, state: bytes) -> None:
-    """Writes the state. For a comparison, the header is enough."""
-    writer.write(state[:HEAD_BYTES] if writer.is_comparison else state)
+def to_write(writer: libraft.SnapshotWriter, state: bytes) -> bytes:
+    """The part of the state to write. For a comparison, the header is enough."""
+    return state[:HEAD_BYTES] if writer.is_comparison else state
 
 
 class Memory(Behaviour, libraft.StateMachine):
@@ -147,7 +147,7 @@ class Memory(Behaviour, libraft.StateMachine):
 
     def save_snapshot(self, writer: libraft.SnapshotWriter) -> None:
         self.enter("save")
-        write(writer, self.saved())
+        writer.write(to_write(writer, self.saved()))
 
     def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
         self.enter("restore")
@@ -169,7 +169,7 @@ class Concurrent(Behaviour, libraft.ConcurrentStateMachine[bytes]):
 
     def save_snapshot(self, prepared: bytes, writer: libraft.SnapshotWriter) -> None:
         self.enter("save")
-        write(writer, prepared)
+        writer.write(to_write(writer, prepared))
 
     def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
         self.enter("restore")
@@ -202,7 +202,7 @@ class OnDisk(Behaviour, libraft.OnDiskStateMachine[bytes]):
 
     def save_snapshot(self, prepared: bytes, writer: libraft.SnapshotWriter) -> None:
         self.enter("save")
-        write(writer, prepared)
+        writer.write(to_write(writer, prepared))
 
     def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
         self.enter("restore")
@@ -240,11 +240,11 @@ class AsyncMemory(Behaviour, libraft.StateMachine):
 
     async def save_snapshot(self, writer: libraft.SnapshotWriter) -> None:
         await self.enter_async("save")
-        write(writer, self.saved())
+        await writer.awrite(to_write(writer, self.saved()))
 
     async def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
         await self.enter_async("restore")
-        self.restored(reader.read())
+        self.restored(await reader.aread())
 
     def destroy(self) -> None:
         self.count_destroyed()
@@ -266,13 +266,13 @@ class AsyncConcurrent(Concurrent):
         self, prepared: bytes, writer: libraft.SnapshotWriter
     ) -> None:
         await self.enter_async("save")
-        write(writer, prepared)
+        await writer.awrite(to_write(writer, prepared))
 
     async def restore_snapshot(  # type: ignore[override]
         self, reader: libraft.SnapshotReader
     ) -> None:
         await self.enter_async("restore")
-        self.restored(reader.read())
+        self.restored(await reader.aread())
 
 
 class AsyncOnDisk(OnDisk):
@@ -295,13 +295,13 @@ class AsyncOnDisk(OnDisk):
         self, prepared: bytes, writer: libraft.SnapshotWriter
     ) -> None:
         await self.enter_async("save")
-        write(writer, prepared)
+        await writer.awrite(to_write(writer, prepared))
 
     async def restore_snapshot(  # type: ignore[override]
         self, reader: libraft.SnapshotReader
     ) -> None:
         await self.enter_async("restore")
-        self.restored(reader.read())
+        self.restored(await reader.aread())
         await asyncio.to_thread(self.store)
 
 

@@ -1,0 +1,128 @@
+//! Tracks the awaitable calls on the stream of a snapshot, such as `awrite`. A call that is
+//! forgotten or interrupted leaves a gap in the stream, so its callback must not succeed.
+
+use std::io::{self, Read, Write};
+use std::sync::Arc;
+
+use libraft::lock::Mutex;
+use pyo3::prelude::*;
+
+use crate::error::invalid;
+
+/// How much an abandoned call still reads or writes.
+const PIECE_BYTES: usize = 1 << 20;
+
+#[derive(Default)]
+enum State {
+    #[default]
+    Idle,
+    /// The name of the call that has not been awaited to its end.
+    Pending(String),
+    /// Why the stream is incomplete. This state is final.
+    Failed(String),
+}
+
+/// The awaitable calls on one stream. At most one is pending at a time.
+#[pyclass(frozen, module = "libraft._libraft")]
+#[derive(Clone, Default)]
+pub struct AwaitedCalls(Arc<Mutex<State>>);
+
+#[pymethods]
+impl AwaitedCalls {
+    /// Admits the blocking call `name`. If another call is pending, the stream fails.
+    fn admit(&self, py: Python<'_>, name: &str) -> PyResult<()> {
+        self.enter(name, State::Idle).map_err(|message| invalid(py, message))
+    }
+
+    /// Admits the awaitable call `name`, which is pending until `end`.
+    fn begin(&self, py: Python<'_>, name: &str) -> PyResult<()> {
+        self.enter(name, State::Pending(name.to_string())).map_err(|message| invalid(py, message))
+    }
+
+    /// Ends the pending call. If it has raised `error`, the stream fails.
+    fn end(&self, error: Option<&str>) {
+        let mut state = self.0.lock();
+        let State::Pending(name) = &*state else { return };
+        *state = error.map_or(State::Idle, |error| {
+            State::Failed(format!(
+                "{name}() ended with {error}, so a part of the snapshot may be missing: \
+                 let the callback fail after such an error"
+            ))
+        });
+    }
+}
+
+impl AwaitedCalls {
+    /// Returns an error unless every call was awaited and has succeeded. Called when the callback
+    /// has ended; a call that still runs then stops.
+    pub fn finish(&self, py: Python<'_>) -> PyResult<()> {
+        self.require_idle(State::Idle, |pending| {
+            format!(
+                "the callback returned before {pending}() had finished, so a part of the \
+                 snapshot may be missing: await every call before you return"
+            )
+        })
+        .map_err(|message| invalid(py, message))
+    }
+
+    /// Wraps a stream, so that a long call stops when the stream fails.
+    pub fn guard<S>(&self, stream: S) -> Guarded<S> {
+        Guarded { stream, calls: self.clone() }
+    }
+
+    fn enter(&self, name: &str, next: State) -> Result<(), String> {
+        self.require_idle(next, |pending| {
+            format!(
+                "{name}() was called before {pending}() had finished, so the order of the \
+                 snapshot's bytes is unknown: await each call before you make the next"
+            )
+        })
+    }
+
+    /// Returns text, because creating an exception runs Python code, which must not hold the lock.
+    fn require_idle(&self, next: State, why: impl FnOnce(&str) -> String) -> Result<(), String> {
+        let mut state = self.0.lock();
+        let message = match &*state {
+            State::Idle => {
+                *state = next;
+                return Ok(());
+            }
+            State::Pending(pending) => why(pending),
+            State::Failed(message) => message.clone(),
+        };
+        *state = State::Failed(message.clone());
+        Err(message)
+    }
+}
+
+/// A reader or writer that fails once its [`AwaitedCalls`] have failed.
+pub struct Guarded<S> {
+    stream: S,
+    calls: AwaitedCalls,
+}
+
+impl<S> Guarded<S> {
+    fn stream(&mut self) -> io::Result<&mut S> {
+        match &*self.calls.0.lock() {
+            State::Failed(message) => Err(io::Error::other(message.clone())),
+            State::Idle | State::Pending(_) => Ok(&mut self.stream),
+        }
+    }
+}
+
+impl<W: Write> Write for Guarded<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.stream()?.write(&bytes[..bytes.len().min(PIECE_BYTES)])
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.stream()?.flush()
+    }
+}
+
+impl<R: Read> Read for Guarded<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = buffer.len().min(PIECE_BYTES);
+        self.stream()?.read(&mut buffer[..length])
+    }
+}
