@@ -11,6 +11,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -96,6 +97,12 @@ class Cluster:
         holder.bind(("127.0.0.1", 0))
         return f"127.0.0.1:{holder.getsockname()[1]}"
 
+    def closing(self, listener: socket.socket) -> socket.socket:
+        """Closes a listening socket with the cluster, and wakes a thread that accepts on it."""
+        self._cleanup.enter_context(listener)
+        self._cleanup.callback(listener.shutdown, socket.SHUT_RDWR)
+        return listener
+
     def spawn(
         self, command: list[str], output: Path, log: Path, cwd: Path | None
     ) -> "subprocess.Popen[bytes]":
@@ -114,6 +121,56 @@ class Cluster:
         self._cleanup.callback(child.wait)
         self._cleanup.callback(child.kill)
         return child
+
+
+class Relay:
+    """Forwards connections to `target`, and counts the bytes that are sent there. A node that
+    advertises the relay's address gets all its snapshots through it."""
+
+    def __init__(self, cluster: Cluster, target: str) -> None:
+        self.sent_bytes = 0
+        self._target = split_address(target)
+        self._lock = threading.Lock()
+        self._alarm: tuple[int, Callable[[], object]] | None = None
+        listener = cluster.closing(socket.create_server(("127.0.0.1", 0)))
+        self.address = f"127.0.0.1:{listener.getsockname()[1]}"
+        threading.Thread(target=self._accept, args=(listener,), daemon=True).start()
+
+    def call_after(self, more_bytes: int, action: Callable[[], object]) -> None:
+        """Calls `action` on a thread of the relay, which forwards nothing more meanwhile."""
+        with self._lock:
+            self._alarm = (self.sent_bytes + more_bytes, action)
+
+    def _accept(self, listener: socket.socket) -> None:
+        with contextlib.suppress(OSError):  # the cluster has closed the listener
+            while True:
+                threading.Thread(
+                    target=self._serve, args=listener.accept()[:1], daemon=True
+                ).start()
+
+    def _serve(self, client: socket.socket) -> None:
+        with contextlib.suppress(OSError), client, socket.create_connection(self._target) as server:
+            answers = threading.Thread(target=self._copy, args=(server, client, False), daemon=True)
+            answers.start()
+            self._copy(client, server, True)
+            answers.join()
+
+    def _copy(self, source: socket.socket, sink: socket.socket, is_counted: bool) -> None:
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(1 << 16):
+                if is_counted:
+                    self._count(len(data))
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)  # also ends the other direction
+
+    def _count(self, size_bytes: int) -> None:
+        with self._lock:
+            self.sent_bytes += size_bytes
+            if self._alarm and self.sent_bytes >= self._alarm[0]:
+                self._alarm[1]()
+                self._alarm = None
 
 
 class Process:

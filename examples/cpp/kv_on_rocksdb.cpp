@@ -15,9 +15,10 @@
 //     kv_on_rocksdb --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 8004
 //     echo 'add 4 127.0.0.1:7004' | nc -N 127.0.0.1 8001
 //
-// The state machine is in rocksdb_store.hpp. The node keeps the older part of its log in a second
-// RocksDB, instead of sled: see rocksdb_checkpoint.hpp. raftctl cannot open that database, so this
-// program has the commands for a stopped node itself:
+// The state machine is in rocksdb_store.hpp, and the form of its snapshots in rocksdb_snapshot.hpp.
+// The node keeps the older part of its log in a second RocksDB, instead of sled: see
+// rocksdb_checkpoint.hpp. raftctl cannot open that database, so this program has the commands for a
+// stopped node itself:
 //
 //     kv_on_rocksdb --node 1 --directory data-1 --stopped inspect
 //
@@ -130,8 +131,7 @@ class Requests {
     return std::string("error IO rejected final ") + error.what() + "\n";
   }
 
-  // Let the same node make all backups. Its files differ from those of the others, and a backup
-  // writes only what is new.
+  // A backup writes only the blocks that are new, whichever member has made the earlier ones.
   [[noreturn]] void back_up_every(std::chrono::seconds interval) {
     for (;;) {
       std::this_thread::sleep_for(interval);
@@ -237,6 +237,7 @@ struct Settings {
 const char *const usage =
     "usage: kv_on_rocksdb --node N --directory DIR [--listen HOST:PORT] [--clients PORT]\n"
     "    LIBRAFT_CLUSTER_KEY   in the environment: a secret that protects the connections (raftctl cluster-key)\n"
+    "    --advertise HOST:PORT the address at which the others reach this node, if not that of --listen\n"
     "    --member N=HOST:PORT  an initial member; give all of them the same list\n"
     "    --restore-from DIR    with --member: a new group begins with the newest backup in DIR\n"
     "    --archive DIR         where backups go\n"
@@ -259,9 +260,12 @@ Settings read_settings(int argc, char **argv) {
   settings.node.cluster = "kv-on-rocksdb";
   if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY")) settings.node.cluster_key = key;
   settings.group.group_id = 1;
+  // A member that lags compares the leader's snapshot with its own state, and gets only the rest.
+  settings.group.snapshot_reuse_state = true;
   const std::pair<const char *, std::string *> texts[] = {
       {"--directory", &settings.directory},
       {"--listen", &settings.node.listen_address},
+      {"--advertise", &settings.node.advertised_address},
       {"--restore-from", &settings.restore_from},
       {"--stopped", &settings.stopped_command},
       {"--confirm", &settings.confirmation},

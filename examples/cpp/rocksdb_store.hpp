@@ -4,6 +4,7 @@
 #define ROCKSDB_STORE_HPP
 
 #include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/utilities/write_batch_with_index.h>
 
 #include <chrono>
@@ -17,17 +18,13 @@
 #include <vector>
 
 #include "rocksdb_logger.hpp"
+#include "rocksdb_snapshot.hpp"
 
 namespace kv {
 
 namespace fs = std::filesystem;
 using libraft::Result;
 using rocksdb::Slice;
-
-// What a state machine throws becomes the error that stops the group on this node.
-inline void check(const rocksdb::Status &status) {
-  if (!status.ok()) throw std::runtime_error("RocksDB: " + status.ToString());
-}
 
 // ---------------------------------------------------------------- entries
 
@@ -65,8 +62,8 @@ inline std::vector<Operation> to_operations(std::string_view entry) {
 
 // ---------------------------------------------------------------- the state machine
 
-// The files of a database, or of a view of one: a folder for recent data, and one for old data,
-// which may be on another disk. They are deleted with this object, unless they are to be kept.
+// The files of a database: a folder for recent data, and one for old data, which may be on another
+// disk. They are deleted with this object, unless they are to be kept.
 struct Folders {
   fs::path recent, old;
   bool are_kept = false;
@@ -85,6 +82,14 @@ struct Database {
   std::unique_ptr<rocksdb::DB> db;  // closes before the folders are deleted
 };
 
+// The state at one index. It outlives a restore, which replaces the database.
+struct View {
+  explicit View(std::shared_ptr<Database> of) : database(std::move(of)), at(database->db.get()) {}
+
+  std::shared_ptr<Database> database;
+  rocksdb::ManagedSnapshot at;  // is released before the database closes
+};
+
 struct StoreOptions {
   fs::path directory, old_directory;
   std::uint64_t recent_bytes = UINT64_MAX;  // above that, RocksDB moves old data to old_directory
@@ -93,7 +98,7 @@ struct StoreOptions {
 };
 
 // The directory has the database in the folder `db-N`. The file `current` has the number N.
-class Store : public libraft::OnDiskStateMachine<std::unique_ptr<Folders>> {
+class Store : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
  public:
   // The node must be open: its lock keeps other processes away from these folders.
   explicit Store(StoreOptions options) : options_(std::move(options)) {
@@ -107,13 +112,12 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<Folders>> {
     } else {
       make_current(number_);
     }
-    // A crash leaves views behind, and databases that were not current yet, or no longer.
+    // A crash leaves databases behind that were not current yet, or no longer.
     const std::string name = "db-" + std::to_string(number_);
     for (const fs::path &parent : {options_.directory, options_.old_directory})
       for (const fs::directory_entry &entry : fs::directory_iterator(parent)) {
         const std::string found = entry.path().filename();
-        if (found != name && (found.rfind("db-", 0) == 0 || found.rfind("view-", 0) == 0))
-          fs::remove_all(entry.path());
+        if (found != name && found.rfind("db-", 0) == 0) fs::remove_all(entry.path());
       }
     std::unique_ptr<Folders> folders = folders_named(name);
     folders->are_kept = true;
@@ -149,48 +153,26 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<Folders>> {
     return {};
   }
 
-  // Links the files of the database into other folders. This takes milliseconds, whatever its size.
-  // (rocksdb::Checkpoint puts all files in one folder, and copies those of another disk.)
-  Result<std::unique_ptr<Folders>> prepare_snapshot() override {
-    std::unique_ptr<Folders> view = folders_named("view-" + std::to_string(++views_));
-    fs::create_directory(view->recent);
-    fs::create_directory(view->old);
-    rocksdb::DB *const db = database_->db.get();
-    check(db->DisableFileDeletions());
-    const std::unique_ptr<rocksdb::DB, void (*)(rocksdb::DB *)> enable_again(
-        db, [](rocksdb::DB *disabled) { disabled->EnableFileDeletions().PermitUncheckedError(); });
-    rocksdb::LiveFilesStorageInfoOptions without_flush;  // it might wait for compactions
-    without_flush.wal_size_for_flush = UINT64_MAX;
-    std::vector<rocksdb::LiveFileStorageInfo> files;
-    check(db->GetLiveFilesStorageInfo(without_flush, &files));
-    for (const rocksdb::LiveFileStorageInfo &file : files) {
-      const bool is_old = file.directory == database_->folders->old;
-      const fs::path from = fs::path(file.directory) / file.relative_filename;
-      const fs::path to = (is_old ? view->old : view->recent) / file.relative_filename;
-      if (!file.replacement_contents.empty()) {
-        check(rocksdb::WriteStringToFile(env_, file.replacement_contents, to));
-      } else if (file.trim_to_size) {  // RocksDB still appends to it
-        fs::copy_file(from, to);
-        fs::resize_file(to, file.size);
-      } else {
-        fs::create_hard_link(from, to);
-      }
-    }
-    return view;
+  // This copies nothing. While the view exists, RocksDB keeps the values that are overwritten.
+  Result<std::unique_ptr<View>> prepare_snapshot() override {
+    return std::make_unique<View>(database_);
   }
 
-  Result<void> save_snapshot(std::unique_ptr<Folders> &view,
+  // The index of the last entry is one of the keys.
+  Result<void> save_snapshot(std::unique_ptr<View> &view,
                              libraft::SnapshotWriter &writer) override {
-    writer.write_folder(view->recent).value();
-    return writer.write_folder(view->old);
+    write_keys(*view->database->db, view->at.snapshot(), writer);
+    return {};
   }
 
-  // The old database stays current until the new one is complete and durable.
+  // The old database stays current until the new one is complete and durable. If the restore is
+  // cancelled or fails, `next` deletes its files; after a crash, the next start does.
   Result<void> restore_snapshot(libraft::SnapshotReader &reader) override {
     std::unique_ptr<Folders> folders = folders_named("db-" + std::to_string(number_ + 1));
-    reader.read_folder(folders->recent).value();
-    reader.read_folder(folders->old).value();
+    if (fs::exists(folders->recent))  // its keys would become part of the new state
+      throw std::runtime_error(folders->recent.string() + " is left over: restart this process");
     std::shared_ptr<Database> next = open_database(std::move(folders));
+    read_keys(*next->db, reader);
     next->folders->are_kept = true;  // before a crash or an error can leave it current
     make_current(number_ + 1);
     ++number_;
@@ -325,7 +307,7 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<Folders>> {
 
   const StoreOptions options_;
   rocksdb::Env *const env_ = rocksdb::Env::Default();
-  std::uint64_t number_ = 1, views_ = 0;
+  std::uint64_t number_ = 1;
 
   // Only the state machine's functions change these, and they never overlap. Others need the mutex.
   std::mutex mutex_;
