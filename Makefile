@@ -28,7 +28,7 @@ SYSTEM_LIBS := -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
 .PHONY: help help-all bench-chart setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
-        conformance-accept exit-matrix fuzz bench bench-compare bench-snapshots bench-languages sim sim-long soak soak-bindings power-cuts package-python \
+        conformance-accept exit-matrix fuzz bench bench-compare bench-snapshots bench-databases bench-languages sim sim-long soak soak-bindings power-cuts package-python \
         package-node package-java generate header abi-accept third-party install clean
 
 # What `make help` shows, in this order.
@@ -152,7 +152,7 @@ demo-mixed: ## the demo, with the key-value programs of all languages as one clu
 
 bench: bench-chart ## measure throughput, latency, snapshots and each language, and redraw the README's chart
 	@echo
-	@$(CARGO) run --locked --quiet --profile $(PROFILE) -p raftctl -- bench-snapshots $(BENCH_SNAPSHOTS)
+	@$(MAKE) --no-print-directory bench-snapshots
 	@echo
 	@$(MAKE) --no-print-directory bench-languages
 
@@ -173,8 +173,17 @@ bench-compare: ## compare the working tree with a commit, in alternating turns: 
 
 # For example BENCH_SNAPSHOTS="--state-mib 256".
 BENCH_SNAPSHOTS ?=
-bench-snapshots: build ## measure full and incremental snapshot transfers, and backups
+bench-snapshots: build ## measure full and incremental snapshot transfers, also of databases, and backups
 	@$(CARGO) run --locked --quiet --profile $(PROFILE) -p raftctl -- bench-snapshots $(BENCH_SNAPSHOTS)
+	@echo
+	@$(MAKE) --no-print-directory bench-databases
+
+# For example BENCH_DATABASES="--state-mib 256 --resumed-mib 400".
+BENCH_DATABASES ?=
+bench-databases: ## the last part of bench-snapshots: how much of a SQLite or RocksDB state is sent
+	@.ci/setup bench-databases
+	@bindings/python/stage $(PROFILE)
+	@PYTHONPATH=target/python target/venv/bin/python -B tests/bench/snapshots.py $(BENCH_DATABASES)
 
 # For example BENCH_LANGUAGES="--seconds 1 --driver rust --driver java".
 BENCH_LANGUAGES ?=
