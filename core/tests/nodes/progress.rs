@@ -214,6 +214,35 @@ fn a_slow_receiver_of_many_groups_does_not_delay_the_snapshot_of_another_node() 
 }
 
 #[test]
+fn a_slow_transfer_ends_when_its_group_stops_on_either_node() {
+    for stops_sender in [true, false] {
+        let folder = Folder::new();
+        let [sender, slow] = [1, 2].map(|node_id| {
+            let snapshot_send_bytes_per_second = u64::from(stops_sender);
+            let snapshot_receive_bytes_per_second = if stops_sender { 0 } else { 1000 };
+            Node::open(NodeOptions {
+                snapshot_send_bytes_per_second,
+                snapshot_receive_bytes_per_second,
+                ..node_options(&folder, node_id)
+            })
+            .unwrap()
+        });
+        let options = form_alone(&sender, keeping_nothing(group_options(&[])));
+        let group = sender.start_group(options, recorder(Behaviour::default()).0).unwrap();
+        group.wait_ready(TIMEOUT).wait().unwrap();
+        propose(&group, &"x".repeat(500_000)).unwrap();
+        take_snapshot(&group).unwrap();
+        let joined = slow.start_group(waiting(), recorder(Behaviour::default()).0).unwrap();
+        change(&group, vec![Change::add_learner(2, slow.status().unwrap().address)]).unwrap();
+        let sendings = || sender.status().unwrap().sending_snapshots;
+        let has_begun = || stops_sender || status(&joined).received_snapshot_total_bytes > 0;
+        eventually("the transfer", || (sendings() == 1 && has_begun()).then_some(()));
+        if stops_sender { &group } else { &joined }.stop().wait().unwrap();
+        eventually("its end", || (sendings() == 0).then_some(()));
+    }
+}
+
+#[test]
 fn the_leader_says_how_far_each_member_is_and_since_when_one_is_silent() {
     let folder = Folder::new();
     let mut members = cluster(&folder, 3, |_| Behaviour::default());

@@ -9,7 +9,7 @@ use super::super::snapshots::progress::{Direction, Progress, TransferStage, Wait
 use super::super::snapshots::send::SnapshotTransfer;
 use super::super::snapshots::turns::Urgency;
 use super::groups::Stage;
-use super::snapshots::{waits_for_thread, SILENT_ELECTIONS_MAX};
+use super::snapshots::{waits_for_thread, GROUP_STOPPED, SILENT_ELECTIONS_MAX};
 use super::EventLoop;
 use crate::deliberate::{is_on, Bug};
 use crate::machine::MachineKind;
@@ -82,7 +82,14 @@ impl EventLoop {
             sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
             let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
             if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
-                progress.abort();
+                progress.abort(match () {
+                    () if has_restarted && opening.is_some() => "the peer has restarted",
+                    () if is_useless => "the term of the transfer is over, and others wait",
+                    () => "the peer is silent, or no longer a member",
+                });
+            }
+            if !self.groups.contains_key(&sending.key) {
+                progress.abort(GROUP_STOPPED);
             }
             if matches!(sending.turn, Turn::Awaited(_)) {
                 sending.urgency = self.urgency(sending.key, sending.to);

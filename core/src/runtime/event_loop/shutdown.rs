@@ -124,6 +124,7 @@ impl EventLoop {
         }
         self.node.events.history().end();
         self.node.connections.cut();
+        self.abort_receptions();
         self.node.program_storages.begin_close();
         machines
     }

@@ -25,6 +25,8 @@ use crate::types::message::PeerIdentity;
 /// many election timeouts, after the first. It would hold one of the few threads until its timeout.
 pub(super) const SILENT_ELECTIONS_MAX: u32 = 2;
 
+pub(super) const GROUP_STOPPED: &str = "the group has stopped on this node";
+
 impl EventLoop {
     /// Aborts the incoming transfers that wait for a sender which has no further use: the term of
     /// its snapshot is over, or it has not even announced one. Called at every tick.
@@ -44,10 +46,21 @@ impl EventLoop {
                 None => now >= since + (1 + SILENT_ELECTIONS_MAX) * election,
             };
             if wait == Wait::Peer && now >= since + election && is_over() {
-                progress.abort();
+                progress.abort("the peer is silent, and does not lead in this term");
+            }
+            if progress
+                .group_and_staleness()
+                .is_some_and(|(key, _)| !self.groups.contains_key(&key))
+            {
+                progress.abort(GROUP_STOPPED);
             }
             true
         });
+    }
+
+    /// A connection that is shut down still yields what it has buffered, at the rate of the limit.
+    pub(super) fn abort_receptions(&self) {
+        self.receptions.iter().filter_map(Weak::upgrade).for_each(|it| it.abort(GROUP_STOPPED));
     }
 
     /// Identifies the state that a group's state machine reaches with the work that it has now.

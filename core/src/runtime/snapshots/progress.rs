@@ -1,8 +1,7 @@
 //! Reports the progress of a snapshot transfer, in events and in the group's status.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use super::super::calls::events::Events;
@@ -58,7 +57,7 @@ pub(in crate::runtime) struct Progress {
     wait: Mutex<(Wait, Instant)>,
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
-    is_aborted: AtomicBool,
+    abort_reason: OnceLock<&'static str>,
     stage: Mutex<TransferStage>,
 }
 
@@ -81,8 +80,8 @@ impl Progress {
         now: Instant,
     ) -> Progress {
         let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
-        let (sent, is_aborted, stage) = Default::default();
-        Progress { events, inbox, peer, direction, transfer, wait, sent, is_aborted, stage }
+        let (sent, abort_reason, stage) = Default::default();
+        Progress { events, inbox, peer, direction, transfer, wait, sent, abort_reason, stage }
     }
 
     pub(in crate::runtime) fn wait(&self) -> (Wait, Instant) {
@@ -96,12 +95,12 @@ impl Progress {
     }
 
     /// Ends the transfer at its next read or write.
-    pub(in crate::runtime) fn abort(&self) {
-        self.is_aborted.store(true, Ordering::Relaxed);
+    pub(in crate::runtime) fn abort(&self, reason: &'static str) {
+        self.abort_reason.get_or_init(|| reason);
     }
 
     pub(in crate::runtime) fn is_aborted(&self) -> bool {
-        self.is_aborted.load(Ordering::Relaxed)
+        self.abort_reason.get().is_some()
     }
 
     pub(in crate::runtime) fn stage(&self) -> TransferStage {
@@ -109,13 +108,7 @@ impl Progress {
     }
 
     pub(super) fn check_not_aborted(&self) -> io::Result<()> {
-        match self.is_aborted() {
-            true => Err(io::Error::other(match self.direction {
-                Direction::Out => "the peer is silent, or no longer a member",
-                Direction::In => "the peer is silent, and does not lead in this term",
-            })),
-            false => Ok(()),
-        }
+        self.abort_reason.get().map_or(Ok(()), |reason| Err(io::Error::other(*reason)))
     }
 
     /// Tells the replica how far the transfer to a member has got.
