@@ -759,6 +759,11 @@ typedef struct libraft_bytes libraft_bytes;
 typedef struct libraft_checkpoint_store libraft_checkpoint_store;
 
 /**
+ * A connector for `connector` in libraft_node_options. It is made by libraft_connector_open.
+ */
+typedef struct libraft_connector libraft_connector;
+
+/**
  * Why a call failed: a code, an outcome and a message. Functions whose last argument is a
  * `libraft_error **` store one there if they fail and the argument is not NULL. The caller then
  * owns it, and frees it with libraft_error_free.
@@ -988,6 +993,13 @@ typedef struct {
    * quorum. By default 8; from 1 to 256.
    */
   uint64_t snapshot_transfers_max;
+  /**
+   * Opens all connections to other nodes, for example through a proxy or the port of an HTTP
+   * server. It gets a node's id and address, and returns a connected socket. It requires
+   * `cluster_key` or `certificate`. See `docs/connections.md`. NULL by default. You may free the
+   * handle after the call.
+   */
+  libraft_connector *connector;
 } libraft_node_options;
 
 /**
@@ -2151,6 +2163,27 @@ typedef struct {
    */
   libraft_checkpoint_sync_callback sync;
 } libraft_checkpoint_callbacks;
+
+/**
+ * Connects to the node `node_id`: sets `*descriptor` to a connected TCP or Unix stream socket, and
+ * returns LIBRAFT_OK. `address` is the address that the node is listed with, or that it
+ * advertises; the library does not resolve it. The next byte that is read from the socket must
+ * come from that node.
+ *
+ * **Threads**: threads of the library, several at once, and at most four for one node. The call
+ * may block, but needs a timeout of its own. The library gives up on it after an election timeout,
+ * though not before two seconds, and closes a socket that comes later. Closing the node waits for
+ * it for one second, so it may still run afterwards: free `user_data` only in `destroy`.
+ * **Ownership**: after LIBRAFT_OK the library owns the socket, and changes its options. After any
+ * other result it ignores `*descriptor`. `request` and `address` are valid until the call returns.
+ * **Errors**: return any error code, after libraft_request_set_message. The node then counts as
+ * unreachable, with the message as the reason, and is dialed again later.
+ */
+typedef int32_t (*libraft_connect_callback)(void *user_data,
+                                            libraft_request *request,
+                                            uint64_t node_id,
+                                            const char *address,
+                                            int *descriptor);
 
 /**
  * A stopped node.
@@ -3639,6 +3672,52 @@ int32_t libraft_lookup_set(libraft_lookup *lookup,
                            const void *value,
                            size_t value_len,
                            libraft_error **error);
+
+/**
+ * Creates a connector, which opens a node's connections to other nodes: for example through a
+ * proxy, a tunnel, or the port of an HTTP server. The library runs TLS and its handshake over
+ * them. See libraft_node_accept for the other end, and `docs/connections.md`.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*connector`, and frees it with libraft_connector_free. `destroy`
+ * may be NULL. It is called exactly once: when the handle and its nodes are freed and no callback
+ * runs, or before this function returns an error.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_BUSY.
+ */
+int32_t libraft_connector_open(libraft_connect_callback callback,
+                               void *user_data,
+                               libraft_destroy_callback destroy,
+                               libraft_connector **connector,
+                               libraft_error **error);
+
+/**
+ * Frees the handle of a connector. A node that was opened with the connector keeps using it. NULL
+ * is allowed.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: takes the handle. If nothing else uses the connector, this calls `destroy`.
+ * **Errors**: none; an invalid handle is ignored.
+ */
+void libraft_connector_free(libraft_connector *connector);
+
+/**
+ * Takes over a connection from another node that the program has accepted, for example on the port
+ * of its HTTP server. `descriptor` is a connected TCP or Unix stream socket. `already_read` has
+ * the bytes of that node that the program has read from it, at most 64 KiB. The peer is
+ * authenticated later, like one that connects to `listen_address`.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the library owns the socket, and closes it if the call fails, whatever the error.
+ * The bytes are copied.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT if the node has neither a key nor a certificate, for
+ * any other kind of descriptor, or if the peer has already reset the connection;
+ * LIBRAFT_ERR_CLOSED, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_node_accept(libraft_node *node,
+                            int descriptor,
+                            const void *already_read,
+                            size_t already_read_len,
+                            libraft_error **error);
 
 /**
  * Describes a stopped node and its groups, as `raftctl inspect` does. It writes neither to the

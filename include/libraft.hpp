@@ -91,6 +91,7 @@
 #include "libraft/checkpoint_store.hpp"
 #include "libraft/completion.hpp"
 #include "libraft/code.hpp"
+#include "libraft/connector.hpp"
 #include "libraft/error.hpp"
 #include "libraft/event.hpp"
 #include "libraft/group.hpp"

@@ -31,6 +31,7 @@ pub use snapshot::DirectoryStorage;
 pub use types::cancellation::Cancellation;
 pub use types::change::{Change, ChangeKind};
 pub use types::checkpoint_store::CheckpointStore;
+pub use types::connector::Connector;
 pub use types::error::{Code, Error, ErrorKind, Leader, Outcome, Result};
 pub use types::event::GroupEvent;
 pub use types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};

@@ -54,6 +54,7 @@ pub struct Tables {
     pub checkpoint_stores: Table<crate::checkpoint_store::CheckpointStoreObject>,
     pub lookups: Table<crate::checkpoint_store::LookupObject>,
     pub inspections: Table<crate::stopped::InspectionObject>,
+    pub connectors: Table<crate::connector::ForeignConnector>,
 }
 
 /// Registers an object. It lives until [`take`], and as long as a call that has looked it up runs.

@@ -63,6 +63,8 @@ pub mod backup;
 
 pub mod checkpoint_store;
 
+pub mod connector;
+
 pub mod stopped;
 
 pub mod queue;

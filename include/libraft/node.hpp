@@ -219,6 +219,20 @@ class Node {
     });
   }
 
+  /// Takes over a connection from another node that the program has accepted, for example on the
+  /// port of its HTTP server. `descriptor` is a connected TCP or Unix stream socket. The library
+  /// owns it, and closes it if the call fails. `already_read` has the bytes of that node that the
+  /// program has read from it, at most 64 KiB. Never blocks. See Connector for the other end.
+  ///
+  /// Errors: Code::invalid_argument if the node has neither a key nor a certificate, for any other
+  /// kind of descriptor, or if the peer has already reset the connection; Code::closed.
+  Result<void> accept(int descriptor, bytes_view already_read = {}) {
+    return detail::checked([&](libraft_error **error) {
+      return libraft_node_accept(handle(), descriptor, already_read.data(), already_read.size(),
+                                 error);
+    });
+  }
+
   /// The current status of the node.
   ///
   /// Errors: Code::closed.

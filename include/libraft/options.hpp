@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "checkpoint_store.hpp"
+#include "connector.hpp"
 #include "convert.hpp"
 #include "storage.hpp"
 
@@ -123,6 +124,10 @@ struct NodeOptions {
   /// peer gets at most half of them, or three quarters for groups that need it for their quorum. By
   /// default 8; from 1 to 256.
   std::uint64_t snapshot_transfers_max = detail::default_node_options().snapshot_transfers_max;
+  /// Opens all connections to other nodes, for example through a proxy or the port of an HTTP
+  /// server. It gets a node's id and address, and returns a connected socket. It requires
+  /// `cluster_key` or `certificate`. See `docs/connections.md`. None by default.
+  SharedConnector connector;
 
   /// The same for the C API; it points into this object, and into the arguments, which it fills.
   libraft_node_options to_c(std::vector<const char *> &c_cluster_keys) const {
@@ -158,6 +163,7 @@ struct NodeOptions {
     options.cluster_keys_count = c_cluster_keys.size();
     options.checkpoint_store = checkpoint_store.handle();
     options.snapshot_transfers_max = snapshot_transfers_max;
+    options.connector = connector.handle();
     return options;
   }
 };

@@ -34,6 +34,7 @@ static void structs_have_the_sizes_and_offsets_of_the_abi(void) {
   AT(libraft_node_options, cluster_keys_count, 200);
   AT(libraft_node_options, checkpoint_store, 208);
   AT(libraft_node_options, snapshot_transfers_max, 216);
+  AT(libraft_node_options, connector, 224);
   AT(libraft_node_status, cluster, 8);
   AT(libraft_node_status, node_id, 272);
   AT(libraft_node_status, incarnation, 280);

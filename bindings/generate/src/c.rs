@@ -124,6 +124,7 @@ fn options(interface: &Interface) -> String {
     let mut out = "use std::ffi::c_char;\n\nuse libraft::{GroupOptions, NodeOptions, Result};\n\n\
         use crate::boundary::{self, SizeFirst};\n\
         use crate::checkpoint_store::{libraft_checkpoint_store, read_checkpoint_store};\n\
+        use crate::connector::{libraft_connector, read_connector};\n\
         use crate::group::{libraft_initial_member, \
         read_initial_members};\nuse crate::storage::{libraft_storage, read_storage};\n\n"
         .to_string();
@@ -209,9 +210,10 @@ fn option_field(field: &Field) -> Vec<CField> {
                 c_field(&count, "usize", counted, "0".to_string()),
             ]
         }
-        Kind::Storage | Kind::CheckpointStore => {
+        Kind::Storage | Kind::CheckpointStore | Kind::Connector => {
             let pointer = match field.kind {
                 Kind::Storage => "*mut libraft_storage",
+                Kind::Connector => "*mut libraft_connector",
                 _ => "*mut libraft_checkpoint_store",
             };
             let optional = "NULL by default. You may free the handle after the call.";
@@ -238,6 +240,7 @@ fn option_value(field: &Field) -> String {
         Kind::InitialMembers => format!("read_initial_members(self.{name}, self.{name}_count)?"),
         Kind::Storage => format!("read_storage(self.{name})?"),
         Kind::CheckpointStore => format!("read_checkpoint_store(self.{name})?"),
+        Kind::Connector => format!("read_connector(self.{name})?"),
         other => unreachable!("no option is a {other:?}: {name}"),
     }
 }

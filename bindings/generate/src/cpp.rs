@@ -19,7 +19,7 @@ pub fn files(interface: &Interface) -> Vec<Written> {
             "options",
             "options",
             &["chrono", "cstdint", "string", "vector"],
-            &["checkpoint_store", "convert", "storage"],
+            &["checkpoint_store", "connector", "convert", "storage"],
             &options(interface),
         ),
         header(
@@ -192,6 +192,7 @@ fn option_member(field: &Field, defaults: &str) -> String {
         Kind::Texts => (format!("std::vector<std::string> {name}"), limits),
         Kind::InitialMembers => (format!("std::vector<InitialMember> {name}"), limits),
         Kind::Storage => (format!("SharedStorage {name}"), "None by default.".to_string()),
+        Kind::Connector => (format!("SharedConnector {name}"), "None by default.".to_string()),
         Kind::CheckpointStore => {
             (format!("SharedCheckpointStore {name}"), "None by default.".to_string())
         }
@@ -226,7 +227,9 @@ fn option_to_c(field: &Field) -> String {
              members.push_back({{member.node_id, member.address.c_str(), {{0, 0}}}});\n    }}\n    \
              options.{raw} = members.data();\n    options.{raw}_count = members.size();\n"
         ),
-        Kind::Storage | Kind::CheckpointStore => format!("    options.{raw} = {name}.handle();\n"),
+        Kind::Storage | Kind::CheckpointStore | Kind::Connector => {
+            format!("    options.{raw} = {name}.handle();\n")
+        }
         _ => format!("    options.{raw} = detail::or_null({name});\n"),
     }
 }

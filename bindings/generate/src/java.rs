@@ -157,7 +157,11 @@ fn value(kind: Kind) -> (&'static str, &'static str) {
             ("Optional<LibraftException>", "reader.readOptional(LibraftException::read)")
         }
         Kind::Code => ("ErrorCode", "ErrorCode.of(reader.readInt())"),
-        Kind::Texts | Kind::InitialMembers | Kind::Storage | Kind::CheckpointStore => {
+        Kind::Texts
+        | Kind::InitialMembers
+        | Kind::Storage
+        | Kind::CheckpointStore
+        | Kind::Connector => {
             unreachable!("{kind:?} is only given")
         }
     }

@@ -54,11 +54,13 @@ fn run(arguments: Vec<String>) -> Result<ExitCode> {
     let interface = read::read(&root)?;
     let mut files = c::files(&interface);
     files.extend(cpp::files(&interface));
-    let interface = interface.without_checkpoint_store();
-    for language in [python::files, node::files, java::files] {
+    let interface = interface.without(model::Kind::CheckpointStore);
+    files.extend(python::files(&interface));
+    files.push(python::stub(&root, &interface)?);
+    let interface = interface.without(model::Kind::Connector);
+    for language in [node::files, java::files] {
         files.extend(language(&interface));
     }
-    files.push(python::stub(&root, &interface)?);
     for file in &mut files {
         if file.path.ends_with(".rs") {
             file.content = format_rust(&root, &file.content)?;

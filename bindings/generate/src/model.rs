@@ -69,6 +69,8 @@ pub enum Kind {
     Storage,
     /// A checkpoint store that the program implements. Only C and C++ have it.
     CheckpointStore,
+    /// A connector that the program implements. Node.js and Java do not have it.
+    Connector,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,10 +123,10 @@ pub struct EventKind {
 }
 
 impl Interface {
-    /// The interface of Python, Node.js and Java.
-    pub fn without_checkpoint_store(mut self) -> Interface {
+    /// The interface of a language that lacks the options of this kind.
+    pub fn without(mut self, kind: Kind) -> Interface {
         for structure in &mut self.options {
-            structure.fields.retain(|field| field.kind != Kind::CheckpointStore);
+            structure.fields.retain(|field| field.kind != kind);
         }
         self
     }

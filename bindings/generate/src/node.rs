@@ -108,6 +108,7 @@ fn type_name(kind: Kind) -> &'static str {
         Kind::InitialMembers => "readonly InitialMember[]",
         Kind::Storage => "Storage",
         Kind::CheckpointStore => unreachable!("only C and C++ have a checkpoint store"),
+        Kind::Connector => unreachable!("Node.js has no connector"),
     }
 }
 

@@ -146,6 +146,7 @@ fn annotation(kind: Kind) -> &'static str {
         Kind::Texts => "Sequence[str]",
         Kind::InitialMembers => "Mapping[int, str]",
         Kind::Storage => "Storage | None",
+        Kind::Connector => "Callable[[int, str], socket.socket] | None",
         Kind::CheckpointStore => unreachable!("only C and C++ have a checkpoint store"),
     }
 }

@@ -408,6 +408,7 @@ impl Source {
             "Vec<InitialMember>" => Kind::InitialMembers,
             "Option<Arc<dyn Storage>>" => Kind::Storage,
             "Option<Arc<dyn CheckpointStore>>" => Kind::CheckpointStore,
+            "Option<Arc<dyn Connector>>" => Kind::Connector,
             _ => {
                 let message = format!("{place} is a {written}, which `Kind` does not know");
                 return Err(self.missing(&message));

@@ -12,6 +12,7 @@ mod arguments;
 mod backup;
 mod call;
 mod change;
+mod connector;
 mod entry;
 mod error;
 mod event;

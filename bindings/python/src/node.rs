@@ -8,8 +8,9 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyDict, PyTuple, PyType};
 
-use crate::arguments::{number, pem, text, type_name};
+use crate::arguments::{bytes, number, pem, text, type_name};
 use crate::call::{runs, would_deadlock, Call, Value};
+use crate::connector::detach_socket;
 use crate::error::{to_exception, wrong_type, OrRaise};
 use crate::event::{EventHub, EventListener};
 use crate::future::{Future, Ready};
@@ -195,6 +196,35 @@ impl Node {
         interpreter::check_process().or_raise(py)?;
         let node = &self.open.node;
         py.detach(|| made.and_then(|made| node.set_credentials(&made))).or_raise(py)
+    }
+
+    /// Takes over a connection from another node that the program has accepted.
+    ///
+    /// With it, nodes can share the port of an HTTP server; see the option `connector` for the
+    /// other end. The peer is authenticated later, like one that connects to `listen_address`.
+    /// Never blocks.
+    ///
+    /// Args:
+    ///     connection: A connected TCP or Unix stream socket. It is detached: the library owns
+    ///         its descriptor, and closes it if the node refuses it.
+    ///     already_read: The bytes of that node that the program has read, at most 64 KiB.
+    ///
+    /// Raises:
+    ///     UsageError: The node has neither a key nor a certificate, the socket is of another
+    ///         kind, or the peer has already reset the connection.
+    ///     ClosedError: The node is closed.
+    #[pyo3(signature = (connection, already_read = None))]
+    fn accept(
+        &self,
+        py: Python<'_>,
+        connection: &Bound<'_, PyAny>,
+        already_read: Option<&Bound<'_, PyAny>>,
+    ) -> PyResult<()> {
+        let already_read = already_read.map(|it| bytes(it, "`already_read`")).transpose()?;
+        let socket = detach_socket(connection, "`connection`")?;
+        interpreter::check_process().or_raise(py)?;
+        let already_read = already_read.as_ref().map_or(&[][..], |it| it.as_bytes());
+        self.open.node.accept(socket, already_read).or_raise(py)
     }
 
     /// The status of this node.

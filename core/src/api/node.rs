@@ -1,5 +1,6 @@
 //! A node: the membership of one process in a cluster.
 
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use crate::api::group::Group;
@@ -93,6 +94,23 @@ impl Node {
     /// node was opened without any. Then nothing changes.
     pub fn set_credentials(&self, credentials: &Credentials) -> Result<()> {
         self.inner.handle.set_credentials(credentials)
+    }
+
+    /// Takes over a connection from another node that the program has accepted, for example on the
+    /// port of its HTTP server. `socket` is a connected TCP or Unix stream socket. `already_read`
+    /// has the bytes of that node that the program has read from it, at most 64 KiB. See
+    /// [`Connector`](crate::Connector) for the other end.
+    ///
+    /// The peer is authenticated later, like one that connects to `listen_address`.
+    ///
+    /// **Threads**: any thread; never blocks.
+    ///
+    /// **Ownership**: the library owns the socket, and closes it if the call fails.
+    ///
+    /// **Errors**: `InvalidArgument` if the node has neither a key nor a certificate, for any other
+    /// kind of socket, or if the peer has already reset the connection; `Closed`; `Forked`.
+    pub fn accept(&self, socket: impl Into<OwnedFd>, already_read: &[u8]) -> Result<()> {
+        self.inner.handle.accept(socket.into(), already_read)
     }
 
     /// The node's metrics in the Prometheus text format: leaders, call outcomes and latencies, the

@@ -12,6 +12,7 @@ use std::time::Duration;
 use self::address::{check, check_dialable};
 use crate::security::{join_cluster_keys, Credentials};
 use crate::types::checkpoint_store::CheckpointStore;
+use crate::types::connector::Connector;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId};
 use crate::types::storage::Storage;
@@ -113,6 +114,10 @@ pub struct NodeOptions {
     /// One peer gets at most half of them, or three quarters for groups that need it for their
     /// quorum.
     pub snapshot_transfers_max: u64,
+    /// Opens all connections to other nodes, for example through a proxy or the port of an HTTP
+    /// server. It gets a node's id and address, and returns a connected socket. It requires
+    /// `cluster_key` or `certificate`. See `docs/connections.md`.
+    pub connector: Option<Arc<dyn Connector>>,
 }
 
 impl NodeOptions {
@@ -191,6 +196,7 @@ impl Default for NodeOptions {
             cluster_keys: Vec::new(),
             checkpoint_store: None,
             snapshot_transfers_max: 8,
+            connector: None,
         }
     }
 }
@@ -456,7 +462,12 @@ impl NodeOptions {
                 self.heartbeat_ticks, self.election_ticks
             )));
         }
-        self.credentials()?;
+        if self.credentials()?.is_none() && self.connector.is_some() {
+            return Err(invalid(
+                "`connector` requires `cluster_key` or `certificate`: the library cannot tell who \
+                 else can reach the connections that it supplies",
+            ));
+        }
         match self.advertised_address.as_str() {
             "" => Ok(()),
             address => check_dialable(address),

@@ -116,7 +116,8 @@ impl Stream for UnixStream {
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
         self.set_write_timeout(Some(timeout))?;
-        Write::write(self, bytes)
+        // Older versions of the standard library raise SIGPIPE here if the peer is gone.
+        SockRef::from(&*self).send_with_flags(bytes, libc::MSG_NOSIGNAL)
     }
 
     fn has_input(&self) -> bool {

@@ -217,6 +217,21 @@ impl Jobs {
         }
     }
 
+    /// Like `stop`, but blocks for at most `timeout`. Returns whether the threads have exited.
+    pub(in crate::runtime) fn stop_within(&self, timeout: Duration) -> bool {
+        self.begin_stop();
+        let deadline = self.system.now() + timeout;
+        let mut state = self.state.lock();
+        while state.threads > 0 {
+            let left = deadline.saturating_duration_since(self.system.now());
+            if left.is_zero() {
+                return false;
+            }
+            state = self.thread_ended.wait_timeout(state, left);
+        }
+        true
+    }
+
     /// For how long the current job has been running, if there is only one thread.
     pub(in crate::runtime) fn running_for(&self) -> Duration {
         let begun_at = self.state.lock().begun_at;

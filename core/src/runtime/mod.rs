@@ -10,6 +10,7 @@
 //! | `control.rs` | the socket through which `raftctl` reaches a running node |
 //! | `machine/` | the queue of each state machine, and the threads that empty the queues |
 //! | `connections.rs` | the blocking connections of background threads |
+//! | `connector_calls.rs` | calls the program's connector |
 //! | `watched_store.rs` | watches the program's checkpoint store for calls that hang or fail |
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `background.rs` | jobs that may take long, on threads of their own |
@@ -23,6 +24,7 @@
 mod background;
 mod calls;
 mod connections;
+mod connector_calls;
 mod control;
 mod event_loop;
 mod machine;

@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use super::connection::{Connection, Phase};
-use super::{Socket, Transport};
+use super::{Socket, SuppliedSocket, Transport};
 use crate::types::error::Error;
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
@@ -28,7 +28,7 @@ impl Transport {
         (self.accept_more, self.accept_failure) = (false, None);
         for _ in 0..ACCEPT_ROUND {
             match self.sockets.accept() {
-                Ok((socket, remote)) => self.accepted(socket, remote),
+                Ok((socket, remote)) => drop(self.accepted(socket, remote)),
                 Err(error) => match error.kind() {
                     io::ErrorKind::WouldBlock => return,
                     io::ErrorKind::Interrupted | io::ErrorKind::ConnectionAborted => {}
@@ -52,7 +52,22 @@ impl Transport {
         self.sockets.wait_failure().or(self.accept_failure.as_ref())
     }
 
-    fn accepted(&mut self, socket: Box<dyn Socket>, remote: SocketAddr) {
+    /// Takes over a socket that the program has accepted, under the same limits as any other.
+    pub fn accept_supplied(&mut self, socket: SuppliedSocket) {
+        let remote = socket.remote();
+        let slot = match self.sockets.adopt(socket) {
+            Ok(socket) => self.accepted(socket, remote),
+            Err(error) => return self.refused(remote, &error.to_string()),
+        };
+        // No event announces the bytes that the program has already read.
+        if let Some(connection) = slot.and_then(|slot| self.slots[slot].as_mut()) {
+            connection.unread = true;
+            self.unread.extend(slot);
+        }
+    }
+
+    /// Returns the slot of the connection, unless it is refused.
+    fn accepted(&mut self, socket: Box<dyn Socket>, remote: SocketAddr) -> Option<usize> {
         let (mut handshakes, mut accepted) = (0, 0);
         for connection in self.slots.iter().flatten() {
             accepted += usize::from(connection.phase.dialed().is_none());
@@ -65,7 +80,7 @@ impl Transport {
             }
         } else if accepted >= ACCEPTED_MAX {
             self.refused(remote, "too many connections");
-            return;
+            return None;
         }
         let mut connection =
             Connection::new(socket, remote, Phase::AwaitingHello, HANDSHAKE_BYTES_MAX);
@@ -73,16 +88,13 @@ impl Transport {
             // Read the generation first: if the credentials change in between, the session counts
             // as stale.
             let generation = security.generation();
-            match security.accepted() {
-                Ok(session) => connection.begin_session(session, generation),
-                Err(error) => return self.refused(remote, &error.to_string()),
-            }
+            let session = security.accepted();
+            let session = session.map_err(|error| self.refused(remote, &error.to_string())).ok()?;
+            connection.begin_session(session, generation);
         }
         let inserted =
             connection.socket.configure(self.dead_after()).and_then(|()| self.insert(connection));
-        if let Err(error) = inserted {
-            self.refused(remote, &error.to_string());
-        }
+        inserted.map_err(|error| self.refused(remote, &error.to_string())).ok()
     }
 
     /// Picks the handshake to evict in a flood: the oldest silent one of the host with the most

@@ -4,6 +4,9 @@
 //! the node was last reached first. Each attempt has the handshake timeout, and any failure leads
 //! to the next. The dial ends with the first handshake that succeeds. Otherwise its error is the
 //! first refusal, since that says more than a silence.
+//!
+//! If the program has a connector, an attempt is one call to it, with the address as it is listed.
+//! The call has the handshake timeout, and then the handshake has it again.
 
 use std::collections::VecDeque;
 use std::io;
@@ -11,7 +14,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
 use super::connection::{Connection, Phase};
-use super::{Inbound, Transport};
+use super::{Inbound, SuppliedSocket, Transport};
 use crate::options::address::parse;
 use crate::os::lock::{Mutex, Signal};
 use crate::os::stream::Stream;
@@ -23,6 +26,19 @@ use crate::wire::{Hello, Intent};
 
 /// How often to check for resolved names. The resolver cannot wake the event loop.
 const RESOLVED_POLL_MS: u64 = 10;
+/// Limit on the running calls to the program's connector for one node, including overdue ones.
+/// Otherwise one peer for which it hangs would take all of its threads.
+const CALLS_PER_NODE_MAX: usize = 4;
+
+pub type CallId = u64;
+
+/// A call to the program's connector.
+#[derive(Debug)]
+pub struct ConnectorCall {
+    pub id: CallId,
+    pub node_id: NodeId,
+    pub address: String,
+}
 
 /// A thread's request for a blocking connection. The dial ends early if the request is dropped.
 pub struct DialRequest {
@@ -133,7 +149,18 @@ enum Stage {
     /// The resolver is busy with other names.
     AwaitingResolver,
     Resolving,
+    /// The program's connector is to be called, or has been. The timers set the deadline.
+    AwaitingConnector {
+        call: Option<CallId>,
+        deadline_ms: Option<u64>,
+    },
     Connecting,
+}
+
+impl Stage {
+    fn awaits_name(self) -> bool {
+        matches!(self, Stage::AwaitingResolver | Stage::Resolving)
+    }
 }
 
 impl Dial {
@@ -170,8 +197,13 @@ impl Transport {
         let mut dial = Dial::new(expected.node_id, Some(Arc::downgrade(request)), addresses);
         let connected = known.and_then(|peer| Some((peer, self.slots[peer.connection?].as_ref()?)));
         if let Some((peer, connection)) = connected.filter(|(_, it)| !it.phase.is_handshake()) {
-            (dial.address, dial.remotes) =
-                (peer.dialed_address.clone(), [connection.remote].into());
+            let address = peer.dialed_address.clone();
+            if self.options.has_connector {
+                dial.later_addresses.retain(|later| *later != address);
+                dial.later_addresses.push_front(address);
+            } else {
+                (dial.address, dial.remotes) = (address, [connection.remote].into());
+            }
         }
         let id = self.add_dial(dial);
         self.advance(id);
@@ -218,6 +250,10 @@ impl Transport {
             }
             let Some(address) = dial.later_addresses.pop_front() else { return self.give_up(id) };
             dial.address = address;
+            if self.options.has_connector {
+                dial.stage = Stage::AwaitingConnector { call: None, deadline_ms: None };
+                return;
+            }
             match parse(&dial.address) {
                 Ok(Some(remote)) => dial.remotes.push_back(remote),
                 Ok(None) => return self.resolve(id),
@@ -263,7 +299,7 @@ impl Transport {
 
     pub(super) fn resolved(&mut self, name: &str, result: &Result<Vec<SocketAddr>>) {
         self.resolving.remove(name);
-        for id in self.dials_where(|dial| dial.stage != Stage::Connecting && dial.address == name) {
+        for id in self.dials_where(|dial| dial.stage.awaits_name() && dial.address == name) {
             let Some(dial) = self.dials.get_mut(&id) else { continue };
             dial.stage = Stage::Connecting;
             match result.clone() {
@@ -284,11 +320,74 @@ impl Transport {
         for id in self.dials_where(|dial| dial.stage == Stage::AwaitingResolver) {
             self.resolve(id);
         }
-        let awaits_name = self.dials.values().any(|dial| dial.stage != Stage::Connecting);
+        let awaits_name = self.dials.values().any(|dial| dial.stage.awaits_name());
         if awaits_name {
             self.now_ms + RESOLVED_POLL_MS
         } else {
             u64::MAX
+        }
+    }
+
+    /// Begins the calls to the program's connector that have room, and fails the attempts that are
+    /// overdue. Returns when to check again.
+    pub(super) fn check_connector_calls(&mut self, inbound: &mut Vec<Inbound>) -> u64 {
+        let (timeout_ms, mut next_ms) = (self.options.handshake_timeout_ms, u64::MAX);
+        for id in self.dials_where(|dial| matches!(dial.stage, Stage::AwaitingConnector { .. })) {
+            let Some(dial) = self.dials.get_mut(&id) else { continue };
+            let Stage::AwaitingConnector { call, deadline_ms } = &mut dial.stage else { continue };
+            let (node_id, deadline_ms) =
+                (dial.node_id, *deadline_ms.get_or_insert(self.now_ms + timeout_ms));
+            if deadline_ms <= self.now_ms {
+                let why = match call {
+                    Some(_) => format!("the connector did not return within {timeout_ms} ms"),
+                    None => format!(
+                        "the connector has not returned from {CALLS_PER_NODE_MAX} earlier calls \
+                         for this node; give it a timeout"
+                    ),
+                };
+                self.attempt_failed(id, why.as_str().into());
+                continue;
+            }
+            let running = self.connector_calls.values().filter(|other| **other == node_id).count();
+            if call.is_none() && running < CALLS_PER_NODE_MAX {
+                self.serial += 1;
+                *call = Some(self.serial);
+                self.connector_calls.insert(self.serial, node_id);
+                let address = dial.address.clone();
+                inbound.push(Inbound::Connect(ConnectorCall { id: self.serial, node_id, address }));
+            }
+            next_ms = next_ms.min(deadline_ms);
+        }
+        next_ms
+    }
+
+    /// Continues the dial that waits for this call. If none does any more, the socket is closed.
+    pub fn connector_returned(&mut self, call: CallId, socket: Result<SuppliedSocket>) {
+        self.connector_calls.remove(&call);
+        self.next_timers_ms = 0;
+        let waiting = self.dials.iter_mut().find(|(_, dial)| {
+            matches!(dial.stage, Stage::AwaitingConnector { call: Some(it), .. } if it == call)
+        });
+        let Some((&id, dial)) = waiting else { return };
+        dial.stage = Stage::Connecting;
+        let node_id = dial.node_id;
+        let adopted = socket.map_err(|error| error.message).and_then(|socket| {
+            let (remote, phase) = (socket.remote(), Phase::Connecting { node_id, dial: id });
+            let socket = self.sockets.adopt(socket);
+            socket
+                .and_then(|it| self.insert(Connection::new(it, remote, phase, HANDSHAKE_BYTES_MAX)))
+                .map(|slot| (slot, remote))
+                .map_err(|error| format!("the connector's socket cannot be used: {error}"))
+        });
+        let (slot, remote) = match adopted {
+            Ok(adopted) => adopted,
+            Err(why) => return self.attempt_failed(id, why.as_str().into()),
+        };
+        if let Some(dial) = self.dials.get_mut(&id) {
+            dial.tried.push(remote);
+        }
+        if let Some(peer) = self.peers.get_mut(&node_id).filter(|peer| peer.dial == Some(id)) {
+            peer.connection = Some(slot);
         }
     }
 

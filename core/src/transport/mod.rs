@@ -56,6 +56,7 @@ mod resolver;
 mod rival;
 mod rollback;
 mod sockets;
+mod supplied;
 mod tcp;
 mod timers;
 mod verdict;
@@ -64,10 +65,11 @@ mod verdict;
 mod tests;
 
 pub use crate::wire::Intent;
-pub use connector::{DialRequest, Dialed};
+pub use connector::{CallId, ConnectorCall, DialRequest, Dialed};
 pub use options::TransportOptions;
 pub(crate) use rollback::RollbackDetector;
 pub use sockets::{Ready, Resolved, Socket, Sockets};
+pub use supplied::SuppliedSocket;
 pub use tcp::TcpSockets;
 
 use connection::{Connection, Phase};
@@ -117,6 +119,9 @@ pub enum Inbound {
         peer: PeerIdentity,
         stream: Box<dyn Stream>,
     },
+    /// A dial needs a socket from the program's connector. Each call must be answered with
+    /// [`Transport::connector_returned`], however late.
+    Connect(ConnectorCall),
 }
 
 /// Counters and connection problems of a transport.
@@ -155,6 +160,8 @@ pub struct Transport {
     dials: BTreeMap<DialId, Dial>,
     /// The names that are being resolved.
     resolving: BTreeSet<String>,
+    /// The calls to the program's connector that have not returned, with the node of each.
+    connector_calls: BTreeMap<CallId, NodeId>,
     backoff: Backoff,
     rollback: RollbackDetector,
     renewal: Renewal,
@@ -208,6 +215,7 @@ impl Transport {
             receiving: BTreeMap::new(),
             dials: BTreeMap::new(),
             resolving: BTreeSet::new(),
+            connector_calls: BTreeMap::new(),
             backoff,
             rollback: RollbackDetector::default(),
             renewal: Renewal::default(),

@@ -108,6 +108,10 @@ impl Transport {
     /// Redials after the peer has read everything and closed the connection, keeping the held
     /// messages. Returns whether the dial was started.
     pub(super) fn redial(&mut self, slot: usize) -> bool {
+        // Without a socket at hand, nothing can hold the messages. The peer is dialed as usual.
+        if self.options.has_connector {
+            return false;
+        }
         let Some(old) = self.slots[slot].as_mut() else { return false };
         let Phase::Ending { peer } = old.phase else { return false };
         let (remote, held) = (old.remote, old.held.take().unwrap_or_default());

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 
+use super::supplied::SuppliedSocket;
 use crate::os::stream::Stream;
 use crate::types::error::{Error, Result};
 use crate::types::ids::NodeId;
@@ -39,6 +40,10 @@ pub trait Sockets: Send {
     fn accept(&mut self) -> io::Result<(Box<dyn Socket>, SocketAddr)>;
     /// Begins to connect. The socket becomes ready when that has succeeded or failed.
     fn connect(&mut self, remote: SocketAddr) -> io::Result<Box<dyn Socket>>;
+    /// Takes over a socket of the program. It becomes writable at once when it is watched.
+    fn adopt(&mut self, _socket: SuppliedSocket) -> io::Result<Box<dyn Socket>> {
+        Err(io::Error::new(io::ErrorKind::Unsupported, "this network takes no other sockets"))
+    }
     /// Begins to resolve `host:port`. Returns `false` if too many names are being resolved.
     fn resolve(&mut self, name: &str) -> bool;
     fn next_resolved(&mut self) -> Option<Resolved>;

@@ -13,6 +13,7 @@ use socket2::SockRef;
 
 use super::resolver::{self, Resolver};
 use super::sockets::{Ready, Resolved, Socket, Sockets};
+use super::supplied::SuppliedSocket;
 use super::TransportOptions;
 use crate::os::spin::AdaptiveSpin;
 use crate::os::stream::Stream;
@@ -92,9 +93,9 @@ impl TcpSockets {
         self.local_address
     }
 
-    fn socket(&self, stream: TcpStream) -> Box<dyn Socket> {
+    fn socket(&self, stream: TcpStream) -> TcpSocket {
         let registry = self.registry.clone();
-        Box::new(TcpSocket { stream, registry, token: WAKER, is_watched_writable: true })
+        TcpSocket { stream, registry, token: WAKER, is_watched_writable: true }
     }
 
     /// Polls the sockets for up to `timeout`. Returns whether there are events.
@@ -168,11 +169,16 @@ impl Sockets for TcpSockets {
     }
 
     fn accept(&mut self) -> io::Result<(Box<dyn Socket>, SocketAddr)> {
-        self.listener.accept().map(|(stream, remote)| (self.socket(stream), remote))
+        let (stream, remote) = self.listener.accept()?;
+        Ok((Box::new(self.socket(stream)), remote))
     }
 
     fn connect(&mut self, remote: SocketAddr) -> io::Result<Box<dyn Socket>> {
-        TcpStream::connect(remote).map(|stream| self.socket(stream))
+        Ok(Box::new(self.socket(TcpStream::connect(remote)?)))
+    }
+
+    fn adopt(&mut self, socket: SuppliedSocket) -> io::Result<Box<dyn Socket>> {
+        Ok(socket.adopt(|descriptor| self.socket(TcpStream::from_std(descriptor.into()))))
     }
 
     fn resolve(&mut self, name: &str) -> bool {
@@ -240,13 +246,19 @@ fn advertise(local: SocketAddr) -> Result<String> {
     Ok(local.to_string())
 }
 
-struct TcpSocket {
+pub(super) struct TcpSocket {
     stream: TcpStream,
     registry: Arc<Registry>,
     token: Token,
     /// The system reports writability with every ACK from the peer, which causes useless wakeups
     /// unless output is pending.
     is_watched_writable: bool,
+}
+
+impl TcpSocket {
+    pub(super) fn into_descriptor(self) -> OwnedFd {
+        self.stream.into()
+    }
 }
 
 impl Socket for TcpSocket {
@@ -362,7 +374,7 @@ impl Socket for TcpSocket {
     }
 
     fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>> {
-        let stream = std::net::TcpStream::from(OwnedFd::from(self.stream));
+        let stream = std::net::TcpStream::from(self.into_descriptor());
         // Snapshot transfers have their own deadlines, and the application may take long to produce
         // or take the data.
         #[cfg(target_os = "linux")]

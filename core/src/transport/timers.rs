@@ -36,6 +36,9 @@ impl Transport {
             self.dial_peer(node_id);
         }
         next_ms = next_ms.min(self.check_dials());
+        if self.options.has_connector {
+            next_ms = next_ms.min(self.check_connector_calls(inbound));
+        }
         // Closing or dialing above has set this to 0: then check again at once.
         self.next_timers_ms = self.next_timers_ms.min(next_ms);
     }

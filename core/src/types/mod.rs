@@ -4,6 +4,7 @@ pub mod cancellation;
 pub mod chain;
 pub mod change;
 pub mod checkpoint_store;
+pub mod connector;
 pub mod error;
 pub mod event;
 pub mod ids;

@@ -29,3 +29,4 @@ mod scheduled_backups;
 mod snapshots;
 mod stopping;
 mod storages;
+mod supplied_connections;

@@ -6,6 +6,7 @@ use libraft::{GroupOptions, NodeOptions, Result};
 
 use crate::boundary::{self, SizeFirst};
 use crate::checkpoint_store::{libraft_checkpoint_store, read_checkpoint_store};
+use crate::connector::{libraft_connector, read_connector};
 use crate::group::{libraft_initial_member, read_initial_members};
 use crate::storage::{libraft_storage, read_storage};
 
@@ -110,6 +111,11 @@ pub struct libraft_node_options {
     /// One peer gets at most half of them, or three quarters for groups that need it for their
     /// quorum. By default 8; from 1 to 256.
     pub snapshot_transfers_max: u64,
+    /// Opens all connections to other nodes, for example through a proxy or the port of an HTTP
+    /// server. It gets a node's id and address, and returns a connected socket. It requires
+    /// `cluster_key` or `certificate`. See `docs/connections.md`. NULL by default. You may free the
+    /// handle after the call.
+    pub connector: *mut libraft_connector,
 }
 
 // SAFETY: pointers and integers, for which zero is a value; the size first.
@@ -149,6 +155,7 @@ unsafe impl SizeFirst for libraft_node_options {
             cluster_keys_count: 0,
             checkpoint_store: std::ptr::null_mut(),
             snapshot_transfers_max: default.snapshot_transfers_max,
+            connector: std::ptr::null_mut(),
         }
     }
 }
@@ -205,6 +212,7 @@ impl libraft_node_options {
                 )?,
                 checkpoint_store: read_checkpoint_store(self.checkpoint_store)?,
                 snapshot_transfers_max: self.snapshot_transfers_max,
+                connector: read_connector(self.connector)?,
             })
         }
     }

@@ -26,6 +26,7 @@ fn options(interface: &Interface) -> String {
     let mut out = "use libraft::{GroupOptions, NodeOptions};\nuse pyo3::prelude::*;\n\
         use pyo3::types::{PyDict, PyString};\n\nuse crate::arguments::{\n\
         boolean, initial_members, number, optional_path, path, pem, require, signed_number, text, texts, unknown,\n};\n\
+        use crate::connector::optional_connector;\n\
         use crate::storage::optional_storage;\n\n"
         .to_string();
     for call in calls(interface) {
@@ -99,6 +100,7 @@ fn reader(field: &Field) -> &'static str {
         Kind::OptionalPath => "optional_path",
         Kind::InitialMembers => "initial_members",
         Kind::Storage => "optional_storage",
+        Kind::Connector => "optional_connector",
         other => unreachable!("no option is a {other:?}: {}", field.name),
     }
 }

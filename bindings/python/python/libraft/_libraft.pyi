@@ -3,6 +3,7 @@
 """The native half of libraft. Use what `libraft` re-exports from here."""
 
 import os
+import socket
 from asyncio import AbstractEventLoop
 from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
 from types import TracebackType
@@ -239,6 +240,7 @@ class Node:
         certificate_name: str = "",
         cluster_keys: Sequence[str] = (),
         snapshot_transfers_max: int = 8,
+        connector: Callable[[int, str], socket.socket] | None = None,
     ) -> Node:
         """Opens a node: its data directory, its log, and its address.
 
@@ -314,6 +316,9 @@ class Node:
                 machine sends holds a view of its state. One peer gets at most half of them, or
                 three quarters for groups that need it for their quorum. By default 8; from 1 to
                 256.
+            connector: Opens all connections to other nodes, for example through a proxy or the
+                port of an HTTP server. It gets a node's id and address, and returns a connected
+                socket. It requires `cluster_key` or `certificate`. See `docs/connections.md`.
 
         Raises:
             UsageError: An option is missing or wrong; the message says which.
@@ -511,6 +516,24 @@ class Node:
         Raises:
             UsageError: The credentials are invalid, or the node was opened without any.
                 Then nothing changes.
+        """
+
+    def accept(self, connection: socket.socket, already_read: ReadableBuffer | None = None) -> None:
+        """Takes over a connection from another node that the program has accepted.
+
+        With it, nodes can share the port of an HTTP server; see the option `connector` for the
+        other end. The peer is authenticated later, like one that connects to `listen_address`.
+        Never blocks.
+
+        Args:
+            connection: A connected TCP or Unix stream socket. It is detached: the library owns
+                its descriptor, and closes it if the node refuses it.
+            already_read: The bytes of that node that the program has read, at most 64 KiB.
+
+        Raises:
+            UsageError: The node has neither a key nor a certificate, the socket is of another
+                kind, or the peer has already reset the connection.
+            ClosedError: The node is closed.
         """
 
     def status(self) -> NodeStatus:

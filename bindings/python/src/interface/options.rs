@@ -8,6 +8,7 @@ use crate::arguments::{
     boolean, initial_members, number, optional_path, path, pem, require, signed_number, text,
     texts, unknown,
 };
+use crate::connector::optional_connector;
 use crate::storage::optional_storage;
 
 /// Python shows this as the signature of `open`, since its documentation begins with it.
@@ -19,7 +20,7 @@ macro_rules! open_signature {
         free_bytes_min=67108864, insecure_transport=False, snapshot_storage=None, \
         snapshot_send_bytes_per_second=0, snapshot_receive_bytes_per_second=0, log_directory=None, \
         cluster_key='', certificate='', private_key='', authorities='', certificate_name='', \
-        cluster_keys=(), snapshot_transfers_max=8)\n--\n"
+        cluster_keys=(), snapshot_transfers_max=8, connector=None)\n--\n"
 };
 }
 pub(crate) use open_signature;
@@ -96,7 +97,10 @@ macro_rules! open_options {
         it receives. Each takes a thread and up to 64 MiB, and each that an on-disk state
         machine sends holds a view of its state. One peer gets at most half of them, or
         three quarters for groups that need it for their quorum. By default 8; from 1 to
-        256."
+        256.
+    connector: Opens all connections to other nodes, for example through a proxy or the
+        port of an HTTP server. It gets a node's id and address, and returns a connected
+        socket. It requires `cluster_key` or `certificate`. See `docs/connections.md`."
     };
 }
 pub(crate) use open_options;
@@ -138,6 +142,7 @@ pub fn node_options(py: Python<'_>, keywords: Option<&Bound<'_, PyDict>>) -> PyR
             "certificate_name" => options.certificate_name = text(&value, &what)?,
             "cluster_keys" => options.cluster_keys = texts(&value, &what)?,
             "snapshot_transfers_max" => options.snapshot_transfers_max = number(&value, &what)?,
+            "connector" => options.connector = optional_connector(&value, &what)?,
             _ => return Err(unknown(py, "Node.open", &name)),
         }
     }

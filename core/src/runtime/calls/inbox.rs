@@ -17,7 +17,7 @@ use crate::os::lock::Mutex;
 use crate::replica::{
     Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
 };
-use crate::transport::DialRequest;
+use crate::transport::{CallId, DialRequest, SuppliedSocket};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RaftId, Uuid};
@@ -92,6 +92,13 @@ pub(crate) enum Command {
     },
     /// A background thread needs a connection to another node.
     Dial(Arc<DialRequest>),
+    /// A call to the program's connector has returned.
+    Connected {
+        call: CallId,
+        socket: Result<SuppliedSocket>,
+    },
+    /// The program has accepted a connection from another node.
+    Accept(SuppliedSocket),
     /// See [`crate::Group::inject_gap`].
     #[cfg(feature = "injected-faults")]
     InjectGap {

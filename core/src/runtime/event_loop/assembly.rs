@@ -75,6 +75,7 @@ pub(in crate::runtime) fn transport_options(
     transport.listen_address = options.listen_address.clone();
     transport.security = security;
     transport.insecure_transport = options.insecure_transport;
+    transport.has_connector = options.connector.is_some();
     transport.seed = seed;
     transport.frame_bytes_max = FRAME_BYTES_MAX;
     transport.queue_bytes_max = 2 * FRAME_BYTES_MAX;

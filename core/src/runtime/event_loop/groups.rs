@@ -128,6 +128,8 @@ impl EventLoop {
                 }
             }
             Command::Dial(request) => self.network.dial(&request),
+            Command::Connected { call, socket } => self.network.connector_returned(call, socket),
+            Command::Accept(socket) => self.network.accept_supplied(socket),
             Command::Close => self.begin_closing(),
         }
     }

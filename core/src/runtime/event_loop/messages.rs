@@ -144,6 +144,11 @@ impl EventLoop {
             Inbound::Control { peer, stream } => {
                 self.node.control.serve(stream, Origin::Peer(peer))
             }
+            Inbound::Connect(call) => {
+                if let Some(calls) = &self.connector_calls {
+                    calls.begin(call);
+                }
+            }
         }
     }
 

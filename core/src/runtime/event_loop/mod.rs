@@ -34,6 +34,7 @@ use self::sendings::Sending;
 use super::calls::completions::{Call, Delivered};
 use super::calls::inbox::{Command, Taken};
 use super::calls::GroupKey;
+use super::connector_calls::ConnectorCalls;
 use super::node::NodeHandle;
 use super::snapshots::progress::Progress;
 use super::snapshots::turns::Turns;
@@ -76,6 +77,8 @@ pub type Observer = Box<dyn FnMut(GroupId, Lsn, &Record) + Send>;
 pub(super) struct EventLoop {
     node: Arc<NodeHandle>,
     network: Transport,
+    /// `None` unless the program has a connector.
+    connector_calls: Option<ConnectorCalls>,
     log: Log,
     /// The id under which the log keeps the node's own records.
     own_records: LogId,
@@ -131,9 +134,12 @@ impl EventLoop {
         let Parts { node, network, data, presence, log, own_records, recovered, random } = parts;
         let turns = Turns::new(node.options.snapshot_transfers_max as usize);
         let now = node.system.now();
+        let connector = node.options.connector.clone();
+        let connector_calls = connector.map(|it| ConnectorCalls::new(it, node.inbox.clone()));
         let mut event_loop = EventLoop {
             node,
             network,
+            connector_calls,
             log,
             own_records,
             groups: BTreeMap::new(),

@@ -79,6 +79,9 @@ impl EventLoop {
         machines.wait();
         self.node.control.close();
         self.close_checkpoint_store();
+        if let Some(calls) = &self.connector_calls {
+            calls.close();
+        }
         let node = &self.node;
         for jobs in node.background.all() {
             jobs.stop();

@@ -1,6 +1,7 @@
 //! The state that a node's handles, event loop and other threads share.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -37,6 +38,7 @@ use crate::options::{GroupOptions, NodeOptions};
 use crate::os::lock::{Condvar, Mutex};
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
+use crate::transport::SuppliedSocket;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::status::{Health, NodeStatus};
@@ -271,6 +273,22 @@ impl NodeHandle {
             Ok(()) => self.backups.begin(call),
             Err(error) => call.finish(Err(error)),
         }
+    }
+
+    /// Passes a socket that the program has accepted to the event loop.
+    pub(crate) fn accept(&self, socket: OwnedFd, already_read: &[u8]) -> Result<()> {
+        self.check_process()?;
+        let refused = |why: &str| {
+            Error::rejected(Code::InvalidArgument, format!("the socket cannot be accepted: {why}"))
+        };
+        if self.security.is_none() {
+            return Err(refused(
+                "this node does not authenticate its peers; open it with `cluster_key` or \
+                 `certificate`",
+            ));
+        }
+        let socket = SuppliedSocket::new(socket, already_read).map_err(|why| refused(&why))?;
+        self.command(Command::Accept(socket))
     }
 
     /// Limits the rates of all snapshot transfers together; 0 means no limit.
