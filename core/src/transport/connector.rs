@@ -232,6 +232,19 @@ impl Transport {
         slot
     }
 
+    /// Like `dial_again`, through the program's connector. `slot` has the connection that has
+    /// ended. Returns whether a dial is in progress.
+    pub(super) fn call_connector_again(&mut self, node_id: NodeId, slot: usize) -> bool {
+        let peer = self.peers.get(&node_id).filter(|peer| peer.connection == Some(slot));
+        let Some(peer) = peer else { return false };
+        if peer.dial.is_none() {
+            let id = self.add_dial(Dial::new(node_id, None, vec![peer.dialed_address.clone()]));
+            self.peers.entry(node_id).and_modify(|peer| peer.dial = Some(id));
+            self.advance(id);
+        }
+        true
+    }
+
     fn add_dial(&mut self, dial: Dial) -> DialId {
         self.serial += 1;
         self.dials.insert(self.serial, dial);
@@ -386,8 +399,9 @@ impl Transport {
         if let Some(dial) = self.dials.get_mut(&id) {
             dial.tried.push(remote);
         }
-        if let Some(peer) = self.peers.get_mut(&node_id).filter(|peer| peer.dial == Some(id)) {
-            peer.connection = Some(slot);
+        let peer = self.peers.get_mut(&node_id).filter(|peer| peer.dial == Some(id));
+        if let Some(ended) = peer.and_then(|peer| peer.connection.replace(slot)) {
+            self.replace_connection(ended, slot);
         }
     }
 
@@ -416,6 +430,10 @@ impl Transport {
         if let Some(peer) = self.peers.get_mut(&node_id) {
             peer.dial_after(self.backoff.wait_ms(peer.failures));
             peer.dial_failed(why);
+            // A connection that has waited to be replaced: see `call_connector_again`.
+            if let Some(ended) = peer.connection.take_if(|_| self.options.has_connector) {
+                self.mark_broken(ended);
+            }
         }
     }
 

@@ -108,20 +108,24 @@ impl Transport {
     /// Redials after the peer has read everything and closed the connection, keeping the held
     /// messages. Returns whether the dial was started.
     pub(super) fn redial(&mut self, slot: usize) -> bool {
-        // Without a socket at hand, nothing can hold the messages. The peer is dialed as usual.
-        if self.options.has_connector {
-            return false;
-        }
         let Some(old) = self.slots[slot].as_mut() else { return false };
         let Phase::Ending { peer } = old.phase else { return false };
-        let (remote, held) = (old.remote, old.held.take().unwrap_or_default());
-        let frame_bytes_max = old.peer_frame_bytes_max;
-        let Some(new_slot) = self.dial_again(peer.node_id, remote) else { return false };
-        if let Some(new) = self.slots[new_slot].as_mut() {
-            new.held = Some(held);
-            new.peer_frame_bytes_max = frame_bytes_max;
+        if self.options.has_connector {
+            // The old connection keeps its slot, and holds the messages until there is a socket.
+            old.socket.unwatch();
+            return self.call_connector_again(peer.node_id, slot);
         }
-        self.remove(slot);
+        let remote = old.remote;
+        let Some(new_slot) = self.dial_again(peer.node_id, remote) else { return false };
+        self.replace_connection(slot, new_slot);
         true
+    }
+
+    /// Removes a connection that has ended, and moves the messages that it holds to its successor.
+    pub(super) fn replace_connection(&mut self, old_slot: usize, new_slot: usize) {
+        if let Some((old, new)) = self.remove(old_slot).zip(self.slots[new_slot].as_mut()) {
+            new.held = Some(old.held.unwrap_or_default());
+            new.peer_frame_bytes_max = old.peer_frame_bytes_max;
+        }
     }
 }

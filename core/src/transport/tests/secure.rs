@@ -246,6 +246,65 @@ fn new_credentials_renew_connections_without_losing_a_message() {
     });
 }
 
+/// Node 1 has a connector. It has ended its connection to node 2 for a change of the key, holds a
+/// message, and waits for the returned call.
+fn renewing_through_a_connector() -> (Node, Node, CallId) {
+    let key = generate_cluster_key().unwrap();
+    let (mut one, mut two) = (node(&key, 1), node(&key, 2));
+    one.transport.options.has_connector = true;
+    one.transport.options.handshake_timeout_ms = TIMEOUT.as_millis() as u64;
+    one.transport.options.idle_timeout_ms = 2 * TIMEOUT.as_millis() as u64;
+    one.knows(&[&two]);
+    let call = next_call(&mut one, &mut two);
+    supply(&mut one, &mut two, call);
+    drive(&mut [&mut one, &mut two], "connect", |nodes| nodes[0].connected_peers() == 1);
+    replace_keys(&one, &format!("{key} {}", generate_cluster_key().unwrap()));
+    let call = next_call(&mut one, &mut two);
+    assert!(one.transport.send(2, &small(7)));
+    (one, two, call)
+}
+
+fn next_call(one: &mut Node, two: &mut Node) -> CallId {
+    let mut found = None;
+    drive(&mut [one, two], "a call to the connector", |nodes| {
+        nodes[0].inbound.retain(|inbound| {
+            let Inbound::Connect(call) = inbound else { return true };
+            assert_eq!(found.replace(call.id), None);
+            false
+        });
+        found.is_some()
+    });
+    found.unwrap()
+}
+
+fn supply(one: &mut Node, two: &mut Node, call: CallId) {
+    let (near, far) = std::os::unix::net::UnixStream::pair().unwrap();
+    one.transport.connector_returned(call, Ok(SuppliedSocket::new(near.into(), &[]).unwrap()));
+    two.transport.accept_supplied(SuppliedSocket::new(far.into(), &[]).unwrap());
+}
+
+#[test]
+fn messages_are_held_while_a_connector_renews_a_connection() {
+    let (mut one, mut two, call) = renewing_through_a_connector();
+    supply(&mut one, &mut two, call);
+    drive(&mut [&mut one, &mut two], "the held message", |nodes| {
+        nodes[1].messages().iter().map(index_of).eq([7])
+    });
+    assert!(!one.disconnected(2));
+    assert_eq!(one.connected_peers(), 1);
+}
+
+#[test]
+fn a_peer_is_disconnected_and_dialed_again_if_the_connector_fails_to_renew() {
+    let (mut one, mut two, call) = renewing_through_a_connector();
+    one.transport.connector_returned(call, Err(crate::Error::rejected(Code::Io, "no tunnel")));
+    let call = next_call(&mut one, &mut two);
+    assert!(one.disconnected(2));
+    assert_eq!(one.connected_peers(), 0);
+    supply(&mut one, &mut two, call);
+    drive(&mut [&mut one, &mut two], "connect again", |nodes| nodes[0].connected_peers() == 1);
+}
+
 fn replace_keys(node: &Node, keys: &str) {
     let security = node.transport.options.security.as_ref().unwrap();
     security.replace(&Credentials::ClusterKey(keys.to_string())).unwrap();
