@@ -13,6 +13,7 @@ mod awaited;
 mod backup;
 mod call;
 mod change;
+mod connector;
 mod entry;
 mod error;
 mod event;
