@@ -46,7 +46,7 @@ impl BlockingConnections {
     /// succeeds. The connection is shut down when this node closes.
     pub(crate) fn dial(
         &self,
-        request: Arc<DialRequest>,
+        request: &Arc<DialRequest>,
         timeout: Duration,
         check: impl Fn() -> Result<()>,
     ) -> Result<(Box<dyn Stream>, PeerIdentity, ConnectionGuard<'_>)> {

@@ -67,7 +67,7 @@ pub struct Connection {
     /// Distinguishes this connection from earlier and later ones in the same slot.
     pub serial: u64,
     pub phase: Phase,
-    /// The peer's opening of its data directory, known after its hello.
+    /// The peer's opening of its data directory, known after its hello or its welcome.
     pub opening: ConnectedOpening,
     pub reader: FrameReader,
     pub parts: PartReader,
@@ -285,7 +285,8 @@ impl Connection {
             }
         };
         self.socket.watch_writable(self.write_blocked)?;
-        self.moved |= bytes > 0;
+        // A proxy accepts the probes for a process that has ended: see `rival.rs`.
+        self.moved |= bytes > 0 && !matches!(self.phase, Phase::Receiving { .. });
         self.wrote |= bytes > 0;
         Ok(bytes)
     }

@@ -5,13 +5,16 @@
 //! to the next. The dial ends with the first handshake that succeeds. Otherwise its error is the
 //! first refusal, since that says more than a silence.
 //!
+//! A thread's request is more patient, because it may share a slow link with running transfers. But
+//! unlike a peer's dial, which nobody waits for, it also limits the lookup of a name.
+//!
 //! If the program has a connector, an attempt is one call to it, with the address as it is listed.
 //! The call has the handshake timeout, and then the handshake has it again.
 
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use super::connection::{Connection, Phase};
 use super::{Inbound, SuppliedSocket, Transport};
@@ -26,6 +29,9 @@ use crate::wire::{Hello, Intent};
 
 /// How often to check for resolved names. The resolver cannot wake the event loop.
 const RESOLVED_POLL_MS: u64 = 10;
+/// Limit on the names that are resolved at a time. Requests may exceed it by as many, so that the
+/// endless lookups for dead peers do not delay them.
+pub(super) const LOOKUPS_MAX: usize = 4;
 /// Limit on the running calls to the program's connector for one node, including overdue ones.
 /// Otherwise one peer for which it hangs would take all of its threads.
 const CALLS_PER_NODE_MAX: usize = 4;
@@ -47,6 +53,7 @@ pub struct DialRequest {
     intent: Intent,
     addresses: Vec<String>,
     result: Mutex<Option<Result<Dialed>>>,
+    opening: OnceLock<u64>,
     done: Signal,
 }
 
@@ -57,8 +64,8 @@ impl DialRequest {
     /// `addresses` are tried after those at which the transport knows the node. But a question for
     /// the node's identity goes only to them.
     pub fn new(expected: PeerIdentity, intent: Intent, addresses: Vec<String>) -> Arc<DialRequest> {
-        let (result, done) = Default::default();
-        Arc::new(DialRequest { expected, intent, addresses, result, done })
+        let (result, opening, done) = Default::default();
+        Arc::new(DialRequest { expected, intent, addresses, result, opening, done })
     }
 
     /// Given when there is a result.
@@ -70,6 +77,11 @@ impl DialRequest {
     /// another code with which the node refused.
     pub fn take_result(&self) -> Option<Result<Dialed>> {
         self.result.lock().take()
+    }
+
+    /// The run of the node that has answered: see [`Transport::opening_of`].
+    pub fn opening(&self) -> Option<u64> {
+        self.opening.get().copied()
     }
 
     /// The error for a caller that has stopped waiting.
@@ -140,6 +152,8 @@ pub(super) struct Dial {
     later_addresses: VecDeque<String>,
     tried: Vec<SocketAddr>,
     stage: Stage,
+    /// When a request stops waiting for its current name. The timers set it.
+    lookup_deadline_ms: Option<u64>,
     /// With the address at which it happened.
     failure: Option<(String, Failure)>,
 }
@@ -173,6 +187,7 @@ impl Dial {
             later_addresses: addresses.into(),
             tried: Vec::new(),
             stage: Stage::Connecting,
+            lookup_deadline_ms: None,
             failure: None,
         }
     }
@@ -262,7 +277,8 @@ impl Transport {
                 continue;
             }
             let Some(address) = dial.later_addresses.pop_front() else { return self.give_up(id) };
-            dial.address = address;
+            (dial.address, dial.stage, dial.lookup_deadline_ms) =
+                (address, Stage::Connecting, None);
             if self.options.has_connector {
                 dial.stage = Stage::AwaitingConnector { call: None, deadline_ms: None };
                 return;
@@ -298,11 +314,19 @@ impl Transport {
     /// Dials share the lookup of a name, so that a name server that hangs costs one thread.
     fn resolve(&mut self, id: DialId) {
         let Some(dial) = self.dials.get_mut(&id) else { return };
-        let is_begun =
-            self.resolving.contains(&dial.address) || self.sockets.resolve(&dial.address);
+        let lookups_max = LOOKUPS_MAX * if dial.request.is_some() { 2 } else { 1 };
+        if self.resolving.len() < lookups_max && self.resolving.insert(dial.address.clone()) {
+            self.sockets.resolve(&dial.address);
+        }
+        let is_begun = self.resolving.contains(&dial.address);
         dial.stage = if is_begun { Stage::Resolving } else { Stage::AwaitingResolver };
-        if is_begun {
-            self.resolving.insert(dial.address.clone());
+    }
+
+    /// The time limit for one attempt of a dial.
+    pub(super) fn attempt_timeout_ms(&self, id: DialId) -> u64 {
+        match self.dials.get(&id).is_some_and(|dial| dial.request.is_some()) {
+            true => self.options.handshake_timeout_ms * 5 / 2,
+            false => self.options.handshake_timeout_ms,
         }
     }
 
@@ -332,6 +356,14 @@ impl Transport {
         self.dials.retain(|_, dial| dial.request.as_ref().is_none_or(|it| it.strong_count() > 0));
         for id in self.dials_where(|dial| dial.stage == Stage::AwaitingResolver) {
             self.resolve(id);
+        }
+        for id in self.dials_where(|dial| dial.stage.awaits_name() && dial.request.is_some()) {
+            let timeout_ms = self.attempt_timeout_ms(id);
+            let Some(dial) = self.dials.get_mut(&id) else { continue };
+            if *dial.lookup_deadline_ms.get_or_insert(self.now_ms + timeout_ms) <= self.now_ms {
+                let why = format!("its name was not resolved within {timeout_ms} ms");
+                self.attempt_failed(id, why.as_str().into());
+            }
         }
         let awaits_name = self.dials.values().any(|dial| dial.stage.awaits_name());
         if awaits_name {
@@ -450,9 +482,10 @@ impl Transport {
     }
 
     /// Passes the connection of a dial to the thread that has asked for it.
-    pub(super) fn finish_request(&mut self, id: DialId, dialed: Dialed) {
+    pub(super) fn finish_request(&mut self, id: DialId, dialed: Dialed, opening: u64) {
         let request = self.dials.remove(&id).and_then(|dial| dial.request?.upgrade());
         if let Some(request) = request {
+            request.opening.get_or_init(|| opening);
             request.finish(Ok(dialed));
         }
     }

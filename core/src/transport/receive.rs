@@ -228,6 +228,9 @@ impl Transport {
             }
             Phase::AwaitingAnswer { dial, .. } => {
                 let answer = handshake::decode_answer(frame)?;
+                if let Ok(welcome) = &answer {
+                    connection.opening = ConnectedOpening::of(&welcome.peer_info);
+                }
                 match self.purpose_of(dial) {
                     None => Ok(Next::Close(ABANDONED.into())),
                     Some(Purpose::Messages(expected)) => {
@@ -367,6 +370,18 @@ impl Transport {
     fn register_inbound(&mut self, slot: usize, node_id: NodeId, hello: &Hello) {
         if let Some(older) = self.receiving.insert(node_id, slot) {
             self.mark_broken(older);
+        }
+        // A proxy may keep our connection to the peer's earlier process open.
+        let (peer, opening) = (hello.peer_info.identity, ConnectedOpening::of(&hello.peer_info));
+        let is_stale = |slot: &usize| {
+            self.slots[*slot].as_ref().is_some_and(|sending| {
+                sending.phase == Phase::Sending { peer }
+                    && sending.opening.number() != opening.number()
+            })
+        };
+        if let Some(stale) = self.peers.get(&node_id).and_then(|it| it.connection).filter(is_stale)
+        {
+            self.mark_broken(stale);
         }
         let unlisted = self.peers.values().filter(|peer| peer.unlisted().is_some()).count();
         let address = hello.peer_info.advertised_address.clone();
@@ -550,7 +565,7 @@ impl Transport {
         inbound: &mut Vec<Inbound>,
     ) {
         let Some(connection) = self.remove(slot) else { return };
-        let Connection { socket, session, remote, phase, .. } = *connection;
+        let Connection { socket, session, remote, phase, opening, .. } = *connection;
         let secure = |stream| match session.zip(self.options.security.as_ref()) {
             Some((session, security)) => Box::new(TlsStream::new(stream, *session, security)),
             None => stream,
@@ -558,7 +573,7 @@ impl Transport {
         let stream: io::Result<Box<dyn Stream>> = socket.into_stream().map(secure);
         match (phase, stream) {
             (Phase::AwaitingAnswer { dial, .. }, Ok(stream)) => {
-                self.finish_request(dial, (stream, peer));
+                self.finish_request(dial, (stream, peer), opening.number());
             }
             (Phase::AwaitingAnswer { dial, .. }, Err(error)) => {
                 self.attempt_failed(dial, Failure::of_connect(remote, &error));

@@ -110,6 +110,9 @@ impl Transport {
     pub(super) fn redial(&mut self, slot: usize) -> bool {
         let Some(old) = self.slots[slot].as_mut() else { return false };
         let Phase::Ending { peer } = old.phase else { return false };
+        if self.peers.get(&peer.node_id).is_none_or(|known| known.connection != Some(slot)) {
+            return false;
+        }
         if self.options.has_connector {
             // The old connection keeps its slot, and holds the messages until there is a socket.
             old.socket.unwatch();

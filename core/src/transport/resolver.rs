@@ -1,9 +1,9 @@
 //! Resolves names without blocking the event loop.
 //!
-//! The system's resolver blocks, for seconds if a name server does not answer. So numeric addresses
-//! are parsed at once, and each name is resolved on a thread of its own, at most [`RESOLVERS_MAX`]
-//! at a time. Such a thread cannot be stopped: when the transport is dropped, the thread ends once
-//! the resolver returns, and its result is discarded.
+//! The system's resolver blocks, for seconds if a name server does not answer. So each name is
+//! resolved on a thread of its own; the connector limits their number. Such a thread cannot be
+//! stopped: when the transport is dropped, the thread ends once the resolver returns, and its
+//! result is discarded.
 
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc::{channel, Receiver, Sender};
@@ -12,9 +12,6 @@ use std::thread;
 use super::sockets::Resolved;
 use crate::options::address::{invalid, parse};
 use crate::types::error::{Error, Result};
-
-/// How many names are resolved at the same time. Further ones wait.
-pub const RESOLVERS_MAX: usize = 4;
 
 /// Resolves an address. Blocks. The result is never empty.
 ///
@@ -49,21 +46,16 @@ fn spawn_resolver(work: impl FnOnce() + Send + 'static) -> Result<()> {
 pub struct Resolver {
     sender: Sender<Resolved>,
     receiver: Receiver<Resolved>,
-    running: usize,
 }
 
 impl Resolver {
     pub fn new() -> Resolver {
         let (sender, receiver) = channel();
-        Resolver { sender, receiver, running: 0 }
+        Resolver { sender, receiver }
     }
 
-    /// Starts to resolve a name. Returns `false` if too many are being resolved. If no thread can
-    /// be started, that error is the result.
-    pub fn start(&mut self, address: &str) -> bool {
-        if self.running >= RESOLVERS_MAX {
-            return false;
-        }
+    /// Starts to resolve a name. If no thread can be started, that error is the result.
+    pub fn start(&mut self, address: &str) {
         let sender = self.sender.clone();
         let name = address.to_string();
         let spawned = spawn_resolver(move || {
@@ -75,15 +67,11 @@ impl Resolver {
             // This cannot fail, since `self` holds the receiver.
             let _ = self.sender.send((address.to_string(), Err(error)));
         }
-        self.running += 1;
-        true
     }
 
     /// The next result that has arrived, if any. Never blocks.
     pub fn next(&mut self) -> Option<Resolved> {
-        let resolved = self.receiver.try_recv().ok()?;
-        self.running -= 1;
-        Some(resolved)
+        self.receiver.try_recv().ok()
     }
 }
 
@@ -106,22 +94,9 @@ mod tests {
     #[test]
     fn a_name_is_resolved_on_a_thread() {
         let mut resolver = Resolver::new();
-        assert!(resolver.start("localhost:4242"));
+        resolver.start("localhost:4242");
         let (address, result) = resolver.receiver.recv().unwrap();
         assert_eq!(address, "localhost:4242");
         assert!(result.unwrap().iter().all(|a| a.ip().is_loopback() && a.port() == 4242));
-    }
-
-    #[test]
-    fn only_so_many_names_are_resolved_at_a_time() {
-        let mut resolver = Resolver::new();
-        for _ in 0..RESOLVERS_MAX {
-            assert!(resolver.start("localhost:1"));
-        }
-        assert!(!resolver.start("localhost:1"), "one too many");
-        let first = resolver.receiver.recv().unwrap();
-        resolver.sender.send(first).unwrap();
-        assert!(resolver.next().is_some());
-        assert!(resolver.start("localhost:1"), "one has finished");
     }
 }

@@ -44,8 +44,8 @@ pub trait Sockets: Send {
     fn adopt(&mut self, _socket: SuppliedSocket) -> io::Result<Box<dyn Socket>> {
         Err(io::Error::new(io::ErrorKind::Unsupported, "this network takes no other sockets"))
     }
-    /// Begins to resolve `host:port`. Returns `false` if too many names are being resolved.
-    fn resolve(&mut self, name: &str) -> bool;
+    /// Begins to resolve `host:port`.
+    fn resolve(&mut self, name: &str);
     fn next_resolved(&mut self) -> Option<Resolved>;
     /// Whether the network itself proves who is at the other end of a socket, in place of TLS.
     fn authenticates(&self) -> bool {

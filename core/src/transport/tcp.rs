@@ -181,8 +181,8 @@ impl Sockets for TcpSockets {
         Ok(socket.adopt(|descriptor| self.socket(TcpStream::from_std(descriptor.into()))))
     }
 
-    fn resolve(&mut self, name: &str) -> bool {
-        self.resolver.start(name)
+    fn resolve(&mut self, name: &str) {
+        self.resolver.start(name);
     }
 
     fn next_resolved(&mut self) -> Option<Resolved> {

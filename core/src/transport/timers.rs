@@ -46,9 +46,14 @@ impl Transport {
     /// Returns when to check this connection again, or the reason to close it.
     fn connection_timer(&mut self, slot: usize, paused: bool) -> Result<u64, &'static str> {
         let now_ms = self.now_ms;
+        let timeout_ms = match self.slots[slot].as_ref().map(|connection| connection.phase) {
+            Some(Phase::Connecting { dial, .. } | Phase::AwaitingAnswer { dial, .. }) => {
+                self.attempt_timeout_ms(dial)
+            }
+            _ => self.options.handshake_timeout_ms,
+        };
         let Some(connection) = self.slots[slot].as_mut() else { return Ok(u64::MAX) };
         if connection.phase.is_handshake() {
-            let timeout_ms = self.options.handshake_timeout_ms;
             let deadline_ms = *connection.deadline_ms.get_or_insert(now_ms + timeout_ms);
             if now_ms < deadline_ms {
                 return Ok(deadline_ms);

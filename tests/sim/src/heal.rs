@@ -144,7 +144,7 @@ impl World {
     }
 
     fn end_faults(&mut self) {
-        self.healing = true;
+        (self.healing, self.are_repairs_paused) = (true, false);
         {
             let mut core = self.hub.core();
             core.net.heal(Time::MAX);

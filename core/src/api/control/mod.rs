@@ -353,7 +353,7 @@ impl Request<'_> {
         let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
         let expected = PeerIdentity { node_id: *node_id, incarnation: Uuid::NIL };
         let request = DialRequest::new(expected, Intent::Control, vec![address.clone()]);
-        let dialed = self.node.connections.dial(request, timeout, || Ok(()));
+        let dialed = self.node.connections.dial(&request, timeout, || Ok(()));
         let (stream, _, guard) = dialed.map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {}", error.message),
             ..error

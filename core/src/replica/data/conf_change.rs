@@ -221,9 +221,9 @@ fn check_votes(current: &Membership, next: &Membership) -> Result<()> {
     let voter = current.voters().find(|voter| voter.node_id == *node_id);
     let incarnation = voter.map_or(Uuid::NIL, Member::incarnation);
     Err(refuse(&format!(
-        "node {node_id} cannot {what}: its other member, {incarnation}, is a voter. If \
-         `raftctl members` shows that one as up, remove the node's learner instead. If it is gone \
-         for good, and no pending change replaces it, do that: `raftctl replace {node_id} \
+        "node {node_id} cannot {what}: its other member, {incarnation}, is a voter. If the node \
+         runs with that data directory, it needs no change. If that directory is gone or has \
+         forgotten the group, let the node take its own place: `raftctl replace {node_id} \
          {node_id} {address}`"
     )))
 }

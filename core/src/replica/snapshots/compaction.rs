@@ -121,14 +121,14 @@ fn pinned_bytes_max<C>(cx: &Context<C>) -> u64 {
 
 /// The index up to which a leader can compact without leaving behind a member that is opening or
 /// restoring its state. That member accepts no snapshot meanwhile, so it would acknowledge nothing
-/// more. It may lag by as much as a transfer pins.
+/// more. It may lag by as much as a transfer pins, also while it is silent.
 pub fn limit_for_restores<C>(cx: &Context<C>, roster: &Roster<'_>, size: &LogSize) -> Index {
     use Impairment::{Opening, RestoreDelayed, Restoring};
     if !roster.consensus.leads() || cx.outbox.space().is_full() {
         return Index::MAX;
     }
     let restores = |member: &RaftId| {
-        let impairment = roster.report_of_peer(*member).and_then(|report| report.impairment);
+        let impairment = roster.peers().get(*member).and_then(|peer| peer.reported.impairment);
         matches!(impairment, Some(Opening | Restoring | RestoreDelayed))
     };
     let oldest = size.last_followed_by(pinned_bytes_max(cx));

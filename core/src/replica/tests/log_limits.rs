@@ -239,6 +239,7 @@ fn a_leader_retains_a_bounded_log_for_a_member_that_cannot_accept_a_snapshot_yet
         world.restart_without_machine(3).unwrap();
         world.run(&[&[1, 2, 3]], 3);
         let matched = world.status(3).last_index;
+        world.run(&[&[1, 2]], 30);
         for _ in 0..entries {
             world.propose(1, &"x".repeat(1_000));
             world.run(&[&[1, 2]], 0);

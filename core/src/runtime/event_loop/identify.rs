@@ -13,7 +13,7 @@ use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::wire::Intent;
 
-/// The longest wait for a node, if its name resolves slowly or has many dead socket addresses.
+/// The longest wait for a node, if its name has many dead socket addresses.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Fills in the incarnation of each node that a step adds. Blocks.
@@ -38,6 +38,6 @@ pub(super) fn identify_new_members(
 fn ask_incarnation(node: &NodeHandle, node_id: NodeId, address: &str) -> Result<Uuid> {
     let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
     let request = DialRequest::new(expected, Intent::Identity, vec![address.to_string()]);
-    let (_connection, peer, _guard) = node.connections.dial(request, TIMEOUT, || Ok(()))?;
+    let (_connection, peer, _guard) = node.connections.dial(&request, TIMEOUT, || Ok(()))?;
     Ok(peer.incarnation)
 }

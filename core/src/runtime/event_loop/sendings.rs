@@ -32,8 +32,6 @@ pub(super) struct Sending {
     stall_max: Duration,
     local_wait_max: Duration,
     silent_since: Option<Instant>,
-    /// The run of the peer when the transfer began.
-    opening: Option<u64>,
     /// As of the last tick.
     urgency: Urgency,
     turn: Turn,
@@ -69,21 +67,18 @@ impl EventLoop {
                 Wait::Local => is_crowded,
                 _ => waited >= self.node.options.election_timeout(),
             };
-            let is_connected = progress.stage() == TransferStage::Begun;
-            let opening = self.network.opening_of(sending.peer.node_id);
-            if !is_connected || sending.opening.is_none() {
-                sending.opening = opening;
-            }
             // A proxy may keep the connection open although its process has ended.
-            let has_restarted = is_connected
-                && opening != sending.opening
+            let opening = self.network.opening_of(sending.peer.node_id);
+            let is_gone = progress.opening().is_some_and(|reached| opening != Some(reached))
                 && !is_on(Bug::WaitForARestartedReceiver);
-            let is_lost = is_idle && (is_useless || has_restarted || self.has_lost_peer(sending));
+            let has_restarted = is_gone && opening.is_some();
+            let is_lost =
+                has_restarted || is_idle && (is_useless || is_gone || self.has_lost_peer(sending));
             sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
             let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
             if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
                 progress.abort(match () {
-                    () if has_restarted && opening.is_some() => "the peer has restarted",
+                    () if has_restarted => "the peer has restarted",
                     () if is_useless => "the term of the transfer is over, and others wait",
                     () => "the peer is silent, or no longer a member",
                 });
@@ -285,7 +280,6 @@ impl EventLoop {
             stall_max,
             local_wait_max: elections * election,
             silent_since: None,
-            opening: self.network.opening_of(peer.node_id),
             urgency: self.urgency(key, to),
             turn: Turn::Awaited(Box::new(transfer)),
         })

@@ -58,6 +58,8 @@ pub(in crate::runtime) struct Progress {
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     abort_reason: OnceLock<&'static str>,
+    /// The run of the peer that an outgoing transfer has reached.
+    opening: OnceLock<u64>,
     stage: Mutex<TransferStage>,
 }
 
@@ -80,8 +82,19 @@ impl Progress {
         now: Instant,
     ) -> Progress {
         let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
-        let (sent, abort_reason, stage) = Default::default();
-        Progress { events, inbox, peer, direction, transfer, wait, sent, abort_reason, stage }
+        let (sent, abort_reason, opening, stage) = Default::default();
+        Progress {
+            events,
+            inbox,
+            peer,
+            direction,
+            transfer,
+            wait,
+            sent,
+            abort_reason,
+            opening,
+            stage,
+        }
     }
 
     pub(in crate::runtime) fn wait(&self) -> (Wait, Instant) {
@@ -97,6 +110,14 @@ impl Progress {
     /// Ends the transfer at its next read or write.
     pub(in crate::runtime) fn abort(&self, reason: &'static str) {
         self.abort_reason.get_or_init(|| reason);
+    }
+
+    pub(super) fn on_connected(&self, opening: u64) {
+        self.opening.get_or_init(|| opening);
+    }
+
+    pub(in crate::runtime) fn opening(&self) -> Option<u64> {
+        self.opening.get().copied()
     }
 
     pub(in crate::runtime) fn is_aborted(&self) -> bool {

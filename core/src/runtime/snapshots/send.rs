@@ -123,7 +123,8 @@ impl SnapshotTransfer {
         self.progress.set_wait(Wait::Peer, self.transfers.system.now());
         let request = DialRequest::new(self.order.peer, Intent::Snapshot, self.addresses.clone());
         let timeout = self.stall_max.max(DIAL_TIMEOUT_MIN);
-        let (stream, _, _guard) = self.transfers.connections.dial(request, timeout, check)?;
+        let (stream, _, _guard) = self.transfers.connections.dial(&request, timeout, check)?;
+        self.progress.on_connected(request.opening().unwrap_or_default());
         let limit = self.transfers.send_limit.clone();
         let stream =
             LimitedStream::new(stream, limit, &self.transfers.system, self.progress.clone());

@@ -66,6 +66,39 @@ fn a_dial_that_waits_for_a_name_ends_with_its_request() {
     drive(&mut [&mut one], "drop it", |nodes| nodes[0].transport.dials.is_empty());
 }
 
+#[test]
+fn lookups_that_hang_for_dead_peers_delay_no_request_and_a_request_names_its_own() {
+    let mut two = Node::new(2);
+    let mut one = Node::with(1, |options| options.handshake_timeout_ms = 400);
+    one.transport.resolving.extend((0..connector::LOOKUPS_MAX).map(|it| format!("dead{it}:1")));
+    let by_name = format!("localhost:{}", two.local_address.port());
+    let request = DialRequest::new(identity(2), Intent::Identity, vec![by_name]);
+    one.transport.dial(&request);
+    drive(&mut [&mut one, &mut two], "a dial", |_| request.done().is_set());
+    request.take_result().unwrap().unwrap();
+    let error = one.dial("dead0:1", Intent::Identity, 2).unwrap_err();
+    assert!(error.message.contains("not resolved"), "{error}");
+}
+
+#[test]
+fn a_peer_that_has_restarted_is_dialed_again_although_the_old_connection_stays_open() {
+    let mut one = Node::new(1);
+    let start = |numbers: &'static [u64]| {
+        Node::with(2, |options| options.openings = super::refusals::opened(numbers))
+    };
+    let (mut old, mut new) = (start(&[5]), start(&[5, 6]));
+    old.transport.options.advertised_address.clear();
+    one.transport.set_peers(&[(identity(2), old.address()), (identity(2), new.address())]);
+    drive(&mut [&mut one, &mut old], "connect", |nodes| nodes[0].connected_peers() == 1);
+    // Like a proxy, the old process accepts data and closes nothing. It has never dialed.
+    new.knows(&[&one]);
+    drive(&mut [&mut one, &mut new], "a message", |nodes| {
+        nodes[0].disconnected(2)
+            && nodes[0].transport.send(2, &small(1))
+            && !nodes[1].messages().is_empty()
+    });
+}
+
 fn bind_error(change: impl FnOnce(&mut TransportOptions)) -> crate::types::error::Error {
     let mut options = TransportOptions::new("orchard", identity(1));
     change(&mut options);

@@ -61,7 +61,7 @@ impl Sockets for SimulatedSockets {
         Ok(Box::new(Handle::new(&self.run, connection, DIALER)))
     }
 
-    fn resolve(&mut self, name: &str) -> bool {
+    fn resolve(&mut self, name: &str) {
         let mut core = self.run.hub.core();
         let mut found = Vec::from_iter(
             node_at(name, core.nodes.len()).map(|node| core.net.socket_address(node)),
@@ -74,7 +74,6 @@ impl Sockets for SimulatedSockets {
         let unknown = || Error::rejected(Code::AddressInvalid, format!("{name} is not known"));
         let found = if found.is_empty() { Err(unknown()) } else { Ok(found) };
         self.resolved.push_back((name.to_string(), found));
-        true
     }
 
     fn next_resolved(&mut self) -> Option<Resolved> {

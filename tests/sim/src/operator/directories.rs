@@ -105,6 +105,8 @@ impl World {
         (plan.may_form, plan.forms_by_mistake) = (true, true);
         plan.without_list.clear();
         initial.into_iter().for_each(|node| self.empty(node));
+        // A repair would hide whether the second group stops by itself.
+        self.are_repairs_paused = true;
     }
 
     /// A node starts once without its volume, and later with it.

@@ -164,7 +164,7 @@ pub const TABLE: &[Row] = &[
     ),
     row(
         Bug::VoteAfterARollback,
-        &[core("transport::tests::refusals", "a_node_whose_data_directory_was_set_back_is_refused"), worlds(40)],
+        &[core("transport::tests::refusals", "a_node_whose_data_directory_was_set_back_is_refused"), worlds(400)],
     ),
     row(
         Bug::StartWithAMarkedDirectory,
@@ -243,7 +243,7 @@ pub const TABLE: &[Row] = &[
                 "snapshot::store::tests",
                 "any_damaged_byte_of_a_block_is_found_before_a_byte_of_it_is_read",
             ),
-            worlds(40),
+            worlds(400),
         ],
     ),
     row(
