@@ -124,6 +124,12 @@ impl<'a> Archive<'a> {
         Ok(places)
     }
 
+    /// Whether a backup that was listed has been removed since.
+    pub(super) fn has_lost(&self, place: &Place) -> Result<bool> {
+        let is_listed = self.all_places()?.contains(place);
+        Ok(!is_listed && !self.storage.get(&place.name(), &mut Vec::new())?)
+    }
+
     /// An error for each object among the manifests whose name is not that of one.
     pub(super) fn strays(&self) -> Result<Vec<Error>> {
         let mut names = self.storage.list(MANIFESTS)?;
@@ -191,7 +197,7 @@ impl<'a> Archive<'a> {
 
     /// Refuses a backup into the archive of another cluster, while someone can still choose a
     /// different one. Finding or restoring it would be ambiguous.
-    pub(super) fn check_cluster(&self, cluster: &str) -> Result<()> {
+    pub(crate) fn check_cluster(&self, cluster: &str) -> Result<()> {
         let (places, own) = (self.all_places()?, cluster_number(cluster));
         let Some(other) = places.iter().find(|place| place.cluster != own) else { return Ok(()) };
         let message = format!(

@@ -5,6 +5,7 @@
 use super::archive::block_name;
 use super::manifest::BackupManifest;
 use super::mark::{hex, is_older, MARKS};
+use super::BackupContext;
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
@@ -14,6 +15,9 @@ const DRAFTS: &str = "backup-drafts/";
 /// A draft costs only space, so it is kept for long.
 const DRAFT_SECONDS: u64 = 86_400;
 const REMOVAL_SECONDS: u64 = 3600;
+/// For a removal that has returned an error: ten minutes for the call, and ten for the clocks.
+const FAILED_REMOVAL_SECONDS: u64 = 1200;
+const FAILED: &str = "-failed-";
 
 /// Stores a manifest. Until that has succeeded, a *draft* with the same content keeps prunes from
 /// removing its blocks. `check` runs once the draft is in place.
@@ -52,6 +56,10 @@ pub(super) fn drafted_blocks(archive: &dyn Storage, now: u64) -> Result<Vec<Bloc
 
 /// The record of a block's removal. While both exist, no backup may rely on the block, even by
 /// writing it again, and no other prune removes it. So once the block is gone, the call is over.
+///
+/// A call that has failed may take effect too, as when the client of a bucket gives up. Its record
+/// is replaced by that of a *failed* removal, which expires sooner and lets prunes try again. So it
+/// holds even when the block is gone.
 pub(super) struct Removal {
     pub(super) hash: BlockHash,
     pub(super) name: String,
@@ -69,7 +77,19 @@ impl Removal {
     }
 
     pub(super) fn has_expired(&self, now: u64) -> bool {
-        is_older(&self.name, now, REMOVAL_SECONDS)
+        let seconds = if self.has_failed() { FAILED_REMOVAL_SECONDS } else { REMOVAL_SECONDS };
+        is_older(&self.name, now, seconds)
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.name.contains(FAILED)
+    }
+
+    /// Writes the record of a failed removal.
+    fn record_failure(&self, archive: &dyn Storage, now: u64) -> Result<()> {
+        let stem = self.name.rsplit_once('-').map_or(&*self.name, |(stem, _)| stem);
+        let name = format!("{stem}{FAILED}{now}");
+        archive.put(&name, name.as_bytes())
     }
 
     /// Removes the block, and returns whether it did. `marks` lists the marks once the record is in
@@ -77,9 +97,12 @@ impl Removal {
     pub(super) fn run(
         &self,
         archive: &dyn Storage,
+        context: &dyn BackupContext,
         marks: impl FnOnce() -> Result<Vec<String>>,
     ) -> Result<bool> {
-        let is_rival = |other: Removal| other.hash == self.hash && other.name != self.name;
+        let is_rival = |other: Removal| {
+            other.hash == self.hash && other.name != self.name && !other.has_failed()
+        };
         let mut may_arrive = false;
         let recorded = archive.put(&self.name, self.name.as_bytes());
         let removed = recorded.and_then(|()| marks()).and_then(|marks| {
@@ -87,7 +110,11 @@ impl Removal {
                 return Ok(false);
             }
             let removed = archive.remove(&block_name(&self.hash));
-            may_arrive = removed.as_ref().is_err_and(|error| error.code == Code::Timeout);
+            may_arrive = removed.as_ref().is_err_and(|error| match error.code {
+                Code::NoSpace => false,
+                Code::Timeout => true,
+                _ => self.record_failure(archive, context.unix_seconds()).is_err(),
+            });
             removed.map(|()| true)
         });
         if !may_arrive {
@@ -99,9 +126,13 @@ impl Removal {
 
     /// The error of a backup that needs the block.
     pub(super) fn refusal(&self, archive: &dyn Storage) -> Error {
+        let (outcome, remedy) = match self.has_failed() {
+            true => ("has failed", "in 20 minutes"),
+            false => ("was not answered", "when the block is gone, or in an hour"),
+        };
         let message = format!(
-            "the backup needs a block whose removal was not answered, and may still take effect, \
-             as {} says: try again when the block is gone, or in an hour",
+            "the backup needs a block whose removal {outcome}, and may still take effect, as {} \
+             says: try again {remedy}",
             archive.display(&self.name)
         );
         Error::rejected(Code::Busy, message)

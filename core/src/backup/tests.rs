@@ -3,17 +3,18 @@
 
 #![allow(clippy::disallowed_methods)]
 
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::archive::Archive;
+use super::archive::{block_name, Archive};
 use super::*;
 use crate::disk::MemoryDisk;
 use crate::machine::MachineKind;
 use crate::replica::{ConfiguredRole, Member, Membership};
 use crate::snapshot::{Block, DirectoryStorage, SnapshotPoint};
-use crate::types::error::Code;
+use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::PeerIdentity;
 
@@ -312,16 +313,33 @@ fn a_prune_whose_mark_was_taken_for_stale_stops() {
     assert_eq!(damage_of(&storage), "");
 }
 
-/// The indexes that a retention keeps at noon of `today`, of backups 10, 20, ... made on `days`.
-fn retained(backups: u64, kept_days: u64, days: &[u64], today: u64) -> Vec<Index> {
-    let (storage, noon) = (open(&MemoryDisk::new()), |day| day * 86_400 + 43_200);
+fn noon(day: u64) -> u64 {
+    day * 86_400 + 43_200
+}
+
+/// An archive with backups 10, 20, ... that were made on `days`.
+fn made_on(days: &[u64]) -> Arc<dyn Storage> {
+    let storage = open(&MemoryDisk::new());
     for (day, number) in days.iter().zip(1..) {
         back_up(&storage, 10 * number, noon(*day)).unwrap();
     }
-    let places = Archive::new(&*storage).places(GROUP).unwrap();
-    let expired = Retention { backups, days: kept_days }.expired(&*storage, &places, noon(today));
-    let expired = expired.unwrap();
-    places.iter().filter(|place| !expired.contains(place)).map(|place| place.index).collect()
+    storage
+}
+
+fn places(storage: &dyn Storage) -> Vec<Place> {
+    Archive::new(storage).places(GROUP).unwrap()
+}
+
+/// Applies a retention at noon of `today`, and returns the indexes that are left.
+fn retain(storage: &dyn Storage, backups: u64, days: u64, today: u64) -> Vec<Index> {
+    let (all, now, mut verdicts) = (places(storage), At(noon(today)), Verdicts::default());
+    let expired = Retention { backups, days }.expired(storage, &all, &now, &mut verdicts).unwrap();
+    remove_expired(storage, &all, &expired, &now).unwrap();
+    places(storage).iter().map(|place| place.index).collect()
+}
+
+fn retained(backups: u64, kept_days: u64, days: &[u64], today: u64) -> Vec<Index> {
+    retain(&*made_on(days), backups, kept_days, today)
 }
 
 #[test]
@@ -329,8 +347,9 @@ fn a_retention_keeps_the_newest_backups_and_the_last_one_of_each_day() {
     let days = [100, 101, 101, 102, 102, 102, 102];
     assert_eq!(retained(0, 0, &days, 102).len(), 7);
     assert_eq!(retained(2, 0, &days, 102), [60, 70]);
-    assert_eq!(retained(0, 2, &days, 102), [30, 70]);
+    assert_eq!(retained(0, 1, &days, 102), [30, 70]);
     assert_eq!(retained(2, 3, &days, 102), [10, 30, 60, 70]);
+    assert_eq!(retained(0, 1, &[100, 107, 114, 121, 128], 128), [30, 40, 50], "twice as many");
 }
 
 #[test]
@@ -339,6 +358,135 @@ fn a_wrong_clock_costs_no_daily_backup() {
     assert_eq!(retained(1, 3, &[100, 101, 102, 9000], 9000), [10, 20, 30, 40], "and backs up");
     assert_eq!(retained(1, 3, &[100, 9000, 9001, 101, 102], 102).len(), 5, "it was corrected");
     assert_eq!(retained(1, 3, &[100, 101, 102, 1], 1), [10, 20, 30, 40], "it is behind");
+}
+
+#[test]
+fn a_clock_that_jumps_twice_and_is_corrected_costs_no_daily_backup() {
+    for jumps in [[101, 100], [100, 101], [103, 103], [112, 122], [103, 99], [1, 9000]] {
+        let storage = made_on(&[100, 101, 102]);
+        for (day, number) in jumps.into_iter().chain([102]).zip(4..) {
+            back_up(&storage, 10 * number, noon(day)).unwrap();
+            assert_eq!(retain(&*storage, 1, 3, day)[..3], [10, 20, 30], "{jumps:?} on {day}");
+        }
+    }
+}
+
+#[test]
+fn a_damaged_backup_takes_the_place_of_no_intact_one() {
+    let damaged = |days: &[u64]| {
+        let storage = made_on(days);
+        // The backups 30 and 40 have this block.
+        storage.put(&block_name(&Block::of(&[4; 1000]).hash), b"junk").unwrap();
+        storage
+    };
+    assert_eq!(retain(&*damaged(&[100; 5]), 2, 0, 100), [20, 30, 40, 50]);
+    assert_eq!(retain(&*damaged(&[100; 6]), 2, 0, 100), [50, 60]);
+    assert_eq!(retain(&*damaged(&[100, 100, 100, 100, 101]), 1, 1, 101), [20, 30, 40, 50]);
+}
+
+/// A storage whose calls of `method` for names with `prefix` go wrong once, after `skipped` calls.
+struct Faulty {
+    storage: Arc<dyn Storage>,
+    fault: (&'static str, String),
+    skipped: usize,
+    calls: AtomicUsize,
+}
+
+impl Faulty {
+    fn new(storage: &Arc<dyn Storage>, method: &'static str, prefix: &str, skipped: usize) -> Self {
+        let fault = (method, prefix.to_string());
+        Faulty { storage: storage.clone(), fault, skipped, calls: 0.into() }
+    }
+
+    fn strikes(&self, method: &str, name: &str) -> bool {
+        (method == self.fault.0 && name.starts_with(&self.fault.1))
+            && self.calls.fetch_add(1, SeqCst) == self.skipped
+    }
+}
+
+impl Storage for Faulty {
+    fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.storage.put(name, content)
+    }
+
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
+        let exists = self.storage.get(name, content)?;
+        if self.strikes("get", name) {
+            content.pop();
+        }
+        Ok(exists)
+    }
+
+    fn remove(&self, name: &str) -> Result<()> {
+        if self.strikes("remove", name) {
+            return Err(Error::rejected(Code::Io, "connection timed out"));
+        }
+        self.storage.remove(name)
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        if self.strikes("list", prefix) {
+            return Ok(Vec::new());
+        }
+        self.storage.list(prefix)
+    }
+}
+
+#[test]
+fn one_bad_read_of_a_manifest_costs_no_backup() {
+    for skipped in 0..8 {
+        let storage = Faulty::new(&made_on(&[100, 101, 102, 102, 102]), "get", "backups/", skipped);
+        let left = retain(&storage, 1, 2, 102);
+        assert!([10, 20, 50].iter().all(|index| left.contains(index)), "{skipped}: {left:?}");
+    }
+}
+
+#[test]
+fn a_retention_removes_nothing_once_a_backup_that_it_counted_on_is_gone() {
+    let storage = made_on(&[100; 3]);
+    let all = places(&*storage);
+    remove(&*storage, GROUP, 30).unwrap();
+    remove_expired(&*storage, &all, &all[..1], &At(0)).unwrap();
+    assert_eq!(places(&*storage), all[..2]);
+}
+
+#[test]
+fn one_empty_listing_of_the_manifests_costs_no_block() {
+    for skipped in 0..3 {
+        let (storage, ..) = two_backups();
+        let faulty = Faulty::new(&storage, "list", "backups/", skipped);
+        assert_eq!(prune(&faulty, &mut |_, _| ()).unwrap(), 0);
+    }
+}
+
+#[test]
+fn a_removal_that_has_failed_may_arrive_for_twenty_minutes_even_if_it_was_repeated() {
+    let (storage, ..) = two_backups();
+    remove(&*storage, GROUP, 10).unwrap();
+    let faulty = Faulty::new(&storage, "remove", "backup-blocks/", 0);
+    let prune = |id| {
+        let mut mark = Mark::put(&faulty, Work::Prune, Uuid([id; 16]), 5000).unwrap();
+        let pruned = remove_unused(&faulty, &mut mark, &At(5000), &mut |_, _| ());
+        mark.remove(&faulty);
+        pruned
+    };
+    assert_eq!(prune(1).unwrap_err().code, Code::Io);
+    assert_eq!(back_up(&storage, 11, 5000).unwrap_err().code, Code::Busy);
+    assert_eq!(prune(2).unwrap(), 1);
+    assert_eq!(back_up(&storage, 11, 6200).unwrap_err().code, Code::Busy);
+    back_up(&storage, 30, 6200).expect("it does not need the block");
+    back_up(&storage, 11, 6201).unwrap();
+}
+
+#[test]
+fn a_backup_that_is_removed_during_a_verification_is_no_damage() {
+    let storage = made_on(&[100; 5]);
+    let mut meanwhile = |_, _| {
+        [10, 20, 30, 40].into_iter().for_each(|index| remove(&*storage, GROUP, index).unwrap());
+        prune(&*storage, &mut |_, _| ()).unwrap();
+    };
+    let damage = verify(&*storage, &mut meanwhile).unwrap();
+    assert!(damage.is_empty(), "{damage:?}");
 }
 
 #[test]

@@ -1,12 +1,13 @@
 //! Lists, verifies and prunes an archive.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::archive::{Archive, Place};
 use super::mark::{Mark, Work};
 use super::pending::{drafted_blocks, Removal};
 use super::{Backup, BackupContext, BackupManifest};
 use crate::snapshot::block::BlockHash;
+use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
@@ -44,6 +45,9 @@ pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
     let (mut backups, mut states) = (Vec::new(), BTreeSet::new());
     for place in archive.all_places()?.iter().rev() {
         let backup = details(place);
+        if backup.is_err() && archive.has_lost(place)? {
+            continue;
+        }
         if backup.is_err() || states.insert(place.state()) {
             backups.push(backup);
         }
@@ -56,33 +60,56 @@ pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
 /// Reads each block that a backup references once, and verifies its hash. Returns an error for each
 /// damaged, renamed or missing object, and one if there is no backup: an empty list means that
 /// there are backups, and that each can be restored. Calls `progress` with the bytes read and the
-/// total.
+/// total. Backups that are made or removed meanwhile are left out.
 pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<Vec<Error>> {
     let archive = Archive::new(archive);
     let (mut damage, mut blocks) = (archive.strays()?, BTreeSet::new());
-    let places = archive.all_places()?;
-    if places.is_empty() {
-        damage.push(Error::rejected(Code::Corrupted, "the archive has no backup"));
-    }
-    for place in places {
+    let mut places = Vec::new();
+    for place in archive.all_places()? {
         match archive.read_manifest(&place) {
-            Ok(manifest) => {
-                let named = manifest.snapshot.blocks.iter().map(|block| (block.hash, block.bytes));
-                blocks.extend(named);
-            }
+            Ok(manifest) => blocks.extend(blocks_of(&manifest)),
+            Err(_) if archive.has_lost(&place).unwrap_or(false) => continue,
             Err(error) => damage.push(error),
         }
+        places.push(place);
     }
     let all: u64 = blocks.iter().map(|(_, bytes)| u64::from(*bytes)).sum();
-    let (mut content, mut read) = (Vec::new(), 0);
+    let (mut content, mut read, mut bad_blocks) = (Vec::new(), 0, BTreeMap::new());
     for (hash, bytes) in blocks {
-        damage.extend(
-            archive.read_block(&crate::snapshot::Block { hash, bytes }, &mut content).err(),
-        );
+        if let Err(error) = archive.read_block(&Block { hash, bytes }, &mut content) {
+            bad_blocks.insert((hash, bytes), error);
+        }
         read += u64::from(bytes);
         progress(read, all);
     }
+    if !bad_blocks.is_empty() {
+        // A prune may have taken the blocks of backups that were removed meanwhile.
+        if let Some(needed) = blocks_still_needed(archive, &places) {
+            bad_blocks.retain(|block, _| needed.contains(block));
+        }
+    }
+    damage.extend(bad_blocks.into_values());
+    if archive.all_places()?.is_empty() {
+        damage.push(Error::rejected(Code::Corrupted, "the archive has no backup"));
+    }
     Ok(damage)
+}
+
+fn blocks_of(manifest: &BackupManifest) -> impl Iterator<Item = (BlockHash, u32)> + '_ {
+    manifest.snapshot.blocks.iter().map(|block| (block.hash, block.bytes))
+}
+
+/// The blocks of those `places` that still exist; `None` if that is not known.
+fn blocks_still_needed(archive: Archive, places: &[Place]) -> Option<BTreeSet<(BlockHash, u32)>> {
+    let mut needed = BTreeSet::new();
+    for place in places {
+        match archive.read_manifest(place) {
+            Ok(manifest) => needed.extend(blocks_of(&manifest)),
+            Err(_) if archive.has_lost(place).ok()? => {}
+            Err(_) => return None,
+        }
+    }
+    Some(needed)
 }
 
 /// Removes unreferenced blocks, left over from removed or failed backups, and returns their number.
@@ -116,11 +143,18 @@ pub(crate) fn remove_unused(
     // If a backup is removed after its manifest was read, the next prune removes its blocks.
     let mut needed: BTreeSet<BlockHash> =
         drafted_blocks(storage, context.unix_seconds())?.into_iter().collect();
-    for place in archive.all_places()? {
+    // One listing that is incomplete must not cost the blocks of the backups that it leaves out.
+    let listings = archive.all_places()?.into_iter().chain(archive.all_places()?);
+    let places: BTreeMap<String, Place> = listings.map(|place| (place.name(), place)).collect();
+    if places.is_empty() && context.has_schedule() {
+        // The retention never removes the last backup, so the archive is not to be trusted.
+        return Ok(0);
+    }
+    for place in places.into_values() {
         match archive.read_manifest(&place) {
             Ok(manifest) => needed.extend(manifest.snapshot.blocks.iter().map(|block| block.hash)),
             // The retention of another group has just removed it.
-            Err(_) if !archive.all_places()?.contains(&place) => {}
+            Err(_) if archive.has_lost(&place)? => {}
             Err(error) if error.code != Code::Corrupted && error.code != Code::NewerFormat => {
                 return Err(error)
             }
@@ -147,7 +181,7 @@ pub(crate) fn remove_unused(
         mark.renew(storage, now)?;
         // A process whose clock differs by an hour takes even a new mark for stale.
         let marks = || mark.list_checked(storage);
-        removed += u64::from(Removal::new(hash, mark.id(), now).run(storage, marks)?);
+        removed += u64::from(Removal::new(hash, mark.id(), now).run(storage, context, marks)?);
         progress(done, all);
     }
     storage.sync()?;

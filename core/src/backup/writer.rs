@@ -102,7 +102,7 @@ impl BackupWriter {
         writer.present = Archive::new(&*writer.archive).blocks()?;
         let removals = writer.mark.lock().take_removals();
         for removal in removals {
-            if writer.present.contains(&removal.hash) {
+            if removal.has_failed() || writer.present.contains(&removal.hash) {
                 writer.removals.push(removal);
             } else {
                 writer.archive.remove(&removal.name)?;

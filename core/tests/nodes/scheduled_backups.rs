@@ -210,6 +210,31 @@ fn no_backup_is_removed_for_one_that_has_rotted_and_its_block_is_written_again()
     eventually("health", || node.health().unwrap().healthy.then_some(()));
 }
 
+#[test]
+fn the_backup_of_an_idle_group_is_read_again_and_repaired() {
+    let folder = Folder::new();
+    let archive = open_archive(&folder.node(9));
+    let member = alone(&folder, &archive);
+    backed_up(&member.group, "a");
+    backed_up(&member.group, "b");
+    pruned_to(&archive, 2);
+    blocks(&archive).iter().for_each(|block| archive.put(block, b"rotten").unwrap());
+    eventually("the repair", || backup::find(&*archive, 1, 0, true).ok());
+}
+
+#[test]
+fn a_cluster_that_is_refused_leaves_the_marks_of_the_rightful_one() {
+    let folder = Folder::new();
+    let archive = open_archive(&folder.node(9));
+    let (zeros, now) = ("0".repeat(32), std::time::UNIX_EPOCH.elapsed().unwrap().as_secs());
+    archive.put(&format!("backups/7-1-1-{}-{zeros}-{zeros}", &zeros[..16]), b"").unwrap();
+    let mark = format!("backup-marks/backup-0-1-1-{now}");
+    archive.put(&mark, b"").unwrap();
+    let member = alone(&folder, &archive);
+    unhealthy(&member.node, "belongs to another cluster");
+    assert_eq!(archive.list("backup-marks/").unwrap(), [mark]);
+}
+
 /// A storage that keeps the next manifest on its way, once it is armed.
 struct Late {
     storage: Arc<dyn Storage>,

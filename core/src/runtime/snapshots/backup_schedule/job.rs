@@ -14,8 +14,8 @@ use super::known_archives::KnownArchive;
 use super::timetable::{GoodBackup, Setback, Task};
 use super::{BackupSchedule, POLL_EVERY};
 use crate::backup::{
-    remove_all, remove_unused, verify_blocks, Archive, BackupContext, BackupManifest, Mark, Owner,
-    Place, Retention, ScheduledBackup, Work,
+    remove_expired, remove_unused, verify_blocks, Archive, BackupContext, BackupManifest, Mark,
+    Owner, Place, Retention, ScheduledBackup, Verdicts, Work,
 };
 use crate::os::lock::Mutex;
 use crate::replica::Event;
@@ -33,6 +33,7 @@ pub(super) struct Findings {
     verified: Option<(Place, GoodBackup)>,
     /// The blocks of the newest backup that were not.
     damaged: BTreeSet<BlockHash>,
+    verdicts: Verdicts,
 }
 
 pub(super) struct Job {
@@ -97,6 +98,10 @@ impl Job {
             };
         let known = newest.as_ref().zip(previous.as_ref());
         let current_at_ms = known.and_then(|(place, manifest)| self.current_at_ms(place, manifest));
+        if let Some(at_ms) = current_at_ms {
+            // The rest of this job may take long, or never end.
+            self.schedule.update(self.context.group.key, |timetable| timetable.found(at_ms));
+        }
         let is_due = !self.findings.damaged.is_empty()
             || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + self.interval_ms());
         let written = if is_due { self.write(previous) } else { Ok(()) };
@@ -146,6 +151,7 @@ impl Job {
     }
 
     fn write(&self, previous: Option<BackupManifest>) -> Attempt {
+        self.check_cluster()?;
         let mark = Arc::new(Mutex::new(self.mark(Work::Backup)));
         let damaged = self.findings.damaged.clone();
         let written = self.write_marked(ScheduledBackup { mark: mark.clone(), damaged, previous });
@@ -207,8 +213,9 @@ impl Job {
         }
     }
 
-    /// Reads the newest backup if it is new, or if others are to be removed in its favour.
-    /// `confirmed_at_ms` is when it was found to hold the current state, if it just was.
+    /// Reads the newest backup if it is new, if its age starts again, or if others are to be
+    /// removed in its favour. `confirmed_at_ms` is when it was found to hold the current state, if
+    /// it just was.
     fn verify_and_retain(
         &mut self,
         formation: Uuid,
@@ -220,14 +227,17 @@ impl Job {
         let Some(newest) = places.last() else {
             return Err(Error::rejected(Code::NotFound, "the archive does not list the backup"));
         };
-        let (archive, context) = (&*self.archive, &self.context);
-        let expired = self.retention().expired(archive, &places, context.unix_seconds());
-        let manifest = Archive::new(archive).read_manifest(newest)?;
+        let manifest = Archive::new(&*self.archive).read_manifest(newest)?;
         let current_at_ms = confirmed_at_ms.or_else(|| self.current_at_ms(newest, &manifest));
         let was_verified = self.findings.verified.take().is_some_and(|(place, _)| place == *newest);
-        if !was_verified || expired.as_ref().is_ok_and(|expired| !expired.is_empty()) {
-            self.findings.damaged.clear();
-            verify_blocks(archive, &manifest, context, &mut self.findings.damaged)?;
+        let is_read_first = !was_verified || confirmed_at_ms.is_some();
+        if is_read_first {
+            self.verify(newest, &manifest)?;
+        }
+        let (retention, verdicts) = (self.retention(), &mut self.findings.verdicts);
+        let expired = retention.expired(&*self.archive, &places, &self.context, verdicts);
+        if !is_read_first && expired.as_ref().is_ok_and(|expired| !expired.is_empty()) {
+            self.verify(newest, &manifest)?;
         }
         let good = GoodBackup { index: newest.index, current_at_ms };
         (self.findings.verified, progress.good) = (Some((newest.clone(), good)), Some(good));
@@ -236,10 +246,23 @@ impl Job {
             return Ok(());
         }
         progress.has_garbage = true;
-        remove_all(archive, &expired, context)
+        remove_expired(&*self.archive, &places, &expired, &self.context)
+    }
+
+    fn verify(&mut self, newest: &Place, manifest: &BackupManifest) -> Result<()> {
+        let Findings { damaged, verdicts, .. } = &mut self.findings;
+        damaged.clear();
+        let verified = verify_blocks(&*self.archive, manifest, &self.context, damaged);
+        match verified {
+            Ok(()) => verdicts.add_intact(newest),
+            // Older backups may share the damaged blocks.
+            Err(_) => *verdicts = Verdicts::default(),
+        }
+        verified
     }
 
     fn prune(&self) -> Attempt {
+        self.check_cluster()?;
         let mut mark = self.mark(Work::Prune);
         let pruned = self.await_backups(&mut mark).and_then(|()| {
             let begun_ms = self.schedule.now_ms();
@@ -275,6 +298,11 @@ impl Job {
                 self.context.system.sleep(POLL_EVERY);
             }
         }
+    }
+
+    /// Must precede any mark: owners are told apart only by ids, which another cluster has too.
+    fn check_cluster(&self) -> Result<()> {
+        Archive::new(&*self.archive).check_cluster(&self.schedule.cluster)
     }
 
     fn mark(&self, work: Work) -> Mark {

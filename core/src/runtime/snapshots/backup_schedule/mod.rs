@@ -42,6 +42,7 @@ const PRUNE_PAUSE_MS_MAX: i64 = 600_000;
 
 /// The schedules of a node's groups.
 pub(in crate::runtime) struct BackupSchedule {
+    cluster: String,
     node_id: NodeId,
     /// The data directory.
     directory: PathBuf,
@@ -90,6 +91,7 @@ impl BackupSchedule {
     ) -> Arc<BackupSchedule> {
         let opening = u128::from(identity.boot_counter) << 64;
         Arc::new(BackupSchedule {
+            cluster: identity.cluster.clone(),
             node_id: identity.node_id,
             // The program may change the current directory.
             directory: std::path::absolute(directory).unwrap_or_else(|_| directory.into()),
@@ -216,6 +218,13 @@ impl BackupSchedule {
             jobs.push((task, job));
         }
         jobs
+    }
+
+    /// Records what a group's running job has learned.
+    fn update(&self, key: GroupKey, record: impl FnOnce(&mut Timetable)) {
+        if let Some(scheduled) = self.state.lock().groups.get_mut(&key) {
+            record(&mut scheduled.timetable);
+        }
     }
 
     /// Records the end of a group's job.

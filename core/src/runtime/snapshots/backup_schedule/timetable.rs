@@ -53,9 +53,12 @@ pub(super) struct Timetable {
     interval_ms: i64,
     /// `None` unless this replica leads.
     term: Option<Term>,
+    has_led: bool,
     index: Index,
     /// The time from which the age of the backup counts.
     current_at_ms: i64,
+    /// Whether another leader may have made a backup since then.
+    may_be_outdated: bool,
     backup: Attempts,
     /// `None` while there is nothing to prune.
     prune: Option<Attempts>,
@@ -77,8 +80,10 @@ impl Timetable {
         Timetable {
             interval_ms: interval_ms as i64,
             term: None,
+            has_led: false,
             index: 0,
             current_at_ms: 0,
+            may_be_outdated: false,
             backup: Attempts::default(),
             prune: None,
             has_planned_prune: false,
@@ -86,15 +91,18 @@ impl Timetable {
         }
     }
 
-    /// A new leader examines the archive at once. But elections do not reset a backoff or an age
-    /// that failures have caused.
+    /// A new leader examines the archive at once. But elections reset neither a backoff nor the
+    /// age.
     pub(super) fn set_term(&mut self, term: Option<Term>, now_ms: i64) {
         if std::mem::replace(&mut self.term, term) == term || term.is_none() {
             return;
         }
         self.has_planned_prune = false;
+        if !std::mem::replace(&mut self.has_led, true) {
+            self.current_at_ms = now_ms;
+        }
         if self.backup.failures == 0 {
-            (self.backup, self.current_at_ms) = (Attempts::due_at(now_ms), now_ms);
+            (self.backup, self.may_be_outdated) = (Attempts::due_at(now_ms), true);
         }
         for attempts in self.prune.iter_mut().chain([&mut self.backup]) {
             attempts.due_ms = attempts.due_ms.max(now_ms);
@@ -120,6 +128,14 @@ impl Timetable {
         self.look_at_ms = now_ms + self.interval_ms;
     }
 
+    /// The newest backup in the archive held the current state at `at_ms`. It is not verified yet,
+    /// so it lowers the age only for a new leader, which knows no better.
+    pub(super) fn found(&mut self, at_ms: i64) {
+        if std::mem::take(&mut self.may_be_outdated) || at_ms < self.current_at_ms {
+            self.current_at_ms = at_ms;
+        }
+    }
+
     /// A job may have a setback although there is a `good` backup, even a new one.
     pub(super) fn backed_up(
         &mut self,
@@ -127,6 +143,7 @@ impl Timetable {
         setback: Option<Setback>,
         now_ms: i64,
     ) {
+        self.may_be_outdated = false;
         let current_at_ms = good.and_then(|good| good.current_at_ms);
         self.index = good.map_or(self.index, |good| good.index);
         self.current_at_ms = current_at_ms.unwrap_or(self.current_at_ms);
@@ -248,6 +265,21 @@ mod tests {
             now_ms = due_ms;
         }
         assert_eq!(delays, [10, 20, 40, 80, 160, 320, 640, 1280, 2560, 3600, 3600]);
+    }
+
+    #[test]
+    fn the_age_survives_elections_and_restarts_and_an_unverified_backup_does_not_renew_it() {
+        let mut timetable = leading();
+        let age_ms = |timetable: &Timetable| timetable.report(HOUR_MS, true, None).age_ms as i64;
+        timetable.set_term(Some(2), HOUR_MS);
+        assert_eq!(age_ms(&timetable), HOUR_MS);
+        timetable.found(-9 * HOUR_MS);
+        assert_eq!(age_ms(&timetable), 10 * HOUR_MS, "it was made before the node was opened");
+        timetable.found(HOUR_MS);
+        assert_eq!(age_ms(&timetable), 10 * HOUR_MS);
+        timetable.set_term(Some(4), HOUR_MS);
+        timetable.found(HOUR_MS - 5);
+        assert_eq!(age_ms(&timetable), 5, "another leader has made it");
     }
 
     #[test]
