@@ -329,7 +329,7 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::ApplyTwiceAfterARestart, &[REPLICA, worlds(40)]),
     row(Bug::SkipAnEntryAfterARestart, &[REPLICA, worlds(40)]),
-    row(Bug::DateASnapshotAhead, &[REPLICA, worlds(40)]),
+    row(Bug::DateASnapshotAhead, &[REPLICA, worlds(200)]),
     row(Bug::CompactBeyondTheApplied, &[REPLICA, worlds(40)]),
     row(
         Bug::RefuseStateFromBeforeItJoined,
