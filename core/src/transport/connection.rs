@@ -285,8 +285,8 @@ impl Connection {
             }
         };
         self.socket.watch_writable(self.write_blocked)?;
-        // A proxy accepts the probes for a process that has ended: see `rival.rs`.
-        self.moved |= bytes > 0 && !matches!(self.phase, Phase::Receiving { .. });
+        // This includes the probes of `rival.rs`, so that no copy displaces a frozen original.
+        self.moved |= bytes > 0;
         self.wrote |= bytes > 0;
         Ok(bytes)
     }

@@ -87,7 +87,7 @@ fn a_peer_that_has_restarted_is_dialed_again_although_the_old_connection_stays_o
         Node::with(2, |options| options.openings = super::refusals::opened(numbers))
     };
     let (mut old, mut new) = (start(&[5]), start(&[5, 6]));
-    old.transport.options.advertised_address.clear();
+    one.transport.options.advertised_address.clear();
     one.transport.set_peers(&[(identity(2), old.address()), (identity(2), new.address())]);
     drive(&mut [&mut one, &mut old], "connect", |nodes| nodes[0].connected_peers() == 1);
     // Like a proxy, the old process accepts data and closes nothing. It has never dialed.
@@ -96,6 +96,27 @@ fn a_peer_that_has_restarted_is_dialed_again_although_the_old_connection_stays_o
         nodes[0].disconnected(2)
             && nodes[0].transport.send(2, &small(1))
             && !nodes[1].messages().is_empty()
+    });
+}
+
+#[test]
+fn a_copy_does_not_displace_an_original_that_is_frozen() {
+    let mut one = Node::with(1, |options| {
+        (options.idle_timeout_ms, options.handshake_timeout_ms) = (1_000, 60_000);
+    });
+    let start = |numbers: &'static [u64]| {
+        Node::with(2, |options| {
+            (options.openings, options.backoff_max_ms) = (super::refusals::opened(numbers), 20);
+        })
+    };
+    let (mut original, mut copy) = (start(&[5]), start(&[5, 6]));
+    original.knows(&[&one]);
+    drive(&mut [&mut one, &mut original], "connect", |nodes| nodes[1].connected_peers() == 1);
+    copy.knows(&[&one]);
+    let until_ms = one.now_ms() + 3_000;
+    drive(&mut [&mut one, &mut copy], "three idle timeouts", |nodes| {
+        assert_eq!(nodes[1].connected_peers(), 0, "the copy is served");
+        nodes[0].now_ms() > until_ms
     });
 }
 
