@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::archive::{Archive, Place};
 use super::{BackupContext, BackupManifest};
 use crate::snapshot::block::BlockHash;
-use crate::types::error::{Code, Result};
+use crate::types::error::{Code, Error, Result};
 use crate::types::storage::Storage;
 
 const DAY_SECONDS: u64 = 86_400;
@@ -60,10 +60,13 @@ impl Retention {
         let (archive, mut candidates) = (Archive::new(storage), Vec::new());
         for place in places {
             context.check_not_cancelled()?;
-            let mut is_damaged = verdicts.0.get(&place.name()) == Some(&false);
-            let made_at_seconds = match (self.days > 0).then(|| archive.read_manifest(place)) {
-                Some(Err(error)) if error.code == Code::Corrupted => {
-                    tracing::warn!(%error, "the retention keeps a backup whose date is unknown");
+            let verdict = verdicts.0.get(&place.name()).copied();
+            let mut is_damaged = verdict == Some(false);
+            // A manifest may have been damaged since its verdict.
+            let is_read = self.days > 0 || verdict == Some(true);
+            let made_at_seconds = match is_read.then(|| archive.read_manifest(place)) {
+                Some(Err(error)) if is_damage(&error) => {
+                    tracing::warn!(%error, "the retention does not count an unreadable backup");
                     is_damaged = true;
                     None
                 }
@@ -71,9 +74,9 @@ impl Retention {
             };
             candidates.push(Candidate { place, made_at_seconds, is_damaged });
         }
-        let (today, mut intact_blocks) = (context.unix_seconds() / DAY_SECONDS, BTreeSet::new());
+        let mut intact_blocks = BTreeSet::new();
         loop {
-            let (kept, mut is_settled) = (self.kept(&candidates, today), true);
+            let (kept, mut is_settled) = (self.kept(&candidates), true);
             if kept.len() == places.len() {
                 return Ok(Vec::new());
             }
@@ -84,7 +87,7 @@ impl Retention {
                 }
                 match verify_retained(archive, place, context, &mut intact_blocks) {
                     Ok(()) => verdicts.add_intact(place),
-                    Err(error) if matches!(error.code, Code::Corrupted | Code::Io) => {
+                    Err(error) if is_damage(&error) => {
                         tracing::warn!(%error, "the retention does not count a damaged backup");
                         (*is_damaged, is_settled) = (true, false);
                         if error.code == Code::Corrupted {
@@ -103,7 +106,7 @@ impl Retention {
 
     /// The positions of the backups to keep. A damaged one stays as long as an intact one would,
     /// because the read may have been at fault.
-    fn kept(self, candidates: &[Candidate], today: u64) -> BTreeSet<usize> {
+    fn kept(self, candidates: &[Candidate]) -> BTreeSet<usize> {
         let (mut kept, mut states) = (BTreeSet::new(), BTreeSet::new());
         for (position, Candidate { place, is_damaged, .. }) in candidates.iter().enumerate().rev() {
             let has_room = (states.len() as u64) < self.backups.max(1);
@@ -111,71 +114,73 @@ impl Retention {
                 kept.insert(position);
             }
         }
-        if self.days == 0 {
-            return kept;
+        if self.days > 0 {
+            let is_undated = |position: &usize| candidates[*position].made_at_seconds.is_none();
+            kept.extend((0..candidates.len()).filter(is_undated));
+            kept.extend(self.kept_dailies(&dailies(candidates)));
         }
-        // Either the clock of the future ones was wrong or this one is, so they are counted apart.
-        let (mut past, mut future) = (Days::default(), Days::default());
-        for (position, candidate) in candidates.iter().enumerate() {
-            let Some(made_at) = candidate.made_at_seconds else {
-                kept.insert(position);
-                continue;
-            };
-            // Only a backup that follows without a step of the clock back or into another day can
-            // take the place of this one.
-            let (day, mut previous) = (made_at / DAY_SECONDS, made_at);
-            let follows = |next: &&Candidate| {
-                next.made_at_seconds.is_some_and(|at| {
-                    at / DAY_SECONDS == day && at >= std::mem::replace(&mut previous, at)
-                })
-            };
-            if candidates[position + 1..].iter().take_while(follows).all(|next| next.is_damaged) {
-                let days = if day > today { &mut future } else { &mut past };
-                days.add(day, position, candidate.is_damaged);
+        kept
+    }
+
+    /// The positions of the daily backups to keep: those of the last day and of `days` before it,
+    /// or of twice as many if a wrong clock may have made some up. Dates only tell days apart.
+    /// Which days are the most recent follows from the order of the backups.
+    fn kept_dailies(self, dailies: &[Daily]) -> Vec<usize> {
+        let wide = within_days(dailies, 2 * self.days + 1);
+        let days: Vec<u64> = wide.iter().filter(|it| !it.is_damaged).map(|it| it.day).collect();
+        let is_steady = days.windows(2).all(|it| matches!(it[0].checked_sub(it[1]), Some(0 | 1)));
+        let recent = if is_steady { within_days(dailies, self.days + 1) } else { wide };
+        let (mut kept, mut by_day) = (Vec::new(), BTreeMap::<u64, Vec<usize>>::new());
+        for daily in recent {
+            if daily.is_damaged {
+                kept.push(daily.position);
+            } else {
+                by_day.entry(daily.day).or_default().push(daily.position);
             }
         }
-        kept.extend(past.kept(self.days).into_iter().chain(future.kept(self.days)));
+        // A clock that keeps returning to one day must not fill the archive.
+        for positions in by_day.values() {
+            kept.extend(positions.iter().take(self.days as usize).chain(positions.last()));
+        }
         kept
     }
 }
 
-/// The last backups of days. A day has several if a clock was set back into it.
-#[derive(Default)]
-struct Days {
-    positions: BTreeMap<u64, Vec<usize>>,
-    /// The days with an intact backup that was made before any of a later day.
-    in_order: BTreeSet<u64>,
+/// A backup after which the clock went back or into another day, or only damaged ones were made
+/// until it did. A day has several if a clock has returned to it.
+struct Daily {
+    position: usize,
+    day: u64,
+    is_damaged: bool,
 }
 
-impl Days {
-    /// Call this in the order in which the backups were made.
-    fn add(&mut self, day: u64, position: usize, is_damaged: bool) {
-        self.positions.entry(day).or_default().push(position);
-        if !is_damaged && self.in_order.last().is_none_or(|last| *last < day) {
-            self.in_order.insert(day);
+/// The daily backups among `candidates`, newest first.
+fn dailies(candidates: &[Candidate]) -> Vec<Daily> {
+    let (mut dailies, mut next_at, mut is_superseded) = (Vec::new(), None, false);
+    for (position, candidate) in candidates.iter().enumerate().rev() {
+        let Candidate { made_at_seconds, is_damaged, .. } = *candidate;
+        let next_at = std::mem::replace(&mut next_at, made_at_seconds);
+        let Some(made_at) = made_at_seconds else { continue };
+        let day = made_at / DAY_SECONDS;
+        is_superseded &= next_at.is_some_and(|at| at >= made_at && at / DAY_SECONDS == day);
+        if !is_superseded {
+            dailies.push(Daily { position, day, is_damaged });
+            is_superseded = !is_damaged;
         }
     }
+    dailies
+}
 
-    /// Only days that have a backup count, so the passing of time alone removes none. A clock that
-    /// has jumped may have made up the last day, and any that follows a gap or is out of order. So
-    /// the last one never counts, and neither do up to `count` of the others.
-    fn kept(&self, count: u64) -> Vec<usize> {
-        let (mut kept, mut counted, mut spared) = (Vec::new(), 0, 0);
-        for (rank, (day, positions)) in self.positions.iter().rev().enumerate() {
-            if counted == count {
-                break;
-            }
-            kept.extend(positions);
-            let follows_gap = self.in_order.range(..day).next_back().is_some_and(|it| day - it > 1);
-            let is_doubtful = follows_gap || !self.in_order.contains(day);
-            match rank {
-                0 => {}
-                _ if is_doubtful && spared < count => spared += 1,
-                _ => counted += 1,
-            }
-        }
-        kept
-    }
+/// The longest beginning of `dailies` whose intact backups are of at most `count` days.
+fn within_days(dailies: &[Daily], count: u64) -> &[Daily] {
+    let mut days = BTreeSet::new();
+    let is_beyond = |it: &Daily| !it.is_damaged && days.insert(it.day) && days.len() as u64 > count;
+    &dailies[..dailies.iter().position(is_beyond).unwrap_or(dailies.len())]
+}
+
+/// Whether a failed read may be the fault of that one object, such as a bad sector.
+pub(crate) fn is_damage(error: &Error) -> bool {
+    matches!(error.code, Code::Corrupted | Code::Io)
 }
 
 /// Reads those blocks of a backup that are not in `intact` yet, and adds them.
@@ -230,7 +235,9 @@ pub(crate) fn verify_blocks(
     let (mut content, mut seen, mut result) = (Vec::new(), BTreeSet::new(), Ok(()));
     for block in manifest.snapshot.blocks.iter().filter(|block| seen.insert(block.hash)) {
         context.check_not_cancelled()?;
-        match Archive::new(storage).read_block(block, &mut content) {
+        let mut read = || Archive::new(storage).read_block(block, &mut content);
+        // One bad read is no reason to overwrite a block that other backups share.
+        match read().or_else(|error| if is_damage(&error) { read() } else { Err(error) }) {
             Err(error) if error.code == Code::Corrupted => {
                 damaged.insert(block.hash);
                 result = result.and(Err(error));

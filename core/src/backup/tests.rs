@@ -3,6 +3,7 @@
 
 #![allow(clippy::disallowed_methods)]
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::Arc;
 
@@ -384,6 +385,69 @@ fn a_damaged_backup_takes_the_place_of_no_intact_one() {
     assert_eq!(retain(&*damaged(&[100, 100, 100, 100, 101]), 1, 1, 101), [20, 30, 40, 50]);
 }
 
+/// Backs up on each of `days`, each time with a retention. Returns the indexes that are left.
+fn retained_in_turn(kept_days: u64, days: &[u64]) -> Vec<Index> {
+    let (storage, mut left) = (open(&MemoryDisk::new()), Vec::new());
+    for (day, number) in days.iter().zip(1..) {
+        back_up(&storage, 10 * number, noon(*day)).unwrap();
+        left = retain(&*storage, 1, kept_days, *day);
+    }
+    left
+}
+
+#[test]
+fn the_daily_backups_that_were_made_last_stay_whatever_their_dates() {
+    let was_slow = [500, 501, 502, 503, 504, 140, 141, 142, 508];
+    assert_eq!(retained_in_turn(4, &was_slow), [10, 20, 30, 40, 50, 60, 70, 80, 90]);
+    let is_fast_again = [465, 466, 467, 468, 137, 138, 139, 140, 505];
+    assert_eq!(retained_in_turn(3, &is_fast_again), [30, 40, 50, 60, 70, 80, 90]);
+}
+
+#[test]
+fn clocks_that_take_turns_neither_push_out_daily_backups_nor_fill_the_archive() {
+    let days = [&[100, 101, 102][..], &[468, 103].repeat(10)].concat();
+    assert_eq!(retained_in_turn(2, &days), [10, 20, 30, 40, 190, 200, 210, 220, 230]);
+    let corrected = [100, 9000, 102, 103, 104, 105, 106];
+    assert_eq!(retained_in_turn(2, &corrected), [50, 60, 70]);
+}
+
+#[test]
+fn days_with_only_damaged_backups_push_out_no_intact_one() {
+    let storage = made_on(&[100, 101, 102, 103, 104, 105, 106, 107]);
+    // The backups 40 to 70 have these blocks.
+    for part in [5, 7] {
+        storage.put(&block_name(&Block::of(&[part; 1000]).hash), b"junk").unwrap();
+    }
+    assert_eq!(retain(&*storage, 1, 2, 107), [10, 20, 30, 40, 50, 60, 70, 80]);
+}
+
+#[test]
+fn a_backup_whose_manifest_was_damaged_after_its_verification_does_not_count() {
+    let (storage, mut verdicts) = (made_on(&[100; 4]), Verdicts::default());
+    let all = places(&*storage);
+    all.iter().for_each(|place| verdicts.add_intact(place));
+    storage.put(&all[2].name(), b"junk").unwrap();
+    let expired = Retention { backups: 2, days: 0 }.expired(&*storage, &all, &At(0), &mut verdicts);
+    assert_eq!(expired.unwrap(), all[..1]);
+}
+
+#[test]
+fn an_unreadable_manifest_does_not_stop_the_retention() {
+    let storage = made_on(&[100; 4]);
+    let faulty = Faulty::new(&storage, "failed get", &places(&*storage)[0].name(), 0);
+    assert_eq!(retain(&faulty, 1, 1, 100), [10, 40]);
+}
+
+#[test]
+fn one_bad_read_does_not_make_a_block_damaged() {
+    for fault in ["get", "failed get"] {
+        let ((storage, _, manifest), mut damaged) = (two_backups(), BTreeSet::new());
+        let faulty = Faulty::new(&storage, fault, "backup-blocks/", 0);
+        verify_blocks(&faulty, &manifest, &At(0), &mut damaged).unwrap();
+        assert!(damaged.is_empty());
+    }
+}
+
 /// A storage whose calls of `method` for names with `prefix` go wrong once, after `skipped` calls.
 struct Faulty {
     storage: Arc<dyn Storage>,
@@ -410,6 +474,9 @@ impl Storage for Faulty {
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
+        if self.strikes("failed get", name) {
+            return Err(Error::rejected(Code::Io, "input/output error"));
+        }
         let exists = self.storage.get(name, content)?;
         if self.strikes("get", name) {
             content.pop();

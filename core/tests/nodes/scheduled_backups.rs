@@ -223,6 +223,23 @@ fn the_backup_of_an_idle_group_is_read_again_and_repaired() {
 }
 
 #[test]
+fn backups_continue_after_one_whose_manifest_cannot_be_read() {
+    let folder = Folder::new();
+    let (files, unreadable) = (open_archive(&folder.node(9)), Arc::new(Mutex::new(Vec::new())));
+    let names = unreadable.clone();
+    let archive = hooked(&files, move |method, name| {
+        if method == "get" && names.lock().unwrap().iter().any(|it| it == name) {
+            return Err(Error::rejected(Code::Io, "bad sector"));
+        }
+        Ok(())
+    });
+    let member = alone(&folder, &archive);
+    backed_up(&member.group, "a");
+    *unreadable.lock().unwrap() = files.list("backups/").unwrap();
+    backed_up(&member.group, "b");
+}
+
+#[test]
 fn a_cluster_that_is_refused_leaves_the_marks_of_the_rightful_one() {
     let folder = Folder::new();
     let archive = open_archive(&folder.node(9));

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use super::closed;
 use super::completions::{Completions, Delivered};
 use super::group_handle::GroupHandle;
-use crate::backup::{Archive, Backup, BackupContext, BackupWriter, Origin, ScheduledBackup};
+use crate::backup::{
+    is_damage, Archive, Backup, BackupContext, BackupWriter, Origin, ScheduledBackup,
+};
 use crate::replica::{Membership, ReplicaStatus};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
@@ -96,7 +98,10 @@ impl BackupCall {
                     || self.scheduled.as_ref().is_some_and(|it| !it.damaged.is_empty());
                 self.previous = Some((backup, membership.last_user_index));
             }
-            Err(error) if error.code == Code::Corrupted => {
+            // Nobody waits for the error of a scheduled call, which would fail again and again.
+            Err(error)
+                if error.code == Code::Corrupted || self.is_scheduled() && is_damage(&error) =>
+            {
                 tracing::warn!(%error, "the newest backup is not relied on");
             }
             Err(error) => return Err(error),

@@ -14,8 +14,8 @@ use super::known_archives::KnownArchive;
 use super::timetable::{GoodBackup, Setback, Task};
 use super::{BackupSchedule, POLL_EVERY};
 use crate::backup::{
-    remove_expired, remove_unused, verify_blocks, Archive, BackupContext, BackupManifest, Mark,
-    Owner, Place, Retention, ScheduledBackup, Verdicts, Work,
+    is_damage, remove_expired, remove_unused, verify_blocks, Archive, BackupContext,
+    BackupManifest, Mark, Owner, Place, Retention, ScheduledBackup, Verdicts, Work,
 };
 use crate::os::lock::Mutex;
 use crate::replica::Event;
@@ -93,7 +93,7 @@ impl Job {
         let newest = self.places()?.pop().filter(|place| place.formation == formation);
         let previous =
             match newest.as_ref().map(|it| Archive::new(&*self.archive).read_manifest(it)) {
-                Some(Err(error)) if error.code == Code::Corrupted => None,
+                Some(Err(error)) if is_damage(&error) => None,
                 read => read.transpose()?,
             };
         let known = newest.as_ref().zip(previous.as_ref());
