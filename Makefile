@@ -209,7 +209,7 @@ soak: build ## ROUNDS=200 crashes, a callback that blocks for a minute, 4 GiB to
 	LIBRAFT_ENDURANCE_MIB=51200 $(CARGO) test --locked --release -p libraft-storage --test endurance -- --nocapture
 	@$(MAKE) --no-print-directory soak-bindings
 
-# How many proposals `make soak-bindings` makes in each language; `make test-all` makes a million.
+# How many proposals `make soak-bindings` makes in each language; the tests make a million.
 LIBRAFT_MEMORY_PROPOSALS ?= 10000000
 soak-bindings: export LIBRAFT_MEMORY_PROPOSALS := $(LIBRAFT_MEMORY_PROPOSALS)
 soak-bindings: ## memory use with LIBRAFT_MEMORY_PROPOSALS=10000000 proposals in Java, Node.js, Python, C++ and C

@@ -197,6 +197,11 @@ impl Comparisons {
     /// Requests missing hashes, since messages may be lost and an idle group starts no new
     /// comparison. Called at every tick.
     pub fn ask_for_hashes<C>(&mut self, cx: &mut Context<C>, members: &Members) {
+        let has_hash = |member| self.has_hash_of(member, self.last_index);
+        if self.ask_at.is_some() && members.membership().raft_ids().all(has_hash) {
+            // The member whose hash was missing may have been removed.
+            self.compare_all(cx, members);
+        }
         if self.ask_at.take_if(|at| *at <= cx.now()).is_none() {
             return;
         }
@@ -222,6 +227,10 @@ impl Comparisons {
             return;
         }
         self.note(from, index, hash);
+        self.compare_all(cx, members);
+    }
+
+    fn compare_all<C>(&mut self, cx: &mut Context<C>, members: &Members) {
         let raft_ids: Vec<RaftId> = members.membership().raft_ids().collect();
         for index in self.hashes.keys().copied().collect::<Vec<Index>>() {
             for node_id in

@@ -109,3 +109,15 @@ fn a_member_whose_state_differs_is_found_again_after_its_restart() {
     world.run(&[&[1, 2, 3]], 3 * INTERVAL_TICKS);
     assert!(differs(&world));
 }
+
+#[test]
+fn a_comparison_completes_when_the_member_without_a_hash_is_removed() {
+    let mut world = comparing();
+    let before = world.status(1).compared_index;
+    world.propose(1, "second");
+    pass(&mut world, 3 * INTERVAL_TICKS, false);
+    assert_eq!(world.status(1).compared_index, before);
+    world.change(1, vec![crate::Change::remove(3)]);
+    pass(&mut world, 3 * INTERVAL_TICKS, false);
+    assert!(world.status(1).compared_index > before);
+}
