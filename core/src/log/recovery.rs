@@ -173,7 +173,12 @@ impl Recovered {
         }
         self.check_tail(&segments, start, &replay, &unreadable)?;
         self.settle_tail(&replay)?;
-        self.free.extend(unreadable);
+        for file in unreadable {
+            // A power cut may keep the first batch of its next use without the new header. Under a
+            // damaged header, that batch could not be told from lost data.
+            file.write_unused_header()?;
+            self.free.push(file);
+        }
         Ok(())
     }
 

@@ -116,6 +116,24 @@ fn after_a_torn_write_the_log_continues_in_a_new_segment_and_recovers_again() {
 }
 
 #[test]
+fn a_free_segment_whose_header_was_damaged_survives_a_power_cut_at_its_next_use() {
+    let disk = written(false);
+    let (log, _) = open(&disk, 2).unwrap();
+    log.ready.iter().for_each(|free| disk.damage(&free.path, 1, 0).unwrap());
+    drop(log);
+    for (operations, seed) in (1..8).flat_map(|count| (0..16).map(move |seed| (count, seed))) {
+        let disk = disk.crash(1);
+        let (mut log, groups) = open(&disk, 3).unwrap();
+        log.append(groups[1].log_id, Record::Meta(bytes::Bytes::from_static(b"after")), true);
+        disk.stop_after(operations);
+        drop(log.barrier());
+        if let Err(error) = open(&disk.crash(seed), 4) {
+            panic!("after {operations} operations, with seed {seed}: {error}");
+        }
+    }
+}
+
+#[test]
 fn a_segment_that_was_cut_off_anywhere_is_named_with_the_place() {
     let disk = written(true);
     let mut random = Random(3);
