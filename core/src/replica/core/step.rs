@@ -231,11 +231,9 @@ impl<C> Replica<C> {
 
     /// This replica may lead, and so propose a skip, although its own state machine has failed.
     fn skip_entry(&mut self, index: Index, call: C) {
-        if self.members.membership().skipped.contains(&index) {
-            return self
-                .cx
-                .outbox
-                .complete(call, Ok(Completion { index, ..Completion::default() }));
+        if let Some(result) = skipping::answer_repetition(self.members.membership(), index) {
+            let completion = result.map(|()| Completion { index, ..Completion::default() });
+            return self.cx.outbox.complete(call, completion);
         }
         let checked = match self.diagnosis().reports() {
             Some(reports) if reports.leads() => (self.changes.check_idle(reports.membership()))

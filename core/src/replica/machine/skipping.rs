@@ -27,6 +27,19 @@ const SKIPPED_MAX: usize = 64;
 /// and cannot be replaced while most state machines have failed.
 const AWAY_ELECTIONS: u64 = 30;
 
+/// The result of a call to skip the entry at `index`, if the group already skips it.
+pub fn answer_repetition(membership: &Membership, index: Index) -> Option<Result<()>> {
+    let position = membership.skipped.iter().position(|skipped| *skipped == index)?;
+    if position as u64 >= membership.inherited_skips {
+        return Some(Ok(()));
+    }
+    let message = format!(
+        "entry {index} was skipped before the group was recovered. No member applies it any more, \
+         but if the recovered node had applied it, its effect stays in the state"
+    );
+    Some(Err(Error::rejected(Code::InvalidArgument, message)))
+}
+
 /// Checks that this leader may propose to skip the entry at `index`.
 pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Result<()> {
     let refuse = |message: String| Err(Error::rejected(Code::InvalidArgument, message));

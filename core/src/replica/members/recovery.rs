@@ -111,6 +111,7 @@ pub fn recover_alone(
     meta.repaired_index = group.last_index + 1;
     // There is no other state to wait for.
     (meta.skipped_index, meta.state_since) = (0, 0);
+    membership.inherited_skips = membership.skipped.len() as u64;
     // The former initial members must not mistake this replica for one of them and form the old
     // group again.
     meta.initial_nodes.clear();

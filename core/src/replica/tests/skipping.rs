@@ -113,6 +113,24 @@ fn a_member_that_has_applied_a_skipped_entry_gets_the_state_of_another() {
     }
 }
 
+#[test]
+fn a_repeated_skip_does_not_succeed_after_a_recovery_that_kept_the_effect_of_the_entry() {
+    let mut world = World::formed(3);
+    let index = with_saved_poison(&mut world, 3);
+    skip_at_leader(&mut world, index);
+    let repeated = skip(&mut world, 3, index);
+    assert!(world.outcome(repeated).is_ok());
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    world.recover(3);
+    world.restart(3).unwrap();
+    (0..30).for_each(|_| world.settle());
+    assert_eq!(world.applied(3), ["before", "poison"]);
+
+    let repeated = skip(&mut world, 3, index);
+    let refusal = world.outcome(repeated).clone().unwrap_err();
+    assert!(refusal.message.contains("its effect stays in the state"), "{refusal}");
+}
+
 /// Only this node applies the entry. It saves that state, and compacts its log.
 fn with_saved_poison(world: &mut World, node_id: NodeId) -> Index {
     let index = with_poison(world, &[node_id]);
