@@ -29,7 +29,7 @@ impl World {
 
     /// Begins the next fault.
     pub fn next_fault(&mut self) {
-        if self.healing {
+        if self.is_healed() {
             return;
         }
         let calm = self.random.between(10 * MS, self.swarm.calm_max);
@@ -125,7 +125,7 @@ impl World {
                 let now = core.now;
                 core.nodes[node].set_rate(now, 1_000_000);
             }
-            FaultEnd::Backup { node } if !self.healing => self.set_back(node),
+            FaultEnd::Backup { node } if !self.is_healed() => self.set_back(node),
             FaultEnd::Backup { .. } => {}
             FaultEnd::Volume { node } => self.mount_volume(node),
             FaultEnd::OldImage { node } if self.nodes[node].set_back => self.empty(node),
@@ -146,7 +146,7 @@ impl World {
         known.disk.fail_syncs(false);
         known.disk.set_capacity(None);
         // An application storage may still be failing.
-        if known.storage.is_none() || self.healing {
+        if known.storage.is_none() || self.is_healed() {
             self.may_lose_blocks(node, false);
         }
     }

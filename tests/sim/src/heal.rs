@@ -95,6 +95,10 @@ impl World {
         }
     }
 
+    pub fn is_healed(&self) -> bool {
+        self.healed_at.is_some()
+    }
+
     /// One swap and one read for each node and group.
     pub fn probes(&self) -> Vec<Vec<Probe>> {
         self.nodes.iter().map(|_| self.groups.iter().map(|_| Probe::new(1)).collect()).collect()
@@ -144,7 +148,7 @@ impl World {
     }
 
     fn end_faults(&mut self) {
-        (self.healing, self.are_repairs_paused) = (true, false);
+        (self.healed_at, self.are_repairs_paused) = (Some(self.now()), false);
         {
             let mut core = self.hub.core();
             core.net.heal(Time::MAX);

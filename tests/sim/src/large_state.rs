@@ -47,7 +47,7 @@ impl World {
             node.behaviour = Default::default();
             node.storage = Some(ObjectStore::new(Random::new(self.random.next())));
         }
-        (self.healing, self.quiet) = (true, true);
+        (self.healed_at, self.quiet) = (Some(self.now()), true);
     }
 
     pub fn has_large_state(&self) -> bool {

@@ -60,7 +60,7 @@ pub struct ReplicaStatus {
 impl World {
     /// Performs the next operator action for a group.
     pub fn operate(&mut self, group: usize) {
-        let idle_max = if self.healing { 1_000 * MS } else { self.swarm.idle_max };
+        let idle_max = if self.is_healed() { 1_000 * MS } else { self.swarm.idle_max };
         let delay = self.random.between(100 * MS, idle_max);
         self.hub.core().after(delay, Event::Operator { group });
         self.require_timeouts();
@@ -71,13 +71,13 @@ impl World {
         }
         self.give_up_list(group);
         let is_alone = self.led(group).is_some_and(|led| led.members.len() == 1);
-        if self.healing || is_alone || self.random.once_in(self.swarm.repairs_once_in) {
+        if self.is_healed() || is_alone || self.random.once_in(self.swarm.repairs_once_in) {
             self.repair(group);
         }
         let node = self.any_node();
         self.require_honest_health(node);
         let action = self.swarm.pick(Family::Action, &mut self.random);
-        if let Some(action) = action.filter(|_| !self.healing) {
+        if let Some(action) = action.filter(|_| !self.is_healed()) {
             self.act(action, group, node);
             if self.random.once_in(8) {
                 let node = if self.random.once_in(2) { node } else { self.any_node() };

@@ -43,7 +43,7 @@ pub fn give_storages(nodes: &mut [Node], random: &mut Random) -> bool {
 impl World {
     /// Begins the next fault of a storage.
     pub fn next_storage_fault(&mut self) {
-        if self.healing {
+        if self.is_healed() {
             return;
         }
         let now = self.now();

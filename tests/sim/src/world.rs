@@ -52,7 +52,8 @@ pub struct World {
     /// The highest `machine_version` that was installed.
     pub newest_program: u64,
     pub last_run: RunId,
-    pub healing: bool,
+    /// When the faults ended.
+    pub healed_at: Option<Time>,
     /// The operator repairs nothing for now.
     pub are_repairs_paused: bool,
     /// Clients make no more calls.
@@ -156,7 +157,7 @@ impl World {
             directories: 0,
             newest_program: 0,
             last_run: 0,
-            healing: false,
+            healed_at: None,
             are_repairs_paused: false,
             quiet: false,
             hub,
@@ -261,7 +262,7 @@ impl World {
             Event::Client { client } => self.client(client),
             Event::Operator { group } => self.operate(group),
             Event::NextFault => self.next_fault(),
-            Event::Strike { .. } if self.healing => {}
+            Event::Strike { .. } if self.is_healed() => {}
             Event::Strike { moment, node } => self.strike(moment, node),
             Event::NextStorageFault => self.next_storage_fault(),
             Event::FaultEnd(end) => self.end_fault(end),

@@ -7,6 +7,7 @@ use libraft::Group;
 
 use crate::client::Call;
 use crate::event::MS;
+use crate::heal::PROGRESS_WITHIN;
 use crate::machine::POISONED;
 use crate::observation::{Observation, Violation};
 use crate::registers::Payload;
@@ -103,9 +104,10 @@ impl World {
             // manual has a quicker way.
             let is_passed =
                 self.led(group).is_some_and(|led| led.status.applied_index > status.applied_index);
+            let is_overdue = self.healed_at.is_some_and(|at| self.now() > at + PROGRESS_WITHIN / 2);
             if is_passed
                 && !is_skipped
-                && self.random.once_in(100)
+                && (self.random.once_in(100) || is_overdue)
                 && (self.can_lose(node) || !self.voters(group).contains(&node))
             {
                 self.forget(group, node);

@@ -110,7 +110,7 @@ impl World {
             self.change(group, led, "groups of one that grew", steps.collect());
         } else if plan.options.refuse_emptied_nodes {
             self.change(group, led, "steps of replacements", self.replacement(led));
-        } else if self.healing && plan.options.standby_after_ms == 0 {
+        } else if self.is_healed() && plan.options.standby_after_ms == 0 {
             // Only then is there no pending change that could demote such a node
             // for another reason.
             let is_settled = led.status.commit_index == led.status.last_index;
