@@ -19,7 +19,7 @@ use super::summary::Summary;
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
 use crate::disk::Disk;
-use crate::types::error::{Error, Result};
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Index;
 
 /// Everything that was recovered.
@@ -66,7 +66,7 @@ pub(super) fn recover(
         }
     }
     segments.sort_by_key(|segment| segment.header.sequence);
-    require_newest(&files, &segments, &numbers)?;
+    require_newest(&files, &segments, &unreadable, &numbers)?;
     let mark = segments.last().map_or(CheckpointMark::default(), |newest| newest.header.checkpoint);
     let (store, state) = open_store(mark)?;
     let mut recovered = Recovered {
@@ -87,26 +87,47 @@ pub(super) fn recover(
         deletions: Vec::new(),
     };
     recovered.load_groups()?;
-    recovered.replay(segments, unreadable)?;
-    recovered.verify_checkpoint()?;
+    let replayed = recovered.replay(segments, &unreadable);
+    let verified = replayed.and_then(|()| recovered.verify_checkpoint());
+    verified.map_err(|error| name_unreadable(error, &unreadable))?;
     recovered.store.confirm()?;
+    // These are free. But a power cut at their next use could keep the first batch without the new
+    // header, which could not be told from lost data.
+    unreadable.iter().try_for_each(|file| recovered.files.delete(file))?;
     Ok(recovered)
 }
 
-/// Fails if the newest segment is missing. No segment follows it, so only the file `newest` can
-/// reveal that. The process may have died after recording a segment there and before using it. The
-/// segment's file exists in that case, which is not an error.
+/// A segment that is zeroed cannot be told from a free one, so its loss shows only as a gap.
+fn name_unreadable(error: Error, unreadable: &[SegmentFile]) -> Error {
+    let is_named = unreadable.iter().any(|file| error.message.contains(&*file.display));
+    match unreadable.first().filter(|_| error.code == Code::Corrupted && !is_named) {
+        Some(SegmentFile { display, .. }) => {
+            let cause = format!("{display} is damaged at offset 0: the header is unreadable");
+            Error { message: format!("{cause}. That may be why {}", error.message), ..error }
+        }
+        None => error,
+    }
+}
+
+/// Fails if the newest segment is missing, or has lost its header. No segment follows it, so only
+/// the file `newest` can reveal that. The process may have died after recording a segment there and
+/// before using it. The segment's file has its earlier header in that case, which is not an error.
 fn require_newest(
     files: &SegmentFiles,
     segments: &[Arc<Segment>],
+    unreadable: &[SegmentFile],
     numbers: &BTreeSet<u64>,
 ) -> Result<()> {
     let Some(newest) = files.read_newest()? else { return Ok(()) };
     let is_used = segments.last().is_some_and(|last| last.header.sequence >= newest.sequence);
-    if newest.sequence == 0 || is_used || numbers.contains(&newest.number) {
+    if newest.sequence == 0 || is_used {
         return Ok(());
     }
-    Err(files.missing(newest.number))
+    match unreadable.iter().find(|file| file.number == newest.number) {
+        Some(file) => Err(file.corrupted(0, "the header of the newest segment is unreadable")),
+        None if numbers.contains(&newest.number) => Ok(()),
+        None => Err(files.missing(newest.number)),
+    }
 }
 
 impl Recovered {
@@ -141,7 +162,7 @@ impl Recovered {
 
     /// Replays the segments that hold records beyond the checkpoint, and finds out which
     /// files are free.
-    fn replay(&mut self, segments: Vec<Arc<Segment>>, unreadable: Vec<SegmentFile>) -> Result<()> {
+    fn replay(&mut self, segments: Vec<Arc<Segment>>, unreadable: &[SegmentFile]) -> Result<()> {
         let start = self.first_needed(&segments)?;
         let mut replay = Replay {
             assembly: Assembly::default(),
@@ -156,7 +177,7 @@ impl Recovered {
                 let result = self.replay_segment(segment, &mut replay);
                 let is_first = replay.end.is_none();
                 let before = Some(segment.header.previous).filter(|_| is_first);
-                result.map_err(|error| self.blame_header(&unreadable, before, error))?
+                result.map_err(|error| self.blame_header(unreadable, before, error))?
             };
             if !replayed {
                 self.free.push(segment.file.clone());
@@ -171,14 +192,8 @@ impl Recovered {
             self.has_partial_end = true;
             self.forget_partial(lsn);
         }
-        self.check_tail(&segments, start, &replay, &unreadable)?;
+        self.check_tail(&segments, start, &replay, unreadable)?;
         self.settle_tail(&replay)?;
-        for file in unreadable {
-            // A power cut may keep the first batch of its next use without the new header. Under a
-            // damaged header, that batch could not be told from lost data.
-            file.write_unused_header()?;
-            self.free.push(file);
-        }
         Ok(())
     }
 

@@ -298,12 +298,6 @@ impl SegmentFile {
         written.map_err(|error| Error::from_io("write", &self.display, &error))
     }
 
-    /// Durably gives the file the header of a file that was never used.
-    pub fn write_unused_header(&self) -> Result<()> {
-        self.write(&SegmentHeader { bytes: self.bytes, ..SegmentHeader::default() }.encode(), 0)?;
-        self.sync()
-    }
-
     pub fn sync(&self) -> Result<()> {
         self.file.sync().map_err(|error| Error::from_io("sync", &self.display, &error))
     }

@@ -134,6 +134,20 @@ fn a_free_segment_whose_header_was_damaged_survives_a_power_cut_at_its_next_use(
 }
 
 #[test]
+fn a_segment_that_reads_as_zeros_is_named() {
+    let disk = written(true);
+    let (log, _) = open(&disk.crash(1), 2).unwrap();
+    for live in &log.live {
+        let (damaged, segment) = (disk.crash(1), &live.segment.file);
+        let file = damaged.open(&segment.path, OpenMode::ReadWrite).unwrap();
+        file.write_at(&vec![0; segment.bytes as usize], 0).unwrap();
+        let error = open(&damaged, 3).err().expect("its records are lost");
+        assert_eq!(error.code, Code::Corrupted, "{error}");
+        assert!(error.message.contains(&*segment.display), "{error}");
+    }
+}
+
+#[test]
 fn a_segment_that_was_cut_off_anywhere_is_named_with_the_place() {
     let disk = written(true);
     let mut random = Random(3);
