@@ -231,16 +231,23 @@ impl<C> Replica<C> {
 
     /// This replica may lead, and so propose a skip, although its own state machine has failed.
     fn skip_entry(&mut self, index: Index, call: C) {
+        let diagnosis = self.diagnosis();
         if let Some(result) = skipping::answer_repetition(self.members.membership(), index) {
+            // A replica that a recovery has stopped does not know what the group skips.
+            let stopped = diagnosis.check_in_service().err().filter(|_| !self.phase.is_running());
+            let result = stopped.map_or(result, Err);
             let completion = result.map(|()| Completion { index, ..Completion::default() });
             return self.cx.outbox.complete(call, completion);
         }
-        let checked = match self.diagnosis().reports() {
+        let checked = match diagnosis.reports() {
             Some(reports) if reports.leads() => (self.changes.check_idle(reports.membership()))
                 .and_then(|()| skipping::check_skippable(&self.cx.meta, &reports, index)),
             reports => {
-                let message = "only the leader of the group can do this";
                 let leader = reports.and_then(|reports| reports.leader());
+                let message = match leader {
+                    Some(_) => "only the leader of the group can do this",
+                    None => "this node knows of no leader: a skip needs a majority of the voters",
+                };
                 Err(Error::rejected(Code::NotLeader, message).with_leader(leader))
             }
         };

@@ -57,6 +57,8 @@ struct MetaRecord {
     snapshot_unix_seconds: u64,
     #[prost(bool, tag = "20")]
     has_long_pauses: bool,
+    #[prost(uint64, tag = "21")]
+    state_index_min: u64,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -139,6 +141,9 @@ pub struct Meta {
     pub snapshot_unix_seconds: u64,
     /// The last snapshot paused the state machine for long: see `snapshots/pause.rs`.
     pub has_long_pauses: bool,
+    /// A skipped entry whose effect a recovery may have kept; 0 if there is none. An earlier state
+    /// is of no use, since replaying the log would skip the entry.
+    pub state_index_min: Index,
 }
 
 impl Meta {
@@ -208,6 +213,7 @@ impl Meta {
             log_marks: self.log_marks.clone(),
             snapshot_unix_seconds: self.snapshot_unix_seconds,
             has_long_pauses: self.has_long_pauses,
+            state_index_min: self.state_index_min,
         };
         record.encode_to_vec().into()
     }
@@ -262,6 +268,7 @@ impl Meta {
             log_marks: record.log_marks,
             snapshot_unix_seconds: record.snapshot_unix_seconds,
             has_long_pauses: record.has_long_pauses,
+            state_index_min: record.state_index_min,
         })
     }
 }
@@ -384,6 +391,7 @@ mod tests {
             is_contested: true,
             expects_empty_machine: true,
             released_index: 7,
+            state_index_min: 5,
             log_marks: vec![LogMark { index: 3, total_bytes: 40 }],
             snapshot_unix_seconds: 1_700_000_000,
             has_long_pauses: true,

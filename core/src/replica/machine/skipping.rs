@@ -35,7 +35,7 @@ pub fn answer_repetition(membership: &Membership, index: Index) -> Option<Result
     }
     let message = format!(
         "entry {index} was skipped before the group was recovered. No member applies it any more, \
-         but if the recovered node had applied it, its effect stays in the state"
+         but the recovered state may have its effect"
     );
     Some(Err(Error::rejected(Code::InvalidArgument, message)))
 }
@@ -84,11 +84,21 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
         });
     }
     // They would all give up their state, and depend on the few that have failed.
-    if membership.is_majority(|voter| counts_as_applied(reports, voter, index)) {
+    let counts = |voter| counts_as_applied(reports, voter, index);
+    if membership.is_majority(|voter| counts(voter) && reports.answers(voter)) {
         return refuse(format!(
             "entry {index} cannot be skipped: a majority has applied it. Give the members that \
              have failed a program that can apply it, or start each on an empty directory once \
              `raftctl health --can-stop` passes there"
+        ));
+    }
+    if membership.is_majority(counts) {
+        let is_silent = |it: &&Member| counts(it.raft_id()) && !reports.answers(it.raft_id());
+        let node_id = membership.members.iter().find(is_silent).map_or(0, |member| member.node_id);
+        return refuse(format!(
+            "entry {index} cannot be skipped now: node {node_id} does not answer, and with it a \
+             majority may have applied the entry. Start that node, or repeat the call after \
+             {AWAY_ELECTIONS} election timeouts"
         ));
     }
     Ok(())
@@ -186,6 +196,24 @@ impl Machine {
         }
         self.trust_state(cx);
         Ok(None)
+    }
+
+    /// The state machine was opened with its own state at `index`. Returns whether the log leads
+    /// from there to the state of the group. A state from before a recovery may have the effect of
+    /// skipped entries, and new members get it. So the log must never again be replayed across them.
+    pub(super) fn adopt_recovered_state<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        membership: &Membership,
+        index: Index,
+    ) -> bool {
+        let inherited = membership.skipped.iter().take(membership.inherited_skips as usize);
+        let kept = inherited.copied().filter(|skipped| *skipped <= index).max().unwrap_or(0);
+        if index < cx.meta.repaired_index && kept > cx.meta.state_index_min {
+            cx.meta.state_index_min = kept;
+            self.gated_by = cx.sync_meta();
+        }
+        index >= cx.meta.state_index_min
     }
 
     /// Neither the state machine nor the snapshot that it starts from has a skipped entry.

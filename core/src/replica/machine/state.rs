@@ -121,14 +121,18 @@ impl Machine {
             ));
             return Opened::Waiting;
         };
-        if applied < compacted {
+        let is_continued = self.adopt_recovered_state(cx, membership, reported);
+        if applied < compacted || !is_continued {
             let outlook = match &membership.members[..] {
                 [only] if only.raft_id() == cx.raft_id() => ALONE,
                 _ => WAITS,
             };
-            self.search_state(format!(
-                "the state machine's state ends before the log begins; {outlook}"
-            ));
+            let cause = match () {
+                () if !is_continued => "ends before the state that the group was recovered with",
+                () if snapshot_wanted.is_some() => "has no snapshot without a skipped entry",
+                () => "ends before the log begins",
+            };
+            self.search_state(format!("the state machine's state {cause}; {outlook}"));
         }
         Opened::Resumed { snapshot_wanted }
     }

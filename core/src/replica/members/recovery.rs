@@ -110,7 +110,7 @@ pub fn recover_alone(
     // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
     // There is no other state to wait for.
-    (meta.skipped_index, meta.state_since) = (0, 0);
+    (meta.skipped_index, meta.state_since, meta.state_index_min) = (0, 0, 0);
     membership.inherited_skips = membership.skipped.len() as u64;
     // The former initial members must not mistake this replica for one of them and form the old
     // group again.

@@ -128,7 +128,48 @@ fn a_repeated_skip_does_not_succeed_after_a_recovery_that_kept_the_effect_of_the
 
     let repeated = skip(&mut world, 3, index);
     let refusal = world.outcome(repeated).clone().unwrap_err();
-    assert!(refusal.message.contains("its effect stays in the state"), "{refusal}");
+    assert!(refusal.message.contains("may have its effect"), "{refusal}");
+
+    // A member that the recovery has left behind no longer speaks for the group.
+    world.restart(1).unwrap();
+    world.run_until(|world| {
+        world.status(1).role == Role::Stopped && world.status(1).commit_index == 0
+    });
+    let repeated = skip(&mut world, 1, index);
+    assert!(world.outcome(repeated).is_err());
+}
+
+#[test]
+fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it() {
+    let mut world = World::formed(3);
+    world.node_mut(3).options.group.retained_entries = 1000;
+    world.crash(3);
+    world.restart(3).unwrap();
+    let index = with_poison(&mut world, &[3]);
+    let completion = world.call(3);
+    world.step(3, Event::TakeSnapshot { completion });
+    skip_at_leader(&mut world, index);
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    let restart = |world: &mut World| {
+        world.restart(3).unwrap();
+        (0..30).for_each(|_| world.settle());
+    };
+    world.recover(3);
+    restart(&mut world);
+    assert_eq!(world.applied(3), ["before", "poison"]);
+
+    world.crash(3);
+    world.node_mut(3).store.clear();
+    restart(&mut world);
+    assert!(world.applied(3).is_empty(), "{:?}", world.applied(3));
+    let warning = world.status(3).warning.expect("it has no state");
+    assert!(warning.message.contains("was recovered with"), "{warning}");
+
+    // Another recovery accepts what the log gives.
+    world.crash(3);
+    world.recover(3);
+    restart(&mut world);
+    assert_eq!(world.applied(3), ["before"]);
 }
 
 /// Only this node applies the entry. It saves that state, and compacts its log.
@@ -267,7 +308,7 @@ fn an_entry_that_a_majority_has_applied_is_not_skipped_while_one_of_them_is_down
     let skipped = skip(&mut world, 1, index);
     world.run(&[&[1, 3]], 5);
     let message = &world.outcome(skipped).as_ref().unwrap_err().message;
-    assert!(message.contains("a majority has applied it"), "{message}");
+    assert!(message.contains("does not answer, and with it a majority"), "{message}");
     // It could not be replaced either, so it must not prevent the skip forever.
     world.run(&[&[1, 3]], 300);
     let skipped = skip(&mut world, 1, index);
@@ -315,7 +356,7 @@ fn assert_new_leader_refuses_to_skip(mut world: World) {
     let skipped = skip(&mut world, 2, index);
     world.run(&[&[2, 3]], 5);
     let message = &world.outcome(skipped).as_ref().unwrap_err().message;
-    assert!(message.contains("a majority has applied it"), "{message}");
+    assert!(message.contains("does not answer, and with it a majority"), "{message}");
 }
 
 #[test]
@@ -356,5 +397,5 @@ fn a_report_from_an_earlier_leadership_does_not_allow_a_skip_before_the_first_ti
     let skipped = skip(&mut world, 2, index);
     world.run(&[&[2, 3]], 5);
     let message = &world.outcome(skipped).as_ref().unwrap_err().message;
-    assert!(message.contains("a majority has applied it"), "{message}");
+    assert!(message.contains("does not answer, and with it a majority"), "{message}");
 }
