@@ -255,7 +255,7 @@ impl Writer {
         let (checkpoint, bytes) = (self.checkpoint, file.bytes);
         let previous = self.newest.number;
         let header = SegmentHeader { sequence, salt, checkpoint, bytes, previous };
-        self.newest = Newest { sequence, number: file.number };
+        self.newest = Newest { sequence, number: file.number, previous };
         self.newest_file.write(self.newest)?;
         self.files.attach(&mut self.direct, &file);
         file.write_blocks(&mut self.direct, [&header.encode()[..]].into_iter(), BLOCK_BYTES, 0)?;

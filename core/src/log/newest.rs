@@ -24,6 +24,9 @@ pub(super) struct Newest {
     pub sequence: u64,
     /// The number of its file.
     pub number: u64,
+    /// The number of the file that holds the end of the journal until this segment has a batch; 0
+    /// if there is none, or the segment is known to have one.
+    pub previous: u64,
 }
 
 impl Newest {
@@ -33,6 +36,7 @@ impl Newest {
         sector[12..16].copy_from_slice(&FORMAT.to_le_bytes());
         sector[16..24].copy_from_slice(&self.sequence.to_le_bytes());
         sector[24..32].copy_from_slice(&self.number.to_le_bytes());
+        sector[32..40].copy_from_slice(&self.previous.to_le_bytes());
         let crc = crc32c::crc32c(&sector[12..]);
         sector[8..12].copy_from_slice(&crc.to_le_bytes());
         sector
@@ -56,7 +60,7 @@ impl Newest {
             return Err(Error::rejected(Code::NewerFormat, message));
         }
         let mut next = || fields.u64().unwrap_or(0);
-        Ok(Some(Newest { sequence: next(), number: next() }))
+        Ok(Some(Newest { sequence: next(), number: next(), previous: next() }))
     }
 }
 

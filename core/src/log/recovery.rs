@@ -66,7 +66,11 @@ pub(super) fn recover(
         }
     }
     segments.sort_by_key(|segment| segment.header.sequence);
-    require_newest(&files, &segments, &unreadable, &numbers)?;
+    let named = files.read_newest()?.unwrap_or_default();
+    // The process may have died after naming a segment and before using it.
+    if segments.last().map_or(0, |last| last.header.sequence) < named.sequence {
+        require_file(&files, named.number, &unreadable, &numbers)?;
+    }
     let mark = segments.last().map_or(CheckpointMark::default(), |newest| newest.header.checkpoint);
     let (store, state) = open_store(mark)?;
     let mut recovered = Recovered {
@@ -90,6 +94,9 @@ pub(super) fn recover(
     let replayed = recovered.replay(segments, &unreadable);
     let verified = replayed.and_then(|()| recovered.verify_checkpoint());
     verified.map_err(|error| name_unreadable(error, &unreadable))?;
+    if recovered.newest().sequence < named.sequence && named.previous != 0 {
+        require_file(&recovered.files, named.previous, &unreadable, &recovered.numbers)?;
+    }
     recovered.store.confirm()?;
     // These are free. But a power cut at their next use could keep the first batch without the new
     // header, which could not be told from lost data.
@@ -109,24 +116,18 @@ fn name_unreadable(error: Error, unreadable: &[SegmentFile]) -> Error {
     }
 }
 
-/// Fails if the newest segment is missing, or has lost its header. No segment follows it, so only
-/// the file `newest` can reveal that. The process may have died after recording a segment there and
-/// before using it. The segment's file has its earlier header in that case, which is not an error.
-fn require_newest(
+/// Fails if a file at the end of the journal is missing, or has lost its header. No batch follows
+/// it, so only the file `newest` can reveal that. A crash leaves the old header or the new.
+fn require_file(
     files: &SegmentFiles,
-    segments: &[Arc<Segment>],
+    number: u64,
     unreadable: &[SegmentFile],
     numbers: &BTreeSet<u64>,
 ) -> Result<()> {
-    let Some(newest) = files.read_newest()? else { return Ok(()) };
-    let is_used = segments.last().is_some_and(|last| last.header.sequence >= newest.sequence);
-    if newest.sequence == 0 || is_used {
-        return Ok(());
-    }
-    match unreadable.iter().find(|file| file.number == newest.number) {
+    match unreadable.iter().find(|file| file.number == number) {
         Some(file) => Err(file.corrupted(0, "the header of the newest segment is unreadable")),
-        None if numbers.contains(&newest.number) => Ok(()),
-        None => Err(files.missing(newest.number)),
+        None if numbers.contains(&number) => Ok(()),
+        None => Err(files.missing(number)),
     }
 }
 
@@ -136,6 +137,7 @@ impl Recovered {
         self.live.back().map_or(Newest::default(), |live| Newest {
             sequence: live.segment.header.sequence,
             number: live.segment.file.number,
+            previous: 0,
         })
     }
 

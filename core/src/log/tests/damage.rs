@@ -205,7 +205,7 @@ fn a_segment_that_was_named_and_never_used_is_not_missed() {
     let number = log.ready.front().unwrap().number;
     drop(log);
     let files = SegmentFiles::open(Arc::new(disk.clone())).unwrap().0;
-    let named = newest::Newest { sequence: sequence + 1, number };
+    let named = newest::Newest { sequence: sequence + 1, number, previous: 0 };
     files.open_newest(named).unwrap();
     let (mut log, again) = open(&disk.crash(1), 3).unwrap();
     assert_eq!(format!("{groups:?}"), format!("{again:?}"));
@@ -216,11 +216,34 @@ fn a_segment_that_was_named_and_never_used_is_not_missed() {
 }
 
 #[test]
+fn the_last_segment_is_missed_after_a_kill_at_any_point_of_the_change_to_the_next() {
+    for operations in 0..6 {
+        let disk = written(false);
+        let (mut log, groups) = open(&disk, 2).unwrap();
+        let last = log.live.back().unwrap().segment.file.clone();
+        let meta = bytes::Bytes::from(vec![1; 3000]);
+        while log.live.back().unwrap().end + 4096 <= last.bytes {
+            log.append(groups[0].log_id, Record::Meta(meta.clone()), true);
+            log.barrier().unwrap();
+        }
+        let last = log.live.back().unwrap().segment.file.clone();
+        log.append(groups[0].log_id, Record::Meta(meta), true);
+        disk.stop_after(operations);
+        drop(log.barrier());
+        let damaged = disk.image();
+        damaged.delete(&last.path).unwrap();
+        let error = open(&damaged, 3).err().expect("its records are lost");
+        assert!(error.message.contains(&*last.display), "{operations}: {error}");
+    }
+}
+
+#[test]
 fn a_file_of_the_newest_segment_that_is_missing_or_damaged_is_made_anew() {
     let disk = written(true);
-    let intact = describe(&disk.crash(1)).unwrap();
+    let reopened = disk.crash(1);
+    let intact = describe(&reopened).unwrap();
     let path = Path::new("journal/newest");
-    let good = disk.open(path, OpenMode::Read).unwrap();
+    let good = reopened.open(path, OpenMode::Read).unwrap();
     let mut sector = vec![0; 512];
     good.read_at(&mut sector, 0).unwrap();
     type Damage = fn(&MemoryDisk, &Path);
