@@ -11,7 +11,9 @@ use super::store::{
     PARTIAL,
 };
 use crate::log::RecoveredGroup;
-use crate::replica::{has_forgotten, has_released_log, is_tombstone, may_hold_skipped, HeldGroup};
+use crate::replica::{
+    has_forgotten, has_inherited_skips, has_released_log, is_tombstone, may_hold_skipped, HeldGroup,
+};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
@@ -126,7 +128,7 @@ impl SnapshotStore {
         let unread = self.unread();
         let recovered = unread.iter().flat_map(|unread| unread.recovered.iter());
         let mut of_group = recovered.filter(|held| held.group_id == group_id);
-        of_group.all(RecoveredGroup::has_whole_log)
+        of_group.all(|held| held.has_whole_log() && !has_inherited_skips(held))
     }
 
     /// Adds the snapshots to the catalog. Returns those whose manifests cannot be read.

@@ -43,8 +43,8 @@ pub struct Membership {
     /// version is 0.
     #[prost(message, repeated, tag = "6")]
     pub machine_versions: Vec<MachineVersion>,
-    /// How many of the first entries of `skipped` were skipped before the last recovery. The state
-    /// that the recovery continued with may have their effect.
+    /// How many of the first entries of `skipped` may have their effect in the state that a
+    /// recovery has continued with.
     #[prost(uint64, tag = "7")]
     pub inherited_skips: u64,
 }

@@ -156,6 +156,13 @@ impl Meta {
         (self.skipped_index..self.state_since).contains(&index)
     }
 
+    /// From now on, a state from `skipped_index` up to before `since` may have a skipped entry.
+    pub fn distrust_states(&mut self, skipped_index: Index, since: Index) {
+        let earlier = Some(self.skipped_index).filter(|_| self.state_since != 0);
+        self.skipped_index = earlier.map_or(skipped_index, |it| it.min(skipped_index));
+        self.state_since = since;
+    }
+
     /// Whether the node has forgotten the group, and was not added again since.
     pub fn is_tombstone(&self) -> bool {
         self.raft_id == RaftId::NONE && !self.forgotten.is_empty()

@@ -94,7 +94,7 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
     }
     if membership.is_majority(counts) {
         let is_silent = |it: &&Member| counts(it.raft_id()) && !reports.answers(it.raft_id());
-        let node_id = membership.members.iter().find(is_silent).map_or(0, |member| member.node_id);
+        let node_id = membership.voters().find(is_silent).map_or(0, |member| member.node_id);
         return refuse(format!(
             "entry {index} cannot be skipped now: node {node_id} does not answer, and with it a \
              majority may have applied the entry. Start that node, or repeat the call after \
@@ -124,6 +124,12 @@ fn counts_as_applied(reports: &Reports<'_>, member: RaftId, index: Index) -> boo
 /// state machine must not start from it then.
 pub fn may_hold_skipped(group: &RecoveredGroup, index: Index) -> bool {
     Meta::from_bytes(&group.meta).is_ok_and(|meta| meta.may_hold_skipped(index))
+}
+
+/// Whether the group was recovered with a state that may have the effect of a skipped entry. Its
+/// log is no substitute for its snapshot then.
+pub fn has_inherited_skips(group: &RecoveredGroup) -> bool {
+    Membership::from_bytes(&group.membership).is_ok_and(|it| it.inherited_skips > 0)
 }
 
 impl Machine {
@@ -167,9 +173,7 @@ impl Machine {
         let meta = &mut cx.meta;
         meta.repaired_index = since;
         if may_have_applied || starts_from_store {
-            let is_first = meta.state_since == 0;
-            meta.skipped_index = if is_first { index } else { meta.skipped_index.min(index) };
-            meta.state_since = since;
+            meta.distrust_states(index, since);
         }
         // Otherwise the next start could not tell whether it has applied the entry or passed it.
         self.gated_by = cx.sync_meta();
@@ -198,22 +202,37 @@ impl Machine {
         Ok(None)
     }
 
-    /// The state machine was opened with its own state at `index`. Returns whether the log leads
-    /// from there to the state of the group. A state from before a recovery may have the effect of
-    /// skipped entries, and new members get it. So the log must never again be replayed across them.
+    /// The state machine was opened with its own state at `index`, and the log continues it. Returns
+    /// whether that leads to the state of the group.
+    ///
+    /// A state from before a recovery may have the effect of skipped entries, and new members get it.
+    /// So the first start after the recovery decides for good: the log is never replayed across an
+    /// entry that this state has passed, and no snapshot is used that has passed any other.
     pub(super) fn adopt_recovered_state<C>(
         &mut self,
         cx: &mut Context<C>,
         membership: &Membership,
         index: Index,
     ) -> bool {
-        let inherited = membership.skipped.iter().take(membership.inherited_skips as usize);
-        let kept = inherited.copied().filter(|skipped| *skipped <= index).max().unwrap_or(0);
-        if index < cx.meta.repaired_index && kept > cx.meta.state_index_min {
-            cx.meta.state_index_min = kept;
+        if index < cx.meta.state_index_min {
+            return false;
+        }
+        if index >= cx.meta.repaired_index {
+            return true;
+        }
+        let inherited = || membership.skipped.iter().take(membership.inherited_skips as usize);
+        let (has_on_disk_machine, meta) = (cx.has_on_disk_machine(), &mut cx.meta);
+        let before = (meta.state_index_min, meta.skipped_index, meta.state_since);
+        let passed = inherited().filter(|skipped| **skipped <= index).max();
+        meta.state_index_min = meta.state_index_min.max(passed.copied().unwrap_or(0));
+        let ahead = inherited().filter(|skipped| **skipped > index).min();
+        if let Some(skipped) = ahead.filter(|_| !has_on_disk_machine) {
+            meta.distrust_states(*skipped, meta.repaired_index);
+        }
+        if before != (meta.state_index_min, meta.skipped_index, meta.state_since) {
             self.gated_by = cx.sync_meta();
         }
-        index >= cx.meta.state_index_min
+        true
     }
 
     /// Neither the state machine nor the snapshot that it starts from has a skipped entry.

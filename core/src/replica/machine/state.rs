@@ -115,20 +115,24 @@ impl Machine {
         let repeats = u64::from(applied > compacted && is_on(Bug::ApplyTwiceAfterARestart));
         self.queue.begin(applied + skips - repeats, reported);
         self.on_synced(reported);
+        let is_outdated =
+            applied >= compacted && !self.adopt_recovered_state(cx, membership, reported);
         let Ok(snapshot_wanted) = self.check_skipped(cx, reported) else {
             self.search_state(format!(
                 "the state machine has applied an entry that the group skips; {WAITS}"
             ));
             return Opened::Waiting;
         };
-        let is_continued = self.adopt_recovered_state(cx, membership, reported);
-        if applied < compacted || !is_continued {
+        if applied < compacted || is_outdated {
             let outlook = match &membership.members[..] {
                 [only] if only.raft_id() == cx.raft_id() => ALONE,
                 _ => WAITS,
             };
             let cause = match () {
-                () if !is_continued => "ends before the state that the group was recovered with",
+                () if is_outdated => {
+                    "ends before the state that the group was recovered with, which may have the \
+                     effect of a skipped entry (`raftctl recover` can rebuild it without that)"
+                }
                 () if snapshot_wanted.is_some() => "has no snapshot without a skipped entry",
                 () => "ends before the log begins",
             };

@@ -34,6 +34,8 @@ pub struct HeldGroup {
     /// The index up to which the state must come from a snapshot, because the log lacks those
     /// entries. `None` if it lacks none, or the state machine keeps its own state.
     pub snapshot_index_min: Option<Index>,
+    /// The skipped entry whose effect an earlier recovery may have kept in this node's state.
+    pub kept_skipped_index: Option<Index>,
 }
 
 impl HeldGroup {
@@ -46,17 +48,27 @@ impl HeldGroup {
                 former_formations: Vec::new(),
                 members,
                 snapshot_index_min: None,
+                kept_skipped_index: None,
             });
         }
-        let Meta { raft_id, formation, former_formations, last_user_index, .. } =
-            Meta::from_bytes(&group.meta)?;
+        let Meta {
+            raft_id, formation, former_formations, last_user_index, state_index_min, ..
+        } = Meta::from_bytes(&group.meta)?;
         let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
         let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
         let members = match group.membership.is_empty() {
             true => Vec::new(),
             false => Membership::from_bytes(&group.membership)?.to_public(),
         };
-        Ok(HeldGroup { raft_id, formation, former_formations, members, snapshot_index_min })
+        let kept_skipped_index = Some(state_index_min).filter(|index| *index != 0);
+        Ok(HeldGroup {
+            raft_id,
+            formation,
+            former_formations,
+            members,
+            snapshot_index_min,
+            kept_skipped_index,
+        })
     }
 
     /// Whether this node is a voter, and not the only member.
@@ -89,6 +101,7 @@ pub fn recover_alone(
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
     let mut membership = Membership::from_bytes(&group.membership)?;
+    let noticed_skips = membership.skipped.len();
     if let Some(newest) = newest_in_log(group, reader)? {
         // Its versions and skipped entries may already have taken effect. This node continues even
         // if it was about to be removed.
@@ -109,9 +122,11 @@ pub fn recover_alone(
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
     // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
+    if meta.state_since != 0 || membership.skipped.len() > noticed_skips {
+        membership.inherited_skips = membership.skipped.len() as u64;
+    }
     // There is no other state to wait for.
     (meta.skipped_index, meta.state_since, meta.state_index_min) = (0, 0, 0);
-    membership.inherited_skips = membership.skipped.len() as u64;
     // The former initial members must not mistake this replica for one of them and form the old
     // group again.
     meta.initial_nodes.clear();

@@ -139,28 +139,45 @@ fn a_repeated_skip_does_not_succeed_after_a_recovery_that_kept_the_effect_of_the
     assert!(world.outcome(repeated).is_err());
 }
 
-#[test]
-fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it() {
+/// Node 3 has its whole log and a snapshot, taken before or after the skip, and is recovered.
+fn recovered_after_a_skip(applies_poison: bool) -> World {
     let mut world = World::formed(3);
     world.node_mut(3).options.group.retained_entries = 1000;
     world.crash(3);
     world.restart(3).unwrap();
-    let index = with_poison(&mut world, &[3]);
-    let completion = world.call(3);
-    world.step(3, Event::TakeSnapshot { completion });
-    skip_at_leader(&mut world, index);
-    (1..=3).for_each(|node_id| world.crash(node_id));
-    let restart = |world: &mut World| {
-        world.restart(3).unwrap();
-        (0..30).for_each(|_| world.settle());
+    let save = |world: &mut World| {
+        let completion = world.call(3);
+        world.step(3, Event::TakeSnapshot { completion });
+        (0..10).for_each(|_| world.settle());
     };
+    let index = with_poison(&mut world, if applies_poison { &[3] } else { &[] });
+    if applies_poison {
+        save(&mut world);
+    }
+    skip_at_leader(&mut world, index);
+    if !applies_poison {
+        restart_third(&mut world);
+        save(&mut world);
+    }
+    (1..=3).for_each(|node_id| world.crash(node_id));
     world.recover(3);
-    restart(&mut world);
+    world
+}
+
+fn restart_third(world: &mut World) {
+    world.crash(3);
+    world.restart(3).unwrap();
+    (0..30).for_each(|_| world.settle());
+}
+
+#[test]
+fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it() {
+    let mut world = recovered_after_a_skip(true);
+    restart_third(&mut world);
     assert_eq!(world.applied(3), ["before", "poison"]);
 
-    world.crash(3);
     world.node_mut(3).store.clear();
-    restart(&mut world);
+    restart_third(&mut world);
     assert!(world.applied(3).is_empty(), "{:?}", world.applied(3));
     let warning = world.status(3).warning.expect("it has no state");
     assert!(warning.message.contains("was recovered with"), "{warning}");
@@ -168,7 +185,29 @@ fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it
     // Another recovery accepts what the log gives.
     world.crash(3);
     world.recover(3);
-    restart(&mut world);
+    restart_third(&mut world);
+    assert_eq!(world.applied(3), ["before"]);
+}
+
+#[test]
+fn a_recovered_state_that_was_rebuilt_without_a_skipped_entry_does_not_regain_it() {
+    let mut world = recovered_after_a_skip(true);
+    let unreadable = std::mem::take(&mut world.node_mut(3).store);
+    world.restart(3).unwrap();
+    world.work(3);
+    world.sync(3);
+    world.crash(3);
+    world.node_mut(3).store = unreadable;
+    restart_third(&mut world);
+    assert_eq!(world.applied(3), ["before"]);
+}
+
+#[test]
+fn a_recovered_state_without_a_skipped_entry_is_rebuilt_from_the_log() {
+    let mut world = recovered_after_a_skip(false);
+    restart_third(&mut world);
+    world.node_mut(3).store.clear();
+    restart_third(&mut world);
     assert_eq!(world.applied(3), ["before"]);
 }
 
