@@ -217,23 +217,26 @@ fn a_segment_that_was_named_and_never_used_is_not_missed() {
 
 #[test]
 fn the_last_segment_is_missed_after_a_kill_at_any_point_of_the_change_to_the_next() {
-    for operations in 0..6 {
-        let disk = written(false);
-        let (mut log, groups) = open(&disk, 2).unwrap();
-        let last = log.live.back().unwrap().segment.file.clone();
-        let meta = bytes::Bytes::from(vec![1; 3000]);
-        while log.live.back().unwrap().end + 4096 <= last.bytes {
-            log.append(groups[0].log_id, Record::Meta(meta.clone()), true);
+    for operations in 0.. {
+        let disk = MemoryDisk::new();
+        let (mut log, _) = open(&disk, 1).unwrap();
+        let (group, meta) = (log.create_group(1), bytes::Bytes::from(vec![1; 3000]));
+        log.maintain().unwrap();
+        while log.live.back().is_none_or(|live| live.end < live.segment.file.bytes) {
+            log.append(group, Record::Meta(meta.clone()), true);
             log.barrier().unwrap();
         }
         let last = log.live.back().unwrap().segment.file.clone();
-        log.append(groups[0].log_id, Record::Meta(meta), true);
+        log.append(group, Record::Meta(meta), true);
         disk.stop_after(operations);
-        drop(log.barrier());
+        let is_complete = log.barrier().is_ok();
         let damaged = disk.image();
         damaged.delete(&last.path).unwrap();
-        let error = open(&damaged, 3).err().expect("its records are lost");
+        let error = open(&damaged, 2).err().expect("its records are lost");
         assert!(error.message.contains(&*last.display), "{operations}: {error}");
+        if is_complete {
+            return assert_eq!(log.live.len(), 2);
+        }
     }
 }
 
