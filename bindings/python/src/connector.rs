@@ -9,7 +9,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
 use crate::arguments::type_name;
-use crate::error::{describe, invalid, wrong_type};
+use crate::error::{invalid, wrong_type};
 use crate::interpreter::{call, try_attach};
 
 /// Reads an option that takes a connector: a function that is not a coroutine.
@@ -68,8 +68,9 @@ impl PythonConnector {
 
 impl Connector for PythonConnector {
     fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedFd> {
+        // Without the traceback: a peer that is down is no defect of the program.
         let answer =
-            try_attach(|py| self.call(py, node_id, address).map_err(|error| describe(py, &error)));
+            try_attach(|py| self.call(py, node_id, address).map_err(|error| error.to_string()));
         answer.unwrap_or_else(|| Err("the interpreter has ended".into())).map_err(io::Error::other)
     }
 }
