@@ -6,12 +6,10 @@ use std::time::Duration;
 use super::background::{catch_panic, Jobs};
 use super::calls::inbox::{Command, Inbox};
 use super::system::{OperatingSystem, System};
-use crate::transport::{ConnectorCall, SuppliedSocket};
+use crate::transport::{ConnectorCall, SuppliedSocket, CONNECTOR_CALLS_MAX};
 use crate::types::connector::Connector;
 use crate::types::error::{Code, Error, Result};
 
-/// The transport limits the calls for one peer, so it takes many hung peers to occupy all threads.
-const THREADS_MAX: usize = 64;
 /// How long `close` waits for running calls. Connecting to a dead host can take minutes.
 const CLOSE_WAIT: Duration = Duration::from_secs(1);
 
@@ -26,7 +24,7 @@ pub(in crate::runtime) struct ConnectorCalls {
 impl ConnectorCalls {
     pub(in crate::runtime) fn new(connector: Arc<dyn Connector>, inbox: Arc<Inbox>) -> Self {
         let system: Arc<dyn System> = Arc::new(OperatingSystem::default());
-        let jobs = Jobs::new(&system, "libraft-connect", THREADS_MAX);
+        let jobs = Jobs::new(&system, "libraft-connect", CONNECTOR_CALLS_MAX);
         ConnectorCalls { connector, inbox, system, jobs }
     }
 

@@ -35,6 +35,8 @@ pub(super) const LOOKUPS_MAX: usize = 4;
 /// Limit on the running calls to the program's connector for one node, including overdue ones.
 /// Otherwise one peer for which it hangs would take all of its threads.
 const CALLS_PER_NODE_MAX: usize = 4;
+/// Limit on all running calls to the program's connector. Each has a thread.
+pub const CONNECTOR_CALLS_MAX: usize = 64;
 
 pub type CallId = u64;
 
@@ -378,23 +380,24 @@ impl Transport {
     pub(super) fn check_connector_calls(&mut self, inbound: &mut Vec<Inbound>) -> u64 {
         let (timeout_ms, mut next_ms) = (self.options.handshake_timeout_ms, u64::MAX);
         for id in self.dials_where(|dial| matches!(dial.stage, Stage::AwaitingConnector { .. })) {
+            let Some(room) = self.dials.get(&id).map(|it| self.check_room_for_call(it)) else {
+                continue;
+            };
             let Some(dial) = self.dials.get_mut(&id) else { continue };
             let Stage::AwaitingConnector { call, deadline_ms } = &mut dial.stage else { continue };
             let (node_id, deadline_ms) =
                 (dial.node_id, *deadline_ms.get_or_insert(self.now_ms + timeout_ms));
             if deadline_ms <= self.now_ms {
-                let why = match call {
-                    Some(_) => format!("the connector did not return within {timeout_ms} ms"),
-                    None => format!(
-                        "the connector has not returned from {CALLS_PER_NODE_MAX} earlier calls \
-                         for this node; give it a timeout"
-                    ),
+                let why = match (call, room) {
+                    (None, Err(calls)) => {
+                        format!("the connector has not returned from {calls}; give it a timeout")
+                    }
+                    _ => format!("the connector did not return within {timeout_ms} ms"),
                 };
                 self.attempt_failed(id, why.as_str().into());
                 continue;
             }
-            let running = self.connector_calls.values().filter(|other| **other == node_id).count();
-            if call.is_none() && running < CALLS_PER_NODE_MAX {
+            if call.is_none() && room.is_ok() {
                 self.serial += 1;
                 *call = Some(self.serial);
                 self.connector_calls.insert(self.serial, node_id);
@@ -404,6 +407,24 @@ impl Transport {
             next_ms = next_ms.min(deadline_ms);
         }
         next_ms
+    }
+
+    /// Keeps half of the calls for listed nodes that have none, and a quarter more for requests and
+    /// for further calls to listed nodes. **Errors**: the running calls that leave no room.
+    fn check_room_for_call(&self, dial: &Dial) -> std::result::Result<(), String> {
+        let all = self.connector_calls.len();
+        let own = self.connector_calls.values().filter(|other| **other == dial.node_id).count();
+        let is_listed = self.peers.get(&dial.node_id).is_some_and(|peer| peer.is_listed());
+        let all_max = match () {
+            () if is_listed && own == 0 => CONNECTOR_CALLS_MAX,
+            () if is_listed || dial.request.is_some() => CONNECTOR_CALLS_MAX / 2,
+            () => CONNECTOR_CALLS_MAX / 4,
+        };
+        match () {
+            () if own >= CALLS_PER_NODE_MAX => Err(format!("{own} earlier calls for this node")),
+            () if all >= all_max => Err(format!("{all} earlier calls for this and other nodes")),
+            () => Ok(()),
+        }
     }
 
     /// Continues the dial that waits for this call. If none does any more, the socket is closed.

@@ -65,7 +65,7 @@ mod verdict;
 mod tests;
 
 pub use crate::wire::Intent;
-pub use connector::{CallId, ConnectorCall, DialRequest, Dialed};
+pub use connector::{CallId, ConnectorCall, DialRequest, Dialed, CONNECTOR_CALLS_MAX};
 pub use options::TransportOptions;
 pub(crate) use rollback::RollbackDetector;
 pub use sockets::{Ready, Resolved, Socket, Sockets};
