@@ -197,6 +197,8 @@ bugs! {
     WaitForASilentReceiver,
     /// A transfer to a process that has ended lasts as long as its connection seems open.
     WaitForARestartedReceiver,
+    /// A transfer whose connection was dropped silently lasts until its timeout.
+    WaitOnADroppedConnection,
     /// The entries from before a restart do not count toward `snapshot_log_bytes`.
     ForgetTheSizeOfTheLog,
     /// A received snapshot is recorded as restored before the state machine has restored it.

@@ -7,6 +7,7 @@ use std::net::{Shutdown, SocketAddr};
 use bytes::BufMut;
 
 use super::connector::DialId;
+use super::keepalive::Keepalives;
 use super::outgoing::{Outgoing, Written};
 use super::rival::ConnectedOpening;
 use super::Socket;
@@ -108,6 +109,10 @@ pub struct Connection {
     pub wrote: bool,
     /// When the timers last found that something had been written.
     pub wrote_ms: u64,
+    /// Of a dialed connection.
+    pub keepalives: Keepalives,
+    /// When an accepted connection sends its next keepalive.
+    pub keepalive_due_ms: u64,
 }
 
 impl Connection {
@@ -142,6 +147,8 @@ impl Connection {
             deadline_ms: None,
             wrote: false,
             wrote_ms: 0,
+            keepalives: Keepalives::default(),
+            keepalive_due_ms: 0,
         }
     }
 

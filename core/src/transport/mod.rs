@@ -46,6 +46,7 @@ use crate::wire::PeerInfo;
 mod accept;
 mod connection;
 mod connector;
+mod keepalive;
 mod log_limit;
 mod options;
 mod outgoing;
@@ -162,6 +163,8 @@ pub struct Transport {
     resolving: BTreeSet<String>,
     /// The calls to the program's connector that have not returned, with the node of each.
     connector_calls: BTreeMap<CallId, NodeId>,
+    /// See [`Transport::set_transfer_peers`].
+    transfer_peers: BTreeSet<NodeId>,
     backoff: Backoff,
     rollback: RollbackDetector,
     renewal: Renewal,
@@ -216,6 +219,7 @@ impl Transport {
             dials: BTreeMap::new(),
             resolving: BTreeSet::new(),
             connector_calls: BTreeMap::new(),
+            transfer_peers: BTreeSet::new(),
             backoff,
             rollback: RollbackDetector::default(),
             renewal: Renewal::default(),
@@ -424,7 +428,8 @@ impl Transport {
         self.options.security.is_some() || self.sockets.authenticates()
     }
 
-    fn dead_after(&self) -> Duration {
+    /// How long a connection may be silent before it counts as lost.
+    pub fn dead_after(&self) -> Duration {
         Duration::from_millis(self.options.idle_timeout_ms)
     }
 

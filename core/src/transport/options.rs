@@ -32,7 +32,8 @@ pub struct TransportOptions {
     pub queue_bytes_max: usize,
     /// The time limit for a handshake; for a dialed connection it includes connecting.
     pub handshake_timeout_ms: u64,
-    /// A peer is disconnected after sending nothing, or accepting nothing, for this long.
+    /// A peer is disconnected after sending nothing, or accepting nothing, for this long. It must
+    /// be the same on all nodes.
     pub idle_timeout_ms: u64,
     pub backoff_min_ms: u64,
     pub backoff_max_ms: u64,

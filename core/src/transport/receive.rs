@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
+use super::keepalive::KEEPALIVE_BYTES;
 use super::peer::Advertised;
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::rollback::proves_rollback;
@@ -245,6 +246,12 @@ impl Transport {
                 self.renewal_wanted(connection);
                 Ok(Next::GoOn)
             }
+            Phase::Sending { .. }
+                if frame.kind == FrameKind::Ping && frame.body.len() == KEEPALIVE_BYTES =>
+            {
+                connection.keepalives.on_received(frame.body[0]);
+                Ok(Next::GoOn)
+            }
             Phase::Sending { peer } if frame.kind == FrameKind::Welcome => {
                 let info = handshake::decode_answer(frame)?.ok().map(|welcome| welcome.peer_info);
                 let known = self.peers.get_mut(&peer.node_id);
@@ -368,6 +375,7 @@ impl Transport {
     }
 
     fn register_inbound(&mut self, slot: usize, node_id: NodeId, hello: &Hello) {
+        self.next_timers_ms = 0;
         if let Some(older) = self.receiving.insert(node_id, slot) {
             self.mark_broken(older);
         }
@@ -422,8 +430,10 @@ impl Transport {
         let checked = answer.and_then(|welcome| {
             self.check_welcome(connection, &welcome, expected).map(|()| welcome.peer_info.identity)
         });
+        // On a connection for messages, a keepalive follows.
+        let has_more = !connection.reader.is_empty() && intent != Intent::Messages;
         match checked {
-            Ok(_) if !connection.reader.is_empty() => Err(WireError::new("data after the answer")),
+            Ok(_) if has_more => Err(WireError::new("data after the answer")),
             Ok(peer) => Ok(Next::HandOver(peer, intent)),
             Err(refuse) => Ok(Next::Close(Failure::new(refuse.code, refuse.sentence))),
         }

@@ -404,6 +404,18 @@ fn an_idle_connection_stays_up_and_a_silent_one_does_not() {
 }
 
 #[test]
+fn a_connection_that_accepts_data_and_delivers_none_is_closed() {
+    let quick = |options: &mut TransportOptions| options.idle_timeout_ms = 300;
+    let (mut one, mut two) = (Node::with(1, quick), Node::with(2, quick));
+    one.knows(&[&two]);
+    drive(&mut [&mut one, &mut two], "a keepalive", |nodes| {
+        nodes[0].transport.works_on_no_transfer(2)
+    });
+    // The system of node 2 still accepts the pings of node 1, as a proxy would.
+    drive(&mut [&mut one], "the loss to be noticed", |nodes| nodes[0].disconnected(2));
+}
+
+#[test]
 fn a_snapshot_connection_is_handed_over_blocking_after_its_handshake() {
     let mut two = Node::new(2);
     let (own, address) = (Node::new(1).transport.peer_info(), two.address());

@@ -64,8 +64,7 @@ impl Transport {
             }
             return Err("the handshake took too long");
         }
-        // On a connection that we dialed the peer has no need to send, so its silence matters only
-        // while data waits to be sent.
+        // On a connection that we dialed, only data that waits to be sent must move.
         let sending = matches!(connection.phase, Phase::Sending { .. });
         let nothing_due = sending && connection.has_sent_all();
         if std::mem::take(&mut connection.moved) || nothing_due || paused {
@@ -77,16 +76,23 @@ impl Transport {
             return Err(if sending { "the peer accepts no data" } else { "the peer is silent" });
         }
         if !sending {
-            return Ok(silent_ms);
+            return Ok(silent_ms.min(self.keep_alive(slot)));
         }
-        Ok(silent_ms.min(self.ping(slot)))
+        let lost_ms = connection.keepalives.missed_since_ms(now_ms, paused) + idle_ms;
+        if lost_ms <= now_ms {
+            return Err("the peer sends no keepalives");
+        }
+        Ok(silent_ms.min(lost_ms).min(self.ping(slot)))
+    }
+
+    pub(super) fn ping_interval_ms(&self) -> u64 {
+        (self.options.idle_timeout_ms / 4).max(1)
     }
 
     /// Sends a ping if nothing else was sent, so that the peer hears from us four times within the
     /// idle timeout. Returns when to check again.
     fn ping(&mut self, slot: usize) -> u64 {
-        let interval_ms = (self.options.idle_timeout_ms / 4).max(1);
-        let now_ms = self.now_ms;
+        let (now_ms, interval_ms) = (self.now_ms, self.ping_interval_ms());
         let Some(connection) = self.slots[slot].as_mut() else { return u64::MAX };
         if std::mem::take(&mut connection.wrote) {
             connection.wrote_ms = now_ms;

@@ -134,6 +134,29 @@ fn a_transfer_to_a_member_that_has_frozen_ends_long_before_its_timeout() {
 }
 
 #[test]
+fn a_transfer_whose_connection_is_dropped_silently_is_repeated_long_before_its_timeout() {
+    let folder = Folder::new();
+    let patient = |options| GroupOptions {
+        snapshot_transfer_timeout_ms: 3_600_000,
+        ..keeping_nothing(options)
+    };
+    let members = cluster_to_grow(&folder, Behaviour::default(), patient);
+    let group = &members[0].group;
+    (0..4).for_each(|seed| drop(propose(group, &large(seed)).unwrap()));
+    take_snapshot(group).unwrap();
+    let proxy = Proxy::holding(&folder.address(102), &folder.address(2), 2 << 20);
+    let options = NodeOptions {
+        advertised_address: proxy.address.clone(),
+        snapshot_transfers_max: 1,
+        ..node_options(&folder, 2)
+    };
+    let joined = start(Node::open(options).unwrap(), patient(waiting()), Behaviour::default());
+    change(group, vec![Change::add_learner(2, proxy.address.clone())]).unwrap();
+    eventually("the state", || (joined.probe.restores() > 0).then_some(()));
+    assert_eq!(proxy.cuts(), 1);
+}
+
+#[test]
 fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
     let folder = Folder::new();
     // Such a state machine is saved on a background thread.

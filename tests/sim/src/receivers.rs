@@ -9,6 +9,8 @@ use crate::world::World;
 
 /// A transfer outlives its reason by at most this many election timeouts.
 const ENDS_WITHIN_ELECTIONS: u64 = 5;
+/// Three idle timeouts and a keepalive, after the other transfers to the node have ended.
+const DROP_NOTICED_WITHIN: Time = 25 * SECOND;
 const FROZEN_ELECTIONS: u64 = 8;
 /// How long an emptied node may wait for its first snapshot. The operator may never add it.
 const BEGINS_WITHIN: Time = 20 * SECOND;
@@ -21,6 +23,8 @@ enum Disturbance {
     Moves,
     /// A proxy keeps the connections of its transfers open.
     RestartsBehindAProxy,
+    /// It keeps running, but a firewall drops the connections of its transfers.
+    LosesItsTransfers,
 }
 
 use Disturbance::*;
@@ -40,10 +44,15 @@ impl World {
             transfers = self.hub.core().transfers_to(node);
         }
         if !transfers.is_empty() {
-            let all = [Freezes, FreezesAndIsRemoved, Moves, RestartsBehindAProxy];
+            let all =
+                [Freezes, FreezesAndIsRemoved, Moves, RestartsBehindAProxy, LosesItsTransfers];
             let disturbance = self.random.pick(&all).copied().unwrap_or(Freezes);
             self.disturb(node, disturbance);
-            self.run_for(ENDS_WITHIN_ELECTIONS * self.election_timeout(), judge);
+            let ends_within = match disturbance {
+                LosesItsTransfers => DROP_NOTICED_WITHIN,
+                _ => ENDS_WITHIN_ELECTIONS * self.election_timeout(),
+            };
+            self.run_for(ends_within, judge);
             if transfers.iter().any(|transfer| self.hub.core().is_held_by_dialer(*transfer)) {
                 let what = format!("a transfer goes on although node {} {disturbance:?}", node + 1);
                 self.hub.break_rule(Violation { rule: "transfer", what });
@@ -59,6 +68,7 @@ impl World {
             FreezesAndIsRemoved => "receivers that are removed",
             Moves => "receivers that move",
             RestartsBehindAProxy => "receivers that restart behind a proxy",
+            LosesItsTransfers => "receivers whose transfers are dropped",
         });
         match disturbance {
             Freezes | FreezesAndIsRemoved => {
@@ -68,6 +78,7 @@ impl World {
                 self.hub.core().sever(node, matches!(disturbance, Moves));
                 self.crash(node, false, self.election_timeout() / 4);
             }
+            LosesItsTransfers => self.hub.core().sever(node, false),
         }
         if matches!(disturbance, FreezesAndIsRemoved) {
             let place = self.nodes[node].place();

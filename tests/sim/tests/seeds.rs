@@ -101,6 +101,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("receivers that freeze", 55),
     ("receivers that move", 50),
     ("receivers that restart behind a proxy", 70),
+    ("receivers whose transfers are dropped", 70),
     ("skewed clocks", 1_000),
     ("slow callbacks", 420),
     ("slow disks", 1_400),

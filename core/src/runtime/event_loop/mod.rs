@@ -8,6 +8,7 @@
 pub(super) mod assembly;
 mod call_spin;
 mod disk;
+mod dropped_transfers;
 mod effects;
 mod forget;
 mod groups;

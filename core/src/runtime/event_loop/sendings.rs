@@ -169,6 +169,11 @@ impl EventLoop {
         self.sendings.iter().filter(has_slot).map(|sending| sending.peer.node_id).collect()
     }
 
+    pub(super) fn connected_sendings(&self) -> impl Iterator<Item = Arc<Progress>> + '_ {
+        let running = self.sendings.iter().filter_map(|sending| sending.progress.upgrade());
+        running.filter(|progress| progress.opening().is_some())
+    }
+
     /// How many transfers are running, and how many wait for their turn.
     pub(super) fn count_sendings(&self) -> (u64, u64) {
         let waiting = self.sendings.iter().filter(|it| matches!(it.turn, Turn::Awaited(_)));

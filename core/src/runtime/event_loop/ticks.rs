@@ -73,6 +73,7 @@ impl EventLoop {
             self.missed_groups.current(self.ticks.count, self.node.options.election_ticks);
         self.check_sendings(now);
         self.check_receptions(now);
+        self.check_dropped_transfers(now);
         self.tick_groups(now);
         self.node.note_tick(now);
         self.publish_node();

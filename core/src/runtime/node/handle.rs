@@ -152,6 +152,7 @@ impl NodeHandle {
         let transfers = Arc::new(Transfers {
             node_id: identity.node_id,
             shortage: Mutex::default(),
+            incoming: Default::default(),
             send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),
             receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),
             store: snapshots.clone(),

@@ -55,6 +55,8 @@ pub(in crate::runtime) struct Progress {
     transfer: Mutex<Option<Transfer>>,
     /// What it waits for, and since when.
     wait: Mutex<(Wait, Instant)>,
+    /// See [`Progress::time_ignored`].
+    ignored_since: Mutex<Option<Instant>>,
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     abort_reason: OnceLock<&'static str>,
@@ -82,7 +84,7 @@ impl Progress {
         now: Instant,
     ) -> Progress {
         let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
-        let (sent, abort_reason, opening, stage) = Default::default();
+        let (ignored_since, sent, abort_reason, opening, stage) = Default::default();
         Progress {
             events,
             inbox,
@@ -90,11 +92,16 @@ impl Progress {
             direction,
             transfer,
             wait,
+            ignored_since,
             sent,
             abort_reason,
             opening,
             stage,
         }
+    }
+
+    pub(in crate::runtime) fn peer(&self) -> NodeId {
+        self.peer
     }
 
     pub(in crate::runtime) fn wait(&self) -> (Wait, Instant) {
@@ -105,6 +112,14 @@ impl Progress {
     pub(super) fn set_wait(&self, kind: Wait, now: Instant) {
         let mut wait = self.wait.lock();
         *wait = if wait.0 == kind { *wait } else { (kind, now) };
+    }
+
+    /// How long the current wait for the peer has lasted with `is_ignored` true in every call.
+    pub(in crate::runtime) fn time_ignored(&self, is_ignored: bool, now: Instant) -> Duration {
+        let ((wait, since), mut ignored_since) = (self.wait(), self.ignored_since.lock());
+        let begun = ignored_since.unwrap_or(now).max(since);
+        *ignored_since = (is_ignored && wait == Wait::Peer).then_some(begun);
+        ignored_since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since))
     }
 
     /// Ends the transfer at its next read or write.

@@ -47,10 +47,11 @@ fn receive_over(
     transfers: &Transfers,
     peer: PeerIdentity,
     stall_max: Duration,
-    progress: &Progress,
+    progress: &Arc<Progress>,
 ) -> Result<()> {
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
+        transfers.incoming.add(begin, progress);
         // The sender waits meanwhile.
         save_old_state(transfers, &group, stall_max / 2);
         progress.begin(group, begin);

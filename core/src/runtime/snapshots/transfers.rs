@@ -1,7 +1,8 @@
 //! The state that snapshot transfers to and from peers share.
 
+use std::collections::BTreeMap;
 use std::os::unix::net::UnixStream;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::super::calls::events::Events;
 use super::super::calls::inbox::Inbox;
@@ -11,9 +12,9 @@ use super::super::system::System;
 use super::progress::{Direction, Progress};
 use super::rate_limit::RateLimit;
 use crate::os::lock::Mutex;
-use crate::snapshot::SnapshotStore;
+use crate::snapshot::{Begin, SnapshotStore};
 use crate::types::error::{Code, Error};
-use crate::types::ids::NodeId;
+use crate::types::ids::{GroupId, NodeId, RaftId};
 
 pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) node_id: NodeId,
@@ -27,6 +28,28 @@ pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) system: Arc<dyn System>,
     /// The shortage that a transfer has met.
     pub(in crate::runtime) shortage: Mutex<Option<Error>>,
+    pub(in crate::runtime) incoming: IncomingTransfers,
+}
+
+/// The incoming transfers by group, sending node and receiving member. A sender runs one at a time,
+/// so a new one proves that it has given up the last.
+#[derive(Default)]
+pub(in crate::runtime) struct IncomingTransfers(Mutex<BTreeMap<Route, Weak<Progress>>>);
+
+type Route = (GroupId, NodeId, RaftId);
+
+impl IncomingTransfers {
+    /// Aborts the transfer that this one replaces.
+    pub(super) fn add(&self, begin: &Begin, progress: &Arc<Progress>) {
+        let route = (begin.point.group_id, progress.peer(), begin.to);
+        let mut running = self.0.lock();
+        running.retain(|_, other| other.strong_count() > 0);
+        if let Some(old) =
+            running.insert(route, Arc::downgrade(progress)).and_then(|it| it.upgrade())
+        {
+            old.abort("the peer has begun another transfer in its place");
+        }
+    }
 }
 
 impl Transfers {

@@ -395,6 +395,7 @@ pub const TABLE: &[Row] = &[
     ),
     row(Bug::WaitForASilentReceiver, &[worlds(200)]),
     row(Bug::WaitForARestartedReceiver, &[worlds(200)]),
+    row(Bug::WaitOnADroppedConnection, &[worlds(200)]),
     row(Bug::ReadBeforeACommitInTheTerm, &[REPLICA, worlds(200)]),
     row(
         Bug::ReadWithoutAQuorum,
