@@ -110,15 +110,16 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
       check(rocksdb::ReadFileToString(env_, current, &number));
       number_ = std::stoull(number);
     } else {
+      // The file is written before the first database, so it is lost, or its disk is not mounted.
+      if (const std::vector<fs::path> found = databases(); !found.empty())
+        throw std::runtime_error(current.string() + " is missing, but " + found[0].string() +
+                                 " exists: mount the disk. If it is lost, move that folder away");
       make_current(number_);
     }
     // A crash leaves databases behind that were not current yet, or no longer.
     const std::string name = "db-" + std::to_string(number_);
-    for (const fs::path &parent : {options_.directory, options_.old_directory})
-      for (const fs::directory_entry &entry : fs::directory_iterator(parent)) {
-        const std::string found = entry.path().filename();
-        if (found != name && found.rfind("db-", 0) == 0) fs::remove_all(entry.path());
-      }
+    for (const fs::path &found : databases())
+      if (found.filename() != name) fs::remove_all(found);
     std::unique_ptr<Folders> folders = folders_named(name);
     folders->are_kept = true;
     use(open_database(std::move(folders)));
@@ -230,6 +231,15 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
   }
 
  private:
+  // The folders of all databases, on both disks.
+  std::vector<fs::path> databases() const {
+    std::vector<fs::path> found;
+    for (const fs::path &parent : {options_.directory, options_.old_directory})
+      for (const fs::directory_entry &entry : fs::directory_iterator(parent))
+        if (entry.path().filename().string().rfind("db-", 0) == 0) found.push_back(entry.path());
+    return found;
+  }
+
   // The empty key has the index of the last entry in the database. Keys of clients are longer.
   static constexpr const char *applied_key = "";
   inline static const std::string first_key = std::string(1, '\0');
