@@ -87,9 +87,14 @@ impl Unanswered {
                 Answer::of(reply, prepared)
             }
             AnyReply::Done(reply) if self.kind == RequestKind::SaveSnapshot => {
-                Answer::of(reply, in_words(py, returned.and_then(|value| check_saved(&value))))
+                let check =
+                    |value| check_done(self.kind, &value).and_then(|()| check_saved(&value));
+                Answer::of(reply, in_words(py, returned.and_then(check)))
             }
-            AnyReply::Done(reply) => Answer::of(reply, in_words(py, returned.map(|_| ()))),
+            AnyReply::Done(reply) => {
+                let done = returned.and_then(|value| check_done(self.kind, &value));
+                Answer::of(reply, in_words(py, done))
+            }
         }
     }
 }
@@ -104,6 +109,21 @@ fn opened(value: &Bound<'_, PyAny>) -> PyResult<Opened> {
     }
     let applied_index = number(value, "what open returns, the index of the last applied entry,")?;
     Ok(Opened { applied_index })
+}
+
+/// Returns an error if a callback returned its work instead of doing it: a generator, or an awaitable
+/// that it has not awaited.
+fn check_done(kind: RequestKind, value: &Bound<'_, PyAny>) -> PyResult<()> {
+    let is_generator =
+        || ["gi_frame", "ag_frame"].iter().any(|it| value.hasattr(*it).unwrap_or(false));
+    let advice = match () {
+        () if value.is_none() => return Ok(()),
+        () if is_awaitable(value) => "await it",
+        () if is_generator() => "the callback must not yield",
+        () => return Ok(()),
+    };
+    let (name, returned) = (kind.name(), type_name(value));
+    Err(wrong_type(value.py(), &format!("{name} returned {returned}, which has not run: {advice}")))
 }
 
 /// Returns an error if `save_snapshot` returned the state instead of writing it. Without this check

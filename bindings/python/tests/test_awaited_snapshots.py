@@ -209,9 +209,28 @@ async def ignores_an_error(writer: libraft.SnapshotWriter) -> None:
         await writer.awrite_folder("no such folder")
 
 
+async def a_helper(writer: libraft.SnapshotWriter) -> None:
+    await writer.awrite(b"state")
+
+
+async def returns_a_coroutine(writer: libraft.SnapshotWriter) -> Any:
+    return a_helper(writer)
+
+
+def yields(_: libraft.SnapshotWriter) -> Any:
+    yield b"state"
+
+
+async def yields_asynchronously(_: libraft.SnapshotWriter) -> Any:
+    yield b"state"
+
+
 @pytest.mark.parametrize(
     ("save", "message"),
     [
+        (returns_a_coroutine, "has not run: await it"),
+        (yields, "must not yield"),
+        (yields_asynchronously, "must not yield"),
         (forgets_to_await, r"returned before awrite\(\) had finished"),
         (is_no_coroutine, r"returned before awrite\(\) had finished"),
         (leaves_a_task_running, r"returned before awrite\(\) had finished"),
