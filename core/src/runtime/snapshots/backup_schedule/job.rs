@@ -11,6 +11,7 @@ use super::super::super::calls::inbox::Command;
 use super::super::super::system::Signal;
 use super::super::back_up::Running;
 use super::known_archives::KnownArchive;
+use super::repairs::Repairs;
 use super::timetable::{GoodBackup, Setback, Task};
 use super::{BackupSchedule, POLL_EVERY};
 use crate::backup::{
@@ -34,6 +35,7 @@ pub(super) struct Findings {
     /// The blocks of the newest backup that were not.
     damaged: BTreeSet<BlockHash>,
     verdicts: Verdicts,
+    repairs: Repairs,
 }
 
 pub(super) struct Job {
@@ -91,23 +93,27 @@ impl Job {
     fn back_up(&mut self, progress: &mut Progress) -> Attempt {
         let (begun_ms, formation) = (self.schedule.now_ms(), self.context.group.status().formation);
         let newest = self.places()?.pop().filter(|place| place.formation == formation);
-        let previous =
-            match newest.as_ref().map(|it| Archive::new(&*self.archive).read_manifest(it)) {
-                Some(Err(error)) if is_damage(&error) => None,
-                read => read.transpose()?,
-            };
+        let read = newest.as_ref().map(|it| Archive::new(&*self.archive).read_manifest(it));
+        let (interval_ms, repairs) = (self.interval_ms(), &mut self.findings.repairs);
+        if matches!(&read, Some(Err(error)) if error.code == Code::Io) {
+            repairs.on_unreadable(begun_ms, interval_ms);
+        }
+        let may_repair = repairs.is_allowed(begun_ms);
+        let is_replaced = matches!(&read, Some(Err(error)) if is_damage(error) && may_repair);
+        let previous = read.filter(|_| !is_replaced).transpose()?;
         let known = newest.as_ref().zip(previous.as_ref());
         let current_at_ms = known.and_then(|(place, manifest)| self.current_at_ms(place, manifest));
         if let Some(at_ms) = current_at_ms {
             // The rest of this job may take long, or never end.
             self.schedule.update(self.context.group.key, |timetable| timetable.found(at_ms));
         }
-        let is_due = !self.findings.damaged.is_empty()
-            || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + self.interval_ms());
+        let is_repair = is_replaced || may_repair && !self.findings.damaged.is_empty();
+        let is_due = is_repair || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + interval_ms);
         let written = if is_due { self.write(previous) } else { Ok(()) };
         match &written {
             Err(Setback::Blocked(_)) => return written,
             Err(Setback::Failed(error)) => progress.has_garbage = error.code == Code::NoSpace,
+            Ok(()) if is_repair => self.findings.repairs.on_written(begun_ms, interval_ms),
             Ok(()) => {}
         }
         // The retention also follows a failure, which may be that of a full archive.
@@ -241,6 +247,7 @@ impl Job {
         }
         let good = GoodBackup { index: newest.index, current_at_ms };
         (self.findings.verified, progress.good) = (Some((newest.clone(), good)), Some(good));
+        self.findings.repairs.on_verified();
         let expired = expired?;
         if expired.is_empty() {
             return Ok(());

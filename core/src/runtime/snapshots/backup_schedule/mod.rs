@@ -27,6 +27,7 @@ use timetable::{Task, Timetable};
 
 mod job;
 mod known_archives;
+mod repairs;
 mod timetable;
 
 /// How often the timer, and a job that waits, check whether there is something to do.

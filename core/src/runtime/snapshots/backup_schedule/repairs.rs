@@ -1,0 +1,56 @@
+//! Limits the backups that are made because the newest one could not be read.
+//!
+//! The fault may be that of the reads. Each such backup then counts for the retention once they work
+//! again, and pushes out an older one. So there is at most one in an interval.
+
+/// How long a manifest must be unreadable before it is replaced, unless the interval is shorter.
+const UNREADABLE_WAIT_MS: i64 = 300_000;
+
+#[derive(Default)]
+pub(super) struct Repairs {
+    /// The earliest time of the next one; `None` while the newest backup is intact.
+    next_ms: Option<i64>,
+}
+
+impl Repairs {
+    /// The newest manifest gave an I/O error.
+    pub(super) fn on_unreadable(&mut self, now_ms: i64, interval_ms: i64) {
+        self.next_ms.get_or_insert(now_ms + interval_ms.min(UNREADABLE_WAIT_MS));
+    }
+
+    pub(super) fn is_allowed(&self, now_ms: i64) -> bool {
+        self.next_ms.is_none_or(|next_ms| now_ms >= next_ms)
+    }
+
+    pub(super) fn on_written(&mut self, now_ms: i64, interval_ms: i64) {
+        self.next_ms = Some(now_ms + interval_ms);
+    }
+
+    pub(super) fn on_verified(&mut self) {
+        self.next_ms = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR_MS: i64 = 3_600_000;
+
+    /// The minutes at which backups are made, with an attempt every minute of an outage of reads.
+    fn repairs_during(outage_minutes: i64) -> Vec<i64> {
+        let mut repairs = Repairs::default();
+        let writes = |minute: &i64| {
+            let now_ms = minute * 60_000;
+            repairs.on_unreadable(now_ms, HOUR_MS);
+            repairs.is_allowed(now_ms).then(|| repairs.on_written(now_ms, HOUR_MS)).is_some()
+        };
+        (0..outage_minutes).filter(writes).collect()
+    }
+
+    #[test]
+    fn an_outage_of_reads_causes_no_more_backups_than_the_schedule_would() {
+        assert_eq!(repairs_during(2), [0; 0]);
+        assert_eq!(repairs_during(180), [5, 65, 125]);
+    }
+}
