@@ -157,6 +157,33 @@ fn a_transfer_whose_connection_is_dropped_silently_is_repeated_long_before_its_t
 }
 
 #[test]
+fn a_transfer_that_makes_progress_ends_when_its_member_is_removed() {
+    let folder = Folder::new();
+    // It would take hours.
+    let options = NodeOptions { snapshot_send_bytes_per_second: 100, ..node_options(&folder, 1) };
+    let node = Node::open(options).unwrap();
+    let options = form_alone(&node, keeping_nothing(group_options(&[])));
+    let sender = start(node, options, Behaviour::default());
+    sender.group.wait_ready(TIMEOUT).wait().unwrap();
+    propose(&sender.group, &large(1)).unwrap();
+    take_snapshot(&sender.group).unwrap();
+    let joined =
+        start(Node::open(node_options(&folder, 2)).unwrap(), waiting(), Behaviour::default());
+    let address = joined.node.status().unwrap().address;
+    change(&sender.group, vec![Change::add_learner(2, address)]).unwrap();
+    let await_transfers = |count| {
+        let is_reached = || sender.node.status().unwrap().sending_snapshots == count;
+        eventually("the number of transfers", || is_reached().then_some(()));
+    };
+    eventually("the transfer", || {
+        (status(&joined.group).received_snapshot_total_bytes > 0).then_some(())
+    });
+    await_transfers(1);
+    change(&sender.group, vec![Change::remove(2)]).unwrap();
+    await_transfers(0);
+}
+
+#[test]
 fn four_slow_peers_stop_neither_saving_nor_the_compaction_of_another_group() {
     let folder = Folder::new();
     // Such a state machine is saved on a background thread.

@@ -72,15 +72,18 @@ impl EventLoop {
             let is_gone = progress.opening().is_some_and(|reached| opening != Some(reached))
                 && !is_on(Bug::WaitForARestartedReceiver);
             let has_restarted = is_gone && opening.is_some();
-            let is_lost =
-                has_restarted || is_idle && (is_useless || is_gone || self.has_lost_peer(sending));
+            let is_removed = self.is_removed(sending);
+            let is_lost = has_restarted
+                || is_removed
+                || is_idle && (is_useless || is_gone || self.is_silent(sending));
             sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
             let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
             if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
                 progress.abort(match () {
                     () if has_restarted => "the peer has restarted",
+                    () if is_removed => "the peer is no longer a member",
                     () if is_useless => "the term of the transfer is over, and others wait",
-                    () => "the peer is silent, or no longer a member",
+                    () => "the peer is silent",
                 });
             }
             if !self.groups.contains_key(&sending.key) {
@@ -202,13 +205,19 @@ impl EventLoop {
         hosted.queue.push(Work::task(move |queue| snapshots.stream(queue, transfer, point)));
     }
 
-    /// Whether the peer was removed, or is silent. Only a leader expects to hear from a member.
-    fn has_lost_peer(&self, sending: &Sending) -> bool {
+    fn is_removed(&self, sending: &Sending) -> bool {
+        self.groups.get(&sending.key).is_some_and(|hosted| {
+            matches!(hosted.stage, Stage::Running(_))
+                && !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
+        })
+    }
+
+    /// Only a leader expects to hear from a member.
+    fn is_silent(&self, sending: &Sending) -> bool {
         self.groups.get(&sending.key).is_some_and(|hosted| {
             let Stage::Running(replica) = &hosted.stage else { return false };
-            !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
-                || replica.silent_members().any(|member| member == sending.peer)
-                    && !is_on(Bug::WaitForASilentReceiver)
+            replica.silent_members().any(|member| member == sending.peer)
+                && !is_on(Bug::WaitForASilentReceiver)
         })
     }
 
