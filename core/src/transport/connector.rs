@@ -409,20 +409,26 @@ impl Transport {
         next_ms
     }
 
-    /// Keeps half of the calls for listed nodes that have none, and a quarter more for requests and
-    /// for further calls to listed nodes. **Errors**: the running calls that leave no room.
+    /// Hung calls must not keep another node from being dialed. So further calls for one node leave
+    /// half of the room, and unlisted nodes get a quarter. These include the members that a lagging
+    /// replica does not know yet. **Errors**: the running calls that leave no room.
     fn check_room_for_call(&self, dial: &Dial) -> std::result::Result<(), String> {
-        let all = self.connector_calls.len();
-        let own = self.connector_calls.values().filter(|other| **other == dial.node_id).count();
-        let is_listed = self.peers.get(&dial.node_id).is_some_and(|peer| peer.is_listed());
-        let all_max = match () {
-            () if is_listed && own == 0 => CONNECTOR_CALLS_MAX,
-            () if is_listed || dial.request.is_some() => CONNECTOR_CALLS_MAX / 2,
-            () => CONNECTOR_CALLS_MAX / 4,
+        let is_listed = |node_id: &NodeId| self.peers.get(node_id).is_some_and(|it| it.is_listed());
+        let (calls, all) = (|| self.connector_calls.values(), self.connector_calls.len());
+        let own = calls().filter(|other| **other == dial.node_id).count();
+        let unlisted = calls().filter(|other| !is_listed(other)).count();
+        let all_max = if own == 0 { CONNECTOR_CALLS_MAX } else { CONNECTOR_CALLS_MAX / 2 };
+        let unlisted_max = match () {
+            () if is_listed(&dial.node_id) => usize::MAX,
+            () if dial.request.is_some() => all_max / 2,
+            () => all_max / 4,
         };
         match () {
             () if own >= CALLS_PER_NODE_MAX => Err(format!("{own} earlier calls for this node")),
             () if all >= all_max => Err(format!("{all} earlier calls for this and other nodes")),
+            () if unlisted >= unlisted_max => {
+                Err(format!("{unlisted} earlier calls for nodes that are not members"))
+            }
             () => Ok(()),
         }
     }

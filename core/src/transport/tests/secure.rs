@@ -306,31 +306,41 @@ fn a_peer_is_disconnected_and_dialed_again_if_the_connector_fails_to_renew() {
 }
 
 #[test]
-fn calls_that_hang_for_many_other_nodes_leave_a_member_its_call_to_the_connector() {
-    let mut one = node(&generate_cluster_key().unwrap(), 1);
-    (one.transport.options.has_connector, one.transport.options.handshake_timeout_ms) = (true, 10);
-    one.transport.backoff.max_ms = 1;
-    let calls = |node: &Node| -> Vec<NodeId> {
-        let of =
-            |it: &Inbound| if let Inbound::Connect(call) = it { Some(call.node_id) } else { None };
+fn calls_that_hang_for_many_nodes_leave_another_its_call_to_the_connector() {
+    fn calls(node: &Node) -> Vec<NodeId> {
+        let of = |it: &Inbound| match it {
+            Inbound::Connect(call) => Some(call.node_id),
+            _ => None,
+        };
         node.inbound.iter().filter_map(of).collect()
+    }
+    let list = |node: &mut Node, ids: std::ops::Range<NodeId>| {
+        let peers: Vec<_> = ids.map(|id| (identity(id), format!("host{id}:1"))).collect();
+        node.transport.set_peers(&peers);
     };
-    let listed = |ids: std::ops::Range<NodeId>| -> Vec<_> {
-        ids.map(|node_id| (identity(node_id), format!("host{node_id}:1"))).collect()
-    };
-    for node_id in 100..200 {
+    let advertise = |node: &mut Node, node_id| {
         let (incarnation, address) = (identity(node_id).incarnation, "dead:1".to_string());
         let advertised = Some(peer::Advertised { incarnation, address });
-        one.transport.change_peer(node_id, |peer| peer.advertised = advertised);
-    }
-    one.transport.set_peers(&listed(3..23));
-    drive(&mut [&mut one], "many dials", |nodes| {
-        nodes[0].transport.peers.values().all(|peer| peer.failures > 4)
-    });
-    assert!(calls(&one).len() < CONNECTOR_CALLS_MAX, "{} threads hang", calls(&one).len());
+        node.transport.change_peer(node_id, |peer| peer.advertised = advertised);
+    };
+    for has_strangers in [true, false] {
+        let mut one = node(&generate_cluster_key().unwrap(), 1);
+        let Transport { options, backoff, .. } = &mut one.transport;
+        (options.has_connector, options.handshake_timeout_ms, backoff.max_ms) = (true, 10, 1);
+        (100..200).filter(|_| has_strangers).for_each(|node_id| advertise(&mut one, node_id));
+        list(&mut one, 3..23);
+        drive(&mut [&mut one], "many dials", |nodes| {
+            nodes[0].transport.peers.values().all(|peer| peer.failures > 4)
+        });
+        assert!(calls(&one).len() < CONNECTOR_CALLS_MAX, "{} threads hang", calls(&one).len());
 
-    one.transport.set_peers(&listed(2..23));
-    drive(&mut [&mut one], "a call for node 2", |nodes| calls(nodes[0]).contains(&2));
+        // A replica that lags does not know all members.
+        match has_strangers {
+            true => list(&mut one, 2..23),
+            false => advertise(&mut one, 2),
+        }
+        drive(&mut [&mut one], "a call for node 2", |nodes| calls(nodes[0]).contains(&2));
+    }
 }
 
 fn replace_keys(node: &Node, keys: &str) {
