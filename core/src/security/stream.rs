@@ -75,15 +75,28 @@ impl Stream for TlsStream {
     }
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
-        self.flush(timeout)?;
-        let wanted = buffer.len();
-        let mut room = buffer;
         loop {
-            let read = self.session.read(&mut room).map_err(failed)?;
-            if read > 0 || wanted == 0 || self.session.is_closed() || self.receive(timeout)? == 0 {
-                return self.check_again().map(|()| read);
+            if let Some(read) = self.read_or_buffer(buffer, timeout)? {
+                return Ok(read);
             }
         }
+    }
+
+    fn read_or_buffer(
+        &mut self,
+        buffer: &mut [u8],
+        timeout: Duration,
+    ) -> io::Result<Option<usize>> {
+        self.flush(timeout)?;
+        let (wanted, mut room) = (buffer.len(), buffer);
+        let mut read = self.session.read(&mut room).map_err(failed)?;
+        if read == 0 && wanted > 0 && !self.session.is_closed() && self.receive(timeout)? > 0 {
+            read = self.session.read(&mut room).map_err(failed)?;
+            if read == 0 {
+                return Ok(None);
+            }
+        }
+        self.check_again().map(|()| Some(read))
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {

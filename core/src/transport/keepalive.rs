@@ -5,32 +5,54 @@
 //! the dialing end closes the connection when they cease.
 //!
 //! A snapshot connection cannot have keepalives of its own: its threads may block in a callback or
-//! on a disk. So each keepalive also says whether its sender is working on a snapshot transfer
-//! between the two nodes.
+//! on a disk. So each keepalive also says for which groups its sender is working on a snapshot
+//! transfer between the two nodes.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use super::connection::Phase;
+use super::connection::{Connection, Phase};
 use super::Transport;
-use crate::types::ids::NodeId;
+use crate::types::ids::{GroupId, NodeId};
 use crate::wire::frame::{self, FrameKind};
 
 /// The length of a keepalive's body, which tells it from other pings.
-pub const KEEPALIVE_BYTES: usize = 1;
-const WORKS_ON_TRANSFER: u8 = 1;
+pub const KEEPALIVE_BYTES: usize = 7;
+
+/// A set of groups that may seem to contain others too: each has one of 56 bits.
+#[derive(Clone, Copy, Default)]
+pub struct GroupFilter([u8; KEEPALIVE_BYTES]);
+
+impl GroupFilter {
+    /// `None` stands for a group that is not known yet, which may be any.
+    pub fn insert(&mut self, group_id: Option<GroupId>) {
+        match group_id.map(GroupFilter::bit_of) {
+            Some((byte, mask)) => self.0[byte] |= mask,
+            None => self.0.fill(u8::MAX),
+        }
+    }
+
+    fn may_contain(self, group_id: GroupId) -> bool {
+        let (byte, mask) = GroupFilter::bit_of(group_id);
+        self.0[byte] & mask != 0
+    }
+
+    fn bit_of(group_id: GroupId) -> (usize, u8) {
+        ((group_id / 8 % KEEPALIVE_BYTES as u64) as usize, 1 << (group_id % 8))
+    }
+}
 
 /// The keepalives that a dialed connection has received.
 #[derive(Default)]
 pub struct Keepalives {
     /// `None` until the first arrives. An earlier libraft sends none.
-    last: Option<u8>,
+    last: Option<GroupFilter>,
     /// When the timers last found the peer alive; `None` if it has sent something since.
     heard_ms: Option<u64>,
 }
 
 impl Keepalives {
-    pub fn on_received(&mut self, flags: u8) {
-        *self = Keepalives { last: Some(flags), heard_ms: None };
+    pub fn on_received(&mut self, body: &[u8]) {
+        *self = Keepalives { last: body.try_into().ok().map(GroupFilter), heard_ms: None };
     }
 
     /// Since when none has arrived. Time before a pause of the event loop does not count.
@@ -41,16 +63,28 @@ impl Keepalives {
 }
 
 impl Transport {
-    /// Sets the nodes with which this one is working on a snapshot transfer, in either direction.
-    pub fn set_transfer_peers(&mut self, peers: BTreeSet<NodeId>) {
-        self.transfer_peers = peers;
+    /// Sets the groups for which this node is working on a snapshot transfer with each peer, in
+    /// either direction.
+    pub fn set_active_transfers(&mut self, transfers: BTreeMap<NodeId, GroupFilter>) {
+        self.active_transfers = transfers;
     }
 
-    /// Whether a connected node has last said that it is working on no transfer with this one.
-    pub fn works_on_no_transfer(&self, node_id: NodeId) -> bool {
+    /// Whether a connected node has last said that it is working on no transfer of this group with
+    /// this node.
+    pub fn works_on_no_transfer(&self, node_id: NodeId, group_id: GroupId) -> bool {
         let slot = self.peers.get(&node_id).and_then(|peer| peer.connection);
         let last = slot.and_then(|slot| self.slots[slot].as_ref()?.keepalives.last);
-        last.is_some_and(|flags| flags & WORKS_ON_TRANSFER == 0)
+        last.is_some_and(|groups| !groups.may_contain(group_id))
+    }
+
+    /// Queues a keepalive. The first goes with the welcome, so that no later loss escapes notice.
+    pub(super) fn queue_keepalive(
+        active_transfers: &BTreeMap<NodeId, GroupFilter>,
+        node_id: NodeId,
+        connection: &mut Connection,
+    ) {
+        let groups = active_transfers.get(&node_id).copied().unwrap_or_default();
+        connection.outgoing.push_frame(frame::encode(FrameKind::Ping, &groups.0));
     }
 
     /// Sends a keepalive on an accepted connection, if one is due. Returns when to check again.
@@ -63,9 +97,7 @@ impl Transport {
         }
         connection.keepalive_due_ms = now_ms + interval_ms;
         if connection.has_sent_all() {
-            let works = self.transfer_peers.contains(&peer.node_id);
-            let body: [u8; KEEPALIVE_BYTES] = [if works { WORKS_ON_TRANSFER } else { 0 }];
-            connection.outgoing.push_frame(frame::encode(FrameKind::Ping, &body));
+            Transport::queue_keepalive(&self.active_transfers, peer.node_id, connection);
             // It says nothing about the peer. If writing fails, the next read notices that.
             let moved = connection.moved;
             self.status.bytes_out += connection.write().unwrap_or(0) as u64;

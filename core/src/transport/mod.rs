@@ -67,6 +67,7 @@ mod tests;
 
 pub use crate::wire::Intent;
 pub use connector::{CallId, ConnectorCall, DialRequest, Dialed, CONNECTOR_CALLS_MAX};
+pub use keepalive::GroupFilter;
 pub use options::TransportOptions;
 pub(crate) use rollback::RollbackDetector;
 pub use sockets::{Ready, Resolved, Socket, Sockets};
@@ -163,8 +164,8 @@ pub struct Transport {
     resolving: BTreeSet<String>,
     /// The calls to the program's connector that have not returned, with the node of each.
     connector_calls: BTreeMap<CallId, NodeId>,
-    /// See [`Transport::set_transfer_peers`].
-    transfer_peers: BTreeSet<NodeId>,
+    /// See [`Transport::set_active_transfers`].
+    active_transfers: BTreeMap<NodeId, GroupFilter>,
     backoff: Backoff,
     rollback: RollbackDetector,
     renewal: Renewal,
@@ -219,7 +220,7 @@ impl Transport {
             dials: BTreeMap::new(),
             resolving: BTreeSet::new(),
             connector_calls: BTreeMap::new(),
-            transfer_peers: BTreeSet::new(),
+            active_transfers: BTreeMap::new(),
             backoff,
             rollback: RollbackDetector::default(),
             renewal: Renewal::default(),

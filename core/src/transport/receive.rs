@@ -249,7 +249,7 @@ impl Transport {
             Phase::Sending { .. }
                 if frame.kind == FrameKind::Ping && frame.body.len() == KEEPALIVE_BYTES =>
             {
-                connection.keepalives.on_received(frame.body[0]);
+                connection.keepalives.on_received(&frame.body);
                 Ok(Next::GoOn)
             }
             Phase::Sending { peer } if frame.kind == FrameKind::Welcome => {
@@ -306,6 +306,9 @@ impl Transport {
             }
         };
         connection.outgoing.push_frame(answer);
+        if hello.intent == Intent::Messages {
+            Transport::queue_keepalive(&self.active_transfers, identity.node_id, connection);
+        }
         match connection.write() {
             Ok(bytes) => self.status.bytes_out += bytes as u64,
             Err(_) => return Next::Close("writing failed".into()),
@@ -375,7 +378,6 @@ impl Transport {
     }
 
     fn register_inbound(&mut self, slot: usize, node_id: NodeId, hello: &Hello) {
-        self.next_timers_ms = 0;
         if let Some(older) = self.receiving.insert(node_id, slot) {
             self.mark_broken(older);
         }

@@ -9,7 +9,7 @@ use crate::world::World;
 
 /// A transfer outlives its reason by at most this many election timeouts.
 const ENDS_WITHIN_ELECTIONS: u64 = 5;
-/// Three idle timeouts and a keepalive, after the other transfers to the node have ended.
+/// Three idle timeouts and a keepalive, after the transfers that wait for their turn.
 const DROP_NOTICED_WITHIN: Time = 25 * SECOND;
 const FROZEN_ELECTIONS: u64 = 8;
 /// How long an emptied node may wait for its first snapshot. The operator may never add it.

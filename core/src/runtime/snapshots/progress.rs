@@ -13,7 +13,7 @@ use crate::replica::{Event, Position};
 use crate::snapshot::Begin;
 use crate::types::error::{Code, Error};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId, RaftId, Term};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term};
 
 /// An event is emitted each time this many bytes have been transferred.
 const EVENT_EVERY_BYTES: u64 = 16 << 20;
@@ -45,6 +45,14 @@ pub(in crate::runtime) enum TransferStage {
     Ended,
 }
 
+/// See [`Progress::time_ignored`].
+#[derive(Clone, Copy)]
+enum Silence {
+    /// The peer owed nothing at this time.
+    BrokenAt(Instant),
+    Since(Instant),
+}
+
 /// The progress of one transfer.
 pub(in crate::runtime) struct Progress {
     events: Arc<Events>,
@@ -55,8 +63,7 @@ pub(in crate::runtime) struct Progress {
     transfer: Mutex<Option<Transfer>>,
     /// What it waits for, and since when.
     wait: Mutex<(Wait, Instant)>,
-    /// See [`Progress::time_ignored`].
-    ignored_since: Mutex<Option<Instant>>,
+    silence: Mutex<Silence>,
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     abort_reason: OnceLock<&'static str>,
@@ -84,7 +91,7 @@ impl Progress {
         now: Instant,
     ) -> Progress {
         let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
-        let (ignored_since, sent, abort_reason, opening, stage) = Default::default();
+        let (sent, abort_reason, opening, stage) = Default::default();
         Progress {
             events,
             inbox,
@@ -92,7 +99,7 @@ impl Progress {
             direction,
             transfer,
             wait,
-            ignored_since,
+            silence: Mutex::new(Silence::BrokenAt(now)),
             sent,
             abort_reason,
             opening,
@@ -114,12 +121,29 @@ impl Progress {
         *wait = if wait.0 == kind { *wait } else { (kind, now) };
     }
 
-    /// How long the current wait for the peer has lasted with `is_ignored` true in every call.
+    /// How long the peer has owed this transfer a sign of work, given whether it shows none now. It
+    /// owes one while a receiver waits for it, and once a sender has used the connection.
     pub(in crate::runtime) fn time_ignored(&self, is_ignored: bool, now: Instant) -> Duration {
-        let ((wait, since), mut ignored_since) = (self.wait(), self.ignored_since.lock());
-        let begun = ignored_since.unwrap_or(now).max(since);
-        *ignored_since = (is_ignored && wait == Wait::Peer).then_some(begun);
-        ignored_since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since))
+        let ((wait, since), mut silence) = (self.wait(), self.silence.lock());
+        *silence = match (*silence, self.direction) {
+            _ if !is_ignored => Silence::BrokenAt(now),
+            (Silence::Since(at), Direction::Out) => Silence::Since(at),
+            (Silence::Since(at), Direction::In) if wait == Wait::Peer => {
+                Silence::Since(at.max(since))
+            }
+            (Silence::BrokenAt(at), Direction::Out) if since > at => Silence::Since(now),
+            _ if wait == Wait::Peer => Silence::Since(now),
+            _ => Silence::BrokenAt(now),
+        };
+        match *silence {
+            Silence::Since(at) => now.saturating_duration_since(at),
+            Silence::BrokenAt(_) => Duration::ZERO,
+        }
+    }
+
+    /// `None` until the snapshot is identified.
+    pub(in crate::runtime) fn group_id(&self) -> Option<GroupId> {
+        self.transfer.lock().as_ref().map(|transfer| transfer.group.options.group_id)
     }
 
     /// Ends the transfer at its next read or write.

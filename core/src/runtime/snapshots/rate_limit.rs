@@ -134,9 +134,9 @@ impl Stream for LimitedStream {
         let piece = buffer.len().min(self.limit.piece_bytes());
         self.progress.check_not_aborted()?;
         let timeout = self.begin_wait(timeout);
-        let read = self.stream.read(&mut buffer[..piece], timeout)?;
-        self.moved(read);
-        Ok(read)
+        let read = self.stream.read_or_buffer(&mut buffer[..piece], timeout)?;
+        self.moved(read.unwrap_or(0));
+        read.ok_or(io::ErrorKind::Interrupted.into())
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
