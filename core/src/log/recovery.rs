@@ -94,8 +94,10 @@ pub(super) fn recover(
     let replayed = recovered.replay(segments, &unreadable);
     let verified = replayed.and_then(|()| recovered.verify_checkpoint());
     verified.map_err(|error| name_unreadable(error, &unreadable))?;
-    if recovered.newest().sequence < named.sequence && named.previous != 0 {
-        require_file(&recovered.files, named.previous, &unreadable, &recovered.numbers)?;
+    if recovered.newest().sequence < named.sequence {
+        for number in [named.number, named.previous].into_iter().filter(|number| *number != 0) {
+            require_file(&recovered.files, number, &unreadable, &recovered.numbers)?;
+        }
     }
     recovered.store.confirm()?;
     // These are free. But a power cut at their next use could keep the first batch without the new

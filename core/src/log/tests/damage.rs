@@ -230,10 +230,16 @@ fn the_last_segment_is_missed_after_a_kill_at_any_point_of_the_change_to_the_nex
         log.append(group, Record::Meta(meta), true);
         disk.stop_after(operations);
         let is_complete = log.barrier().is_ok();
-        let damaged = disk.image();
-        damaged.delete(&last.path).unwrap();
-        let error = open(&damaged, 2).err().expect("its records are lost");
-        assert!(error.message.contains(&*last.display), "{operations}: {error}");
+        for is_opened_first in [false, true] {
+            let damaged = disk.image();
+            if is_opened_first {
+                drop(open(&damaged, 2).unwrap());
+            }
+            let file = damaged.open(&last.path, OpenMode::ReadWrite).unwrap();
+            file.write_at(&vec![0; last.bytes as usize], 0).unwrap();
+            let error = open(&damaged, 3).err().expect("its records are lost");
+            assert!(error.message.contains(&*last.display), "{operations}: {error}");
+        }
         if is_complete {
             return assert_eq!(log.live.len(), 2);
         }
