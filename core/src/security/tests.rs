@@ -50,6 +50,23 @@ fn refusal(dialing: &Security, accepting: &Security) -> String {
 }
 
 #[test]
+fn a_part_of_a_record_is_reported_before_the_rest_arrives() {
+    use crate::os::stream::Stream;
+    let key = generate_cluster_key().unwrap();
+    let (one, two) = (security(&key, "orchard", 1), security(&key, "orchard", 2));
+    let [mut dialed, accepted] = connect(&one, &two).unwrap();
+    let (mut near, far) = std::os::unix::net::UnixStream::pair().unwrap();
+    let mut stream = TlsStream::new(Box::new(far), accepted, &two);
+    dialed.write(&[IoSlice::new(b"a state")]).unwrap();
+    let (first, rest) = dialed.to_send().split_at(10);
+    let (mut buffer, timeout) = ([0; 16], std::time::Duration::from_secs(60));
+    near.write(first, timeout).unwrap();
+    assert_eq!(stream.read_or_buffer(&mut buffer, timeout).unwrap(), None);
+    near.write(rest, timeout).unwrap();
+    assert_eq!(stream.read_or_buffer(&mut buffer, timeout).unwrap(), Some(7));
+}
+
+#[test]
 fn nodes_with_the_same_key_know_each_other_by_their_numbers() {
     let key = generate_cluster_key().unwrap();
     let (one, two) = (security(&key, "orchard", 1), security(&key, "orchard", 2));
