@@ -59,6 +59,17 @@ struct MetaRecord {
     has_long_pauses: bool,
     #[prost(uint64, tag = "21")]
     state_index_min: u64,
+    #[prost(message, repeated, tag = "22")]
+    distrusted_snapshots: Vec<IndexRange>,
+}
+
+/// The indexes from `start` up to before `end`.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct IndexRange {
+    #[prost(uint64, tag = "1")]
+    start: Index,
+    #[prost(uint64, tag = "2")]
+    end: Index,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -144,6 +155,9 @@ pub struct Meta {
     /// A skipped entry whose effect a recovery may have kept; 0 if there is none. An earlier state
     /// is of no use, since replaying the log would skip the entry.
     pub state_index_min: Index,
+    /// Earlier values of `skipped_index` and `state_since`. A snapshot in such a range has been
+    /// replaced, but may still be stored, and must not serve if its successor is lost.
+    pub distrusted_snapshots: Vec<IndexRange>,
 }
 
 impl Meta {
@@ -153,7 +167,16 @@ impl Meta {
     }
 
     pub fn may_hold_skipped(&self, index: Index) -> bool {
+        let mut ranges = self.distrusted_snapshots.iter().map(|range| range.start..range.end);
         (self.skipped_index..self.state_since).contains(&index)
+            || ranges.any(|range| range.contains(&index))
+    }
+
+    /// Keeps the current range for the stored snapshots. There is at most one for each skipped entry.
+    pub fn keep_distrusting_snapshots(&mut self) {
+        let (start, end) = (self.skipped_index, self.state_since);
+        self.distrusted_snapshots.retain(|range| range.start != start);
+        self.distrusted_snapshots.push(IndexRange { start, end });
     }
 
     /// From now on, a state from `skipped_index` up to before `since` may have a skipped entry.
@@ -221,6 +244,7 @@ impl Meta {
             snapshot_unix_seconds: self.snapshot_unix_seconds,
             has_long_pauses: self.has_long_pauses,
             state_index_min: self.state_index_min,
+            distrusted_snapshots: self.distrusted_snapshots.clone(),
         };
         record.encode_to_vec().into()
     }
@@ -276,6 +300,7 @@ impl Meta {
             snapshot_unix_seconds: record.snapshot_unix_seconds,
             has_long_pauses: record.has_long_pauses,
             state_index_min: record.state_index_min,
+            distrusted_snapshots: record.distrusted_snapshots,
         })
     }
 }
@@ -399,6 +424,7 @@ mod tests {
             expects_empty_machine: true,
             released_index: 7,
             state_index_min: 5,
+            distrusted_snapshots: vec![IndexRange { start: 2, end: 4 }],
             log_marks: vec![LogMark { index: 3, total_bytes: 40 }],
             snapshot_unix_seconds: 1_700_000_000,
             has_long_pauses: true,

@@ -238,6 +238,9 @@ impl Machine {
     /// Neither the state machine nor the snapshot that it starts from has a skipped entry.
     pub fn trust_state<C>(&mut self, cx: &mut Context<C>) {
         if cx.meta.state_since != 0 {
+            if !cx.has_on_disk_machine() {
+                cx.meta.keep_distrusting_snapshots();
+            }
             (cx.meta.skipped_index, cx.meta.state_since) = (0, 0);
             self.gated_by = cx.sync_meta();
         }

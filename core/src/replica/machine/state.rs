@@ -129,14 +129,12 @@ impl Machine {
                 _ => WAITS,
             };
             let cause = match () {
-                () if is_outdated => {
-                    "ends before the state that the group was recovered with, which may have the \
-                     effect of a skipped entry (`raftctl recover` can rebuild it without that)"
-                }
+                () if is_outdated => "ends before the state that the group was recovered with",
                 () if snapshot_wanted.is_some() => "has no snapshot without a skipped entry",
                 () => "ends before the log begins",
             };
-            self.search_state(format!("the state machine's state {cause}; {outlook}"));
+            let last_resort = if is_outdated && outlook == ALONE { REBUILD } else { "" };
+            self.search_state(format!("the state machine's state {cause}; {outlook}{last_resort}"));
         }
         Opened::Resumed { snapshot_wanted }
     }
@@ -323,6 +321,9 @@ const WAITS: &str = "the replica waits for a snapshot of another member";
 const ALONE: &str = "this node has lost its state, and no other member has the state. Put its \
                      files back and restart it, unless the group has since been recovered or \
                      restored on another node. See \"When a member is lost\" in docs/operations.md";
+
+const REBUILD: &str = ". If they are lost, another `raftctl recover` rebuilds the state from the \
+                       log, without the effect of skipped entries";
 
 fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {
     if applied <= last_index {

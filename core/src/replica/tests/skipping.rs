@@ -2,6 +2,7 @@
 
 use super::world::World;
 use crate::machine::MachineKind;
+use crate::replica::data::meta::Meta;
 use crate::replica::Event;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, NodeId};
@@ -200,6 +201,31 @@ fn a_recovered_state_that_was_rebuilt_without_a_skipped_entry_does_not_regain_it
     world.node_mut(3).store = unreadable;
     restart_third(&mut world);
     assert_eq!(world.applied(3), ["before"]);
+}
+
+#[test]
+fn a_replaced_snapshot_with_a_skipped_entry_does_not_serve_when_its_successor_is_lost() {
+    let mut world = World::formed(3);
+    world.node_mut(3).options.group.retained_entries = 1000;
+    restart_third(&mut world);
+    let index = with_saved_poison_in_log(&mut world);
+    let stale = world.node(3).store.clone();
+    skip_at_leader(&mut world, index);
+    assert_all_skip_after_restart_of(&mut world, [1, 2]);
+    assert_eq!(Meta::from_bytes(&world.node(3).durable.meta).unwrap().state_since, 0);
+
+    world.node_mut(3).store = stale;
+    restart_third(&mut world);
+    assert_eq!(world.applied(3), world.applied(1));
+}
+
+/// Only node 3 applies the entry, and saves that state. It retains its log.
+fn with_saved_poison_in_log(world: &mut World) -> Index {
+    let index = with_poison(world, &[3]);
+    let completion = world.call(3);
+    world.step(3, Event::TakeSnapshot { completion });
+    (0..10).for_each(|_| world.settle());
+    index
 }
 
 #[test]
