@@ -145,6 +145,11 @@ impl<C> Replica<C> {
         })
     }
 
+    /// Whether this raft id has left the group. Its node may have joined again under another.
+    pub(crate) fn has_removed(&self, member: RaftId) -> bool {
+        self.members.membership().is_dead(member)
+    }
+
     pub(crate) fn is_taking_snapshot(&self) -> bool {
         self.snapshots.is_taking()
     }

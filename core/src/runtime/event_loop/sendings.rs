@@ -206,10 +206,8 @@ impl EventLoop {
     }
 
     fn is_removed(&self, sending: &Sending) -> bool {
-        self.groups.get(&sending.key).is_some_and(|hosted| {
-            matches!(hosted.stage, Stage::Running(_))
-                && !hosted.peers.iter().any(|(peer, _)| *peer == sending.peer)
-        })
+        let stage = self.groups.get(&sending.key).map(|hosted| &hosted.stage);
+        matches!(stage, Some(Stage::Running(replica)) if replica.has_removed(sending.to))
     }
 
     /// Only a leader expects to hear from a member.
