@@ -111,8 +111,8 @@ fn opened(value: &Bound<'_, PyAny>) -> PyResult<Opened> {
     Ok(Opened { applied_index })
 }
 
-/// Returns an error if a callback returned its work instead of doing it: a generator, or an awaitable
-/// that it has not awaited.
+/// Returns an error if a callback returned its work instead of doing it: a generator, or an
+/// awaitable that it has not awaited.
 fn check_done(kind: RequestKind, value: &Bound<'_, PyAny>) -> PyResult<()> {
     let is_generator =
         || ["gi_frame", "ag_frame"].iter().any(|it| value.hasattr(*it).unwrap_or(false));

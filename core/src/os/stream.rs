@@ -25,8 +25,8 @@ pub trait Stream: Send {
     /// Reads the available bytes, up to the length of `buffer`. Waits up to `timeout` for the first
     /// byte. Returns 0 at the end of the stream.
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize>;
-    /// Like `read`, but returns `None` if bytes have arrived that cannot be read yet. On a slow link,
-    /// a TLS record takes seconds.
+    /// Like `read`, but returns `None` if bytes have arrived that cannot be read yet. On a slow
+    /// link, a TLS record takes seconds.
     fn read_or_buffer(
         &mut self,
         buffer: &mut [u8],

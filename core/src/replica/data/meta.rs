@@ -172,7 +172,7 @@ impl Meta {
             || ranges.any(|range| range.contains(&index))
     }
 
-    /// Keeps the current range for the stored snapshots. There is at most one for each skipped entry.
+    /// Keeps the current range for the stored snapshots. Each skipped entry has at most one.
     pub fn keep_distrusting_snapshots(&mut self) {
         let (start, end) = (self.skipped_index, self.state_since);
         self.distrusted_snapshots.retain(|range| range.start != start);

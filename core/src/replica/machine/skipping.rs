@@ -202,12 +202,12 @@ impl Machine {
         Ok(None)
     }
 
-    /// The state machine was opened with its own state at `index`, and the log continues it. Returns
-    /// whether that leads to the state of the group.
+    /// The state machine was opened with its own state at `index`, and the log continues it.
+    /// Returns whether that leads to the state of the group.
     ///
-    /// A state from before a recovery may have the effect of skipped entries, and new members get it.
-    /// So the first start after the recovery decides for good: the log is never replayed across an
-    /// entry that this state has passed, and no snapshot is used that has passed any other.
+    /// A state from before a recovery may have the effect of skipped entries, and new members get
+    /// it. So the first start after the recovery decides for good: the log is never replayed across
+    /// an entry that this state has passed, and no snapshot is used that has passed any other.
     pub(super) fn adopt_recovered_state<C>(
         &mut self,
         cx: &mut Context<C>,

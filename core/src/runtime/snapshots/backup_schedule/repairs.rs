@@ -1,7 +1,7 @@
 //! Limits the backups that are made because the newest one could not be read.
 //!
-//! The fault may be that of the reads. Each such backup then counts for the retention once they work
-//! again, and pushes out an older one. So there is at most one in an interval.
+//! The fault may be that of the reads. Each such backup then counts for the retention once they
+//! work again, and pushes out an older one. So there is at most one in an interval.
 
 /// How long a manifest must be unreadable before it is replaced, unless the interval is shorter.
 const UNREADABLE_WAIT_MS: i64 = 300_000;
