@@ -202,8 +202,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     if let Some(warning) = missing_snapshot(group) {
         say(&warning);
     }
-    if let Some(index) = group.kept_skipped_index {
-        say(&format!("An earlier recovery may have kept the effect of the skipped entry {index}. If this node has lost its state"));
+    if group.may_keep_skipped {
+        say("An earlier recovery may have kept the effect of a skipped entry. If this node has lost its state");
         say("since, that effect is lost too: then prefer a node that has its state.");
     }
     if let Some(mark) = node.mark()? {

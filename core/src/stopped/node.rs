@@ -61,9 +61,9 @@ pub struct StoppedGroup {
     /// Whether the state machine needs a snapshot to start, and the directory has none that the log
     /// continues. The state is then lost, unless the program has a `snapshot_storage`.
     pub lacks_snapshot: bool,
-    /// A skipped entry whose effect an earlier recovery may have kept. If this node has lost its
-    /// state, another recovery rebuilds it from the log, without that effect.
-    pub kept_skipped_index: Option<Index>,
+    /// Whether an earlier recovery may have kept the effect of a skipped entry. If this node has
+    /// lost its state, another recovery rebuilds it from the log, without that effect.
+    pub may_keep_skipped: bool,
 }
 
 impl StoppedNode {
@@ -148,7 +148,7 @@ impl StoppedNode {
                 .map(|manifest| (manifest.point.index, manifest.stream_bytes))
                 .collect(),
             lacks_snapshot: held.snapshot_index_min.is_some_and(|min| !has_one_from(min)),
-            kept_skipped_index: held.kept_skipped_index,
+            may_keep_skipped: held.may_keep_skipped,
         })
     }
 

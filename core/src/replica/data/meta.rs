@@ -152,8 +152,8 @@ pub struct Meta {
     pub snapshot_unix_seconds: u64,
     /// The last snapshot paused the state machine for long: see `snapshots/pause.rs`.
     pub has_long_pauses: bool,
-    /// A skipped entry whose effect a recovery may have kept; 0 if there is none. An earlier state
-    /// is of no use, since replaying the log would skip the entry.
+    /// If not 0, a recovery may have kept the effect of a skipped entry. A state before this index
+    /// may lack that, and replaying the log would skip the entry.
     pub state_index_min: Index,
     /// Earlier values of `skipped_index` and `state_since`. A snapshot in such a range has been
     /// replaced, but may still be stored, and must not serve if its successor is lost.
@@ -180,7 +180,12 @@ impl Meta {
     }
 
     /// From now on, a state from `skipped_index` up to before `since` may have a skipped entry.
-    pub fn distrust_states(&mut self, skipped_index: Index, since: Index) {
+    /// An in-memory state machine may need a snapshot from between an earlier range and this one.
+    pub fn distrust_states(&mut self, skipped_index: Index, since: Index, is_on_disk: bool) {
+        if !is_on_disk && (1..=skipped_index).contains(&self.state_since) {
+            self.keep_distrusting_snapshots();
+            self.state_since = 0;
+        }
         let earlier = Some(self.skipped_index).filter(|_| self.state_since != 0);
         self.skipped_index = earlier.map_or(skipped_index, |it| it.min(skipped_index));
         self.state_since = since;

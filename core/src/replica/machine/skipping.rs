@@ -170,10 +170,10 @@ impl Machine {
         // The store may hold a snapshot of a member that has applied the entry.
         let starts_from_store =
             !cx.has_on_disk_machine() && !is_on(Bug::StartFromASnapshotWithASkippedEntry);
-        let meta = &mut cx.meta;
+        let (is_on_disk, meta) = (cx.has_on_disk_machine(), &mut cx.meta);
         meta.repaired_index = since;
         if may_have_applied || starts_from_store {
-            meta.distrust_states(index, since);
+            meta.distrust_states(index, since, is_on_disk);
         }
         // Otherwise the next start could not tell whether it has applied the entry or passed it.
         self.gated_by = cx.sync_meta();
@@ -207,7 +207,7 @@ impl Machine {
     ///
     /// A state from before a recovery may have the effect of skipped entries, and new members get
     /// it. So the first start after the recovery decides for good: the log is never replayed across
-    /// an entry that this state has passed, and no snapshot is used that has passed any other.
+    /// an entry that this state has passed, and no other snapshot from before the recovery is used.
     pub(super) fn adopt_recovered_state<C>(
         &mut self,
         cx: &mut Context<C>,
@@ -217,17 +217,21 @@ impl Machine {
         if index < cx.meta.state_index_min {
             return false;
         }
-        if index >= cx.meta.repaired_index {
+        if index >= cx.meta.repaired_index || membership.inherited_skips == 0 {
             return true;
         }
-        let inherited = || membership.skipped.iter().take(membership.inherited_skips as usize);
-        let (has_on_disk_machine, meta) = (cx.has_on_disk_machine(), &mut cx.meta);
+        let mut inherited = membership.skipped.iter().take(membership.inherited_skips as usize);
+        let (is_on_disk, meta) = (cx.has_on_disk_machine(), &mut cx.meta);
         let before = (meta.state_index_min, meta.skipped_index, meta.state_since);
-        let passed = inherited().filter(|skipped| **skipped <= index).max();
-        meta.state_index_min = meta.state_index_min.max(passed.copied().unwrap_or(0));
-        let ahead = inherited().filter(|skipped| **skipped > index).min();
-        if let Some(skipped) = ahead.filter(|_| !has_on_disk_machine) {
-            meta.distrust_states(*skipped, meta.repaired_index);
+        if is_on_disk {
+            // After a power cut it may open with less than it has reported now.
+            let passed = inherited.copied().filter(|skipped| *skipped <= index).max();
+            meta.state_index_min = meta.state_index_min.max(passed.unwrap_or(0));
+        } else {
+            if inherited.any(|skipped| *skipped <= index) {
+                meta.state_index_min = index;
+            }
+            meta.distrust_states(index + 1, meta.repaired_index, false);
         }
         if before != (meta.state_index_min, meta.skipped_index, meta.state_since) {
             self.gated_by = cx.sync_meta();

@@ -34,8 +34,8 @@ pub struct HeldGroup {
     /// The index up to which the state must come from a snapshot, because the log lacks those
     /// entries. `None` if it lacks none, or the state machine keeps its own state.
     pub snapshot_index_min: Option<Index>,
-    /// The skipped entry whose effect an earlier recovery may have kept in this node's state.
-    pub kept_skipped_index: Option<Index>,
+    /// Whether an earlier recovery may have kept the effect of a skipped entry in its state.
+    pub may_keep_skipped: bool,
 }
 
 impl HeldGroup {
@@ -48,7 +48,7 @@ impl HeldGroup {
                 former_formations: Vec::new(),
                 members,
                 snapshot_index_min: None,
-                kept_skipped_index: None,
+                may_keep_skipped: false,
             });
         }
         let Meta {
@@ -60,14 +60,14 @@ impl HeldGroup {
             true => Vec::new(),
             false => Membership::from_bytes(&group.membership)?.to_public(),
         };
-        let kept_skipped_index = Some(state_index_min).filter(|index| *index != 0);
+        let may_keep_skipped = state_index_min != 0;
         Ok(HeldGroup {
             raft_id,
             formation,
             former_formations,
             members,
             snapshot_index_min,
-            kept_skipped_index,
+            may_keep_skipped,
         })
     }
 
@@ -122,11 +122,13 @@ pub fn recover_alone(
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
     // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
-    if meta.state_since != 0 || membership.skipped.len() > noticed_skips {
+    let is_distrusted = meta.state_since != 0 || !meta.distrusted_snapshots.is_empty();
+    if is_distrusted || membership.skipped.len() > noticed_skips {
         membership.inherited_skips = membership.skipped.len() as u64;
     }
     // There is no other state to wait for.
     (meta.skipped_index, meta.state_since, meta.state_index_min) = (0, 0, 0);
+    meta.distrusted_snapshots.clear();
     // The former initial members must not mistake this replica for one of them and form the old
     // group again.
     meta.initial_nodes.clear();

@@ -140,26 +140,13 @@ fn a_repeated_skip_does_not_succeed_after_a_recovery_that_kept_the_effect_of_the
     assert!(world.outcome(repeated).is_err());
 }
 
-/// Node 3 has its whole log and a snapshot, taken before or after the skip, and is recovered.
-fn recovered_after_a_skip(applies_poison: bool) -> World {
+/// Node 3 has its whole log and a snapshot with the skipped entry, and is recovered.
+fn recovered_after_a_skip() -> World {
     let mut world = World::formed(3);
     world.node_mut(3).options.group.retained_entries = 1000;
-    world.crash(3);
-    world.restart(3).unwrap();
-    let save = |world: &mut World| {
-        let completion = world.call(3);
-        world.step(3, Event::TakeSnapshot { completion });
-        (0..10).for_each(|_| world.settle());
-    };
-    let index = with_poison(&mut world, if applies_poison { &[3] } else { &[] });
-    if applies_poison {
-        save(&mut world);
-    }
+    restart_third(&mut world);
+    let index = with_saved_poison_in_log(&mut world);
     skip_at_leader(&mut world, index);
-    if !applies_poison {
-        restart_third(&mut world);
-        save(&mut world);
-    }
     (1..=3).for_each(|node_id| world.crash(node_id));
     world.recover(3);
     world
@@ -173,7 +160,7 @@ fn restart_third(world: &mut World) {
 
 #[test]
 fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it() {
-    let mut world = recovered_after_a_skip(true);
+    let mut world = recovered_after_a_skip();
     restart_third(&mut world);
     assert_eq!(world.applied(3), ["before", "poison"]);
 
@@ -192,7 +179,7 @@ fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it
 
 #[test]
 fn a_recovered_state_that_was_rebuilt_without_a_skipped_entry_does_not_regain_it() {
-    let mut world = recovered_after_a_skip(true);
+    let mut world = recovered_after_a_skip();
     let unreadable = std::mem::take(&mut world.node_mut(3).store);
     world.restart(3).unwrap();
     world.work(3);
@@ -229,12 +216,28 @@ fn with_saved_poison_in_log(world: &mut World) -> Index {
 }
 
 #[test]
-fn a_recovered_state_without_a_skipped_entry_is_rebuilt_from_the_log() {
-    let mut world = recovered_after_a_skip(false);
+fn a_recovery_uses_a_replaced_snapshot_with_a_skipped_entry_if_no_other_is_left() {
+    let mut world = World::formed(3);
+    world.node_mut(3).options.group.retained_entries = 1000;
     restart_third(&mut world);
-    world.node_mut(3).store.clear();
+    let index = with_saved_poison_in_log(&mut world);
+    let stale = world.node(3).store.clone();
+    skip_at_leader(&mut world, index);
+    assert_all_skip_after_restart_of(&mut world, [1, 2]);
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    world.node_mut(3).store = stale;
+    world.recover(3);
     restart_third(&mut world);
-    assert_eq!(world.applied(3), ["before"]);
+    assert_eq!(world.applied(3)[..2], ["before", "poison"]);
+}
+
+#[test]
+fn a_snapshot_between_two_skips_stays_usable_although_it_was_not_finished_before_the_second() {
+    let mut meta = Meta::default();
+    meta.distrust_states(10, 12, false);
+    meta.distrust_states(15, 17, false);
+    let distrusted: Vec<Index> = (0..20).filter(|index| meta.may_hold_skipped(*index)).collect();
+    assert_eq!(distrusted, [10, 11, 15, 16]);
 }
 
 /// Only this node applies the entry. It saves that state, and compacts its log.
