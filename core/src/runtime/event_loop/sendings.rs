@@ -58,9 +58,10 @@ impl EventLoop {
         sendings.retain_mut(|sending| {
             let Some(progress) = sending.progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
-            // A former leader cannot tell whether the peer is silent, and others need the thread.
+            // A former leader cannot tell whether the peer is silent.
             let is_stale = || progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);
-            let is_useless = is_crowded && matches!(wait, Wait::Peer | Wait::Local) && is_stale();
+            let is_useless =
+                (wait == Wait::Peer || wait == Wait::Local && is_crowded) && is_stale();
             let waited = now.saturating_duration_since(since);
             let is_idle = match wait {
                 // The peer may be back before the next block, unless others need the thread.
@@ -82,7 +83,7 @@ impl EventLoop {
                 progress.abort(match () {
                     () if has_restarted => "the peer has restarted",
                     () if is_removed => "the peer is no longer a member",
-                    () if is_useless => "the term of the transfer is over, and others wait",
+                    () if is_useless => "the term of the transfer is over, and it has stalled",
                     () => "the peer is silent",
                 });
             }
