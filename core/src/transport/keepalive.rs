@@ -31,7 +31,11 @@ impl GroupFilter {
         }
     }
 
-    fn may_contain(self, group_id: GroupId) -> bool {
+    pub fn is_empty(self) -> bool {
+        self.0 == [0; KEEPALIVE_BYTES]
+    }
+
+    pub fn may_contain(self, group_id: GroupId) -> bool {
         let (byte, mask) = GroupFilter::bit_of(group_id);
         self.0[byte] & mask != 0
     }
@@ -69,12 +73,9 @@ impl Transport {
         self.active_transfers = transfers;
     }
 
-    /// Whether a connected node has last said that it is working on no transfer of this group with
-    /// this node.
-    pub fn works_on_no_transfer(&self, node_id: NodeId, group_id: GroupId) -> bool {
-        let slot = self.peers.get(&node_id).and_then(|peer| peer.connection);
-        let last = slot.and_then(|slot| self.slots[slot].as_ref()?.keepalives.last);
-        last.is_some_and(|groups| !groups.may_contain(group_id))
+    /// What a connected node has last said of its transfers with this one.
+    pub fn transfers_active_at(&self, node_id: NodeId) -> Option<GroupFilter> {
+        self.slots[self.peers.get(&node_id)?.connection?].as_ref()?.keepalives.last
     }
 
     /// Queues a keepalive. The first goes with the welcome, so that no later loss escapes notice.

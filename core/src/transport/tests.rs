@@ -409,7 +409,7 @@ fn a_connection_that_accepts_data_and_delivers_none_is_closed() {
     let (mut one, mut two) = (Node::with(1, quick), Node::with(2, quick));
     one.knows(&[&two]);
     drive(&mut [&mut one, &mut two], "a keepalive", |nodes| {
-        nodes[0].transport.works_on_no_transfer(2, 1)
+        nodes[0].transport.transfers_active_at(2).is_some()
     });
     // The system of node 2 still accepts the pings of node 1, as a proxy would.
     drive(&mut [&mut one], "the loss to be noticed", |nodes| nodes[0].disconnected(2));

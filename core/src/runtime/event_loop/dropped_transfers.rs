@@ -6,17 +6,18 @@
 //! not working on it, or sends to one, has lost its connection.
 
 use std::collections::BTreeMap;
-use std::sync::Weak;
-use std::time::Instant;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
-use super::super::snapshots::progress::Wait;
+use super::super::snapshots::progress::{Progress, Wait};
 use super::EventLoop;
 use crate::deliberate::{is_on, Bug};
 use crate::transport::GroupFilter;
 
-/// A congested link can starve one connection for longer than the others, and a transfer that is
-/// aborted loses the block in flight.
-const IGNORED_TIMEOUTS_MAX: u32 = 2;
+/// How long a transfer may be ignored while no other one is active.
+const IGNORED_MAX: Duration = Duration::from_secs(10);
+/// Other transfers may fill a slow link. TCP then backs off, by up to two minutes.
+const IGNORED_AMONG_OTHERS_MAX: Duration = Duration::from_secs(130);
 
 impl EventLoop {
     /// Called at every tick.
@@ -24,15 +25,23 @@ impl EventLoop {
         let dead_after = self.network.dead_after();
         let incoming = self.receptions.iter().filter_map(Weak::upgrade);
         let transfers: Vec<_> = incoming.chain(self.connected_sendings()).collect();
+        let is_working =
+            |it: &Progress| !matches!(it.wait(), (Wait::Peer, since) if now >= since + dead_after);
+        let is_moving = |it: &&Arc<Progress>| is_working(it) && it.wait().0 != Wait::Thread;
+        let moving = transfers.iter().filter(is_moving).count();
         let mut active = BTreeMap::<_, GroupFilter>::new();
         for progress in &transfers {
             let (peer, group_id) = (progress.peer(), progress.group_id());
-            let is_ignored = group_id.is_some_and(|id| self.network.works_on_no_transfer(peer, id))
+            let at_peer = self.network.transfers_active_at(peer);
+            let is_ignored = at_peer.zip(group_id).is_some_and(|(it, id)| !it.may_contain(id))
                 && !is_on(Bug::WaitOnADroppedConnection);
-            if progress.time_ignored(is_ignored, now) >= IGNORED_TIMEOUTS_MAX * dead_after {
+            let is_alone = moving <= usize::from(is_moving(&progress))
+                && at_peer.is_some_and(GroupFilter::is_empty);
+            let ignored_max = if is_alone { IGNORED_MAX } else { IGNORED_AMONG_OTHERS_MAX };
+            if progress.time_ignored(is_ignored, now) >= ignored_max {
                 progress.abort("its data does not arrive: check proxies and firewalls");
             }
-            if !matches!(progress.wait(), (Wait::Peer, since) if now >= since + dead_after) {
+            if is_working(progress) {
                 active.entry(peer).or_default().insert(group_id);
             }
         }
