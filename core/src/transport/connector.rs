@@ -11,12 +11,13 @@
 //! If the program has a connector, an attempt is one call to it, with the address as it is listed.
 //! The call has the handshake timeout, and then the handshake has it again.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
 
 use super::connection::{Connection, Phase};
+use super::peer::Peer;
 use super::{Inbound, SuppliedSocket, Transport};
 use crate::options::address::parse;
 use crate::os::lock::{Mutex, Signal};
@@ -46,6 +47,16 @@ pub struct ConnectorCall {
     pub id: CallId,
     pub node_id: NodeId,
     pub address: String,
+}
+
+pub(super) struct RunningCall {
+    node_id: NodeId,
+    /// When the call began. It may outlast the membership of its node.
+    was_listed: bool,
+}
+
+fn is_listed(peers: &BTreeMap<NodeId, Peer>, node_id: NodeId) -> bool {
+    peers.get(&node_id).is_some_and(Peer::is_listed)
 }
 
 /// A thread's request for a blocking connection. The dial ends early if the request is dropped.
@@ -400,7 +411,8 @@ impl Transport {
             if call.is_none() && room.is_ok() {
                 self.serial += 1;
                 *call = Some(self.serial);
-                self.connector_calls.insert(self.serial, node_id);
+                let was_listed = is_listed(&self.peers, node_id);
+                self.connector_calls.insert(self.serial, RunningCall { node_id, was_listed });
                 let address = dial.address.clone();
                 inbound.push(Inbound::Connect(ConnectorCall { id: self.serial, node_id, address }));
             }
@@ -413,13 +425,12 @@ impl Transport {
     /// half of the room, and unlisted nodes get a quarter. These include the members that a lagging
     /// replica does not know yet. **Errors**: the running calls that leave no room.
     fn check_room_for_call(&self, dial: &Dial) -> std::result::Result<(), String> {
-        let is_listed = |node_id: &NodeId| self.peers.get(node_id).is_some_and(|it| it.is_listed());
         let (calls, all) = (|| self.connector_calls.values(), self.connector_calls.len());
-        let own = calls().filter(|other| **other == dial.node_id).count();
-        let unlisted = calls().filter(|other| !is_listed(other)).count();
+        let own = calls().filter(|call| call.node_id == dial.node_id).count();
+        let unlisted = calls().filter(|call| !call.was_listed).count();
         let all_max = if own == 0 { CONNECTOR_CALLS_MAX } else { CONNECTOR_CALLS_MAX / 2 };
         let unlisted_max = match () {
-            () if is_listed(&dial.node_id) => usize::MAX,
+            () if is_listed(&self.peers, dial.node_id) => usize::MAX,
             () if dial.request.is_some() => all_max / 2,
             () => all_max / 4,
         };

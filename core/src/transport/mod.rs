@@ -75,7 +75,7 @@ pub use supplied::SuppliedSocket;
 pub use tcp::TcpSockets;
 
 use connection::{Connection, Phase};
-use connector::{Dial, DialId, Failure};
+use connector::{Dial, DialId, Failure, RunningCall};
 use log_limit::LogLimit;
 use peer::{Backoff, Peer};
 use renewal::Renewal;
@@ -163,7 +163,7 @@ pub struct Transport {
     /// The names that are being resolved.
     resolving: BTreeSet<String>,
     /// The calls to the program's connector that have not returned, with the node of each.
-    connector_calls: BTreeMap<CallId, NodeId>,
+    connector_calls: BTreeMap<CallId, RunningCall>,
     /// See [`Transport::set_active_transfers`].
     active_transfers: BTreeMap<NodeId, GroupFilter>,
     backoff: Backoff,

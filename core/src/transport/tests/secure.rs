@@ -337,7 +337,10 @@ fn calls_that_hang_for_many_nodes_leave_another_its_call_to_the_connector() {
         // A replica that lags does not know all members.
         match has_strangers {
             true => list(&mut one, 2..23),
-            false => advertise(&mut one, 2),
+            false => {
+                list(&mut one, 0..0);
+                advertise(&mut one, 2);
+            }
         }
         drive(&mut [&mut one], "a call for node 2", |nodes| calls(nodes[0]).contains(&2));
     }
