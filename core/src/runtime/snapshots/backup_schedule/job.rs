@@ -94,8 +94,9 @@ impl Job {
         let (begun_ms, formation) = (self.schedule.now_ms(), self.context.group.status().formation);
         let newest = self.places()?.pop().filter(|place| place.formation == formation);
         let read = newest.as_ref().map(|it| Archive::new(&*self.archive).read_manifest(it));
+        let has_damaged_blocks = !self.findings.damaged.is_empty();
         let (interval_ms, repairs) = (self.interval_ms(), &mut self.findings.repairs);
-        if matches!(&read, Some(Err(error)) if error.code == Code::Io) {
+        if matches!(&read, Some(Err(error)) if is_damage(error)) || has_damaged_blocks {
             repairs.on_unreadable(begun_ms, interval_ms);
         }
         let may_repair = repairs.is_allowed(begun_ms);
@@ -107,7 +108,7 @@ impl Job {
             // The rest of this job may take long, or never end.
             self.schedule.update(self.context.group.key, |timetable| timetable.found(at_ms));
         }
-        let is_repair = is_replaced || may_repair && !self.findings.damaged.is_empty();
+        let is_repair = is_replaced || may_repair && has_damaged_blocks;
         let is_due = is_repair || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + interval_ms);
         let written = if is_due { self.write(previous) } else { Ok(()) };
         match &written {

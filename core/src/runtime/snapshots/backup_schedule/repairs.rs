@@ -3,7 +3,8 @@
 //! The fault may be that of the reads. Each such backup then counts for the retention once they
 //! work again, and pushes out an older one. So there is at most one in an interval.
 
-/// How long a manifest must be unreadable before it is replaced, unless the interval is shorter.
+/// How long a backup must be unreadable before it is repaired, unless the interval is shorter. Each
+/// new leader waits again, so elections and restarts cause no series of repairs.
 const UNREADABLE_WAIT_MS: i64 = 300_000;
 
 #[derive(Default)]
@@ -13,7 +14,7 @@ pub(super) struct Repairs {
 }
 
 impl Repairs {
-    /// The newest manifest gave an I/O error.
+    /// A part of the newest backup was damaged, or gave an I/O error.
     pub(super) fn on_unreadable(&mut self, now_ms: i64, interval_ms: i64) {
         self.next_ms.get_or_insert(now_ms + interval_ms.min(UNREADABLE_WAIT_MS));
     }
