@@ -111,15 +111,15 @@ fn opened(value: &Bound<'_, PyAny>) -> PyResult<Opened> {
     Ok(Opened { applied_index })
 }
 
-/// Returns an error if a callback returned its work instead of doing it: a generator, or an
-/// awaitable that it has not awaited.
+/// Returns an error if a callback returned its work instead of doing it: an iterator, a
+/// future, or an awaitable that it has not awaited.
 fn check_done(kind: RequestKind, value: &Bound<'_, PyAny>) -> PyResult<()> {
-    let is_generator =
-        || ["gi_frame", "ag_frame"].iter().any(|it| value.hasattr(*it).unwrap_or(false));
+    let has = |name| value.hasattr(name).unwrap_or(false);
     let advice = match () {
         () if value.is_none() => return Ok(()),
         () if is_awaitable(value) => "await it",
-        () if is_generator() => "the callback must not yield",
+        () if has("add_done_callback") => "wait for its result",
+        () if has("__next__") || has("__anext__") => "the callback must not yield, or be lazy",
         () => return Ok(()),
     };
     let (name, returned) = (kind.name(), type_name(value));

@@ -1,6 +1,7 @@
 """The awaitable calls of a snapshot's writer and reader."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import random
 import threading
@@ -230,6 +231,8 @@ async def yields_asynchronously(_: libraft.SnapshotWriter) -> Any:
     [
         (returns_a_coroutine, "has not run: await it"),
         (yields, "must not yield"),
+        (lambda writer: map(writer.write, [b"state"]), "or be lazy"),
+        (lambda _: concurrent.futures.Future(), "wait for its result"),
         (yields_asynchronously, "must not yield"),
         (forgets_to_await, r"returned before awrite\(\) had finished"),
         (is_no_coroutine, r"returned before awrite\(\) had finished"),
