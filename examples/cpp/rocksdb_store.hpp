@@ -114,12 +114,18 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
       if (const std::vector<fs::path> found = databases(); !found.empty())
         throw std::runtime_error(current.string() + " is missing, but " + found[0].string() +
                                  " exists: mount the disk. If it is lost, move that folder away");
+      // Never that of a database on a disk that is not mounted now.
+      const auto now = std::chrono::system_clock::now();
+      number_ = static_cast<std::uint64_t>(now.time_since_epoch().count());
       make_current(number_);
     }
     // A crash leaves databases behind that were not current yet, or no longer.
     const std::string name = "db-" + std::to_string(number_);
     for (const fs::path &found : databases())
-      if (found.filename() != name) fs::remove_all(found);
+      if (found.filename() != name && found.parent_path() == current.parent_path()) {
+        fs::remove_all(options_.old_directory / found.filename());  // the rest there is not ours
+        fs::remove_all(found);
+      }
     std::unique_ptr<Folders> folders = folders_named(name);
     folders->are_kept = true;
     use(open_database(std::move(folders)));

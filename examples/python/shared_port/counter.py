@@ -86,7 +86,7 @@ def serve(address: str, node: libraft.Node, group: libraft.Group, counter: Count
 
         def answer(self, adds: bool) -> None:
             # No body is read, so one would be taken for the next request.
-            has_length = self.headers.get("Content-Length", "0") != "0"
+            has_length = self.headers.get_all("Content-Length", ["0"]) != ["0"]
             if has_length or "Transfer-Encoding" in self.headers:
                 self.send_error(HTTPStatus.BAD_REQUEST, explain="Send no body.")
                 return
