@@ -203,8 +203,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         say(&warning);
     }
     if group.may_keep_skipped {
-        say("An earlier recovery may have kept the effect of a skipped entry. If this node has lost its state");
-        say("since, that effect is lost too: then prefer a node that has its state.");
+        say("The group has skipped an entry. The recovery continues with the newest state that this node has stored, even if");
+        say("that has the entry's effect, and otherwise with the log, without the effect. Prefer a node that served reads last.");
     }
     if let Some(mark) = node.mark()? {
         say(&format!(

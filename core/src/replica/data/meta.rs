@@ -172,6 +172,10 @@ impl Meta {
             || ranges.any(|range| range.contains(&index))
     }
 
+    pub fn distrusts_any_state(&self) -> bool {
+        self.state_since != 0 || !self.distrusted_snapshots.is_empty()
+    }
+
     /// Keeps the current range for the stored snapshots. Each skipped entry has at most one.
     pub fn keep_distrusting_snapshots(&mut self) {
         let (start, end) = (self.skipped_index, self.state_since);

@@ -34,7 +34,7 @@ pub struct HeldGroup {
     /// The index up to which the state must come from a snapshot, because the log lacks those
     /// entries. `None` if it lacks none, or the state machine keeps its own state.
     pub snapshot_index_min: Option<Index>,
-    /// Whether an earlier recovery may have kept the effect of a skipped entry in its state.
+    /// Whether a state that this node has stored may have the effect of a skipped entry.
     pub may_keep_skipped: bool,
 }
 
@@ -51,16 +51,15 @@ impl HeldGroup {
                 may_keep_skipped: false,
             });
         }
-        let Meta {
-            raft_id, formation, former_formations, last_user_index, state_index_min, ..
-        } = Meta::from_bytes(&group.meta)?;
+        let meta = Meta::from_bytes(&group.meta)?;
+        let may_keep_skipped = meta.state_index_min != 0 || meta.distrusts_any_state();
+        let Meta { raft_id, formation, former_formations, last_user_index, .. } = meta;
         let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
         let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
         let members = match group.membership.is_empty() {
             true => Vec::new(),
             false => Membership::from_bytes(&group.membership)?.to_public(),
         };
-        let may_keep_skipped = state_index_min != 0;
         Ok(HeldGroup {
             raft_id,
             formation,
@@ -122,8 +121,7 @@ pub fn recover_alone(
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
     // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
-    let is_distrusted = meta.state_since != 0 || !meta.distrusted_snapshots.is_empty();
-    if is_distrusted || membership.skipped.len() > noticed_skips {
+    if meta.distrusts_any_state() || membership.skipped.len() > noticed_skips {
         membership.inherited_skips = membership.skipped.len() as u64;
     }
     // There is no other state to wait for.
