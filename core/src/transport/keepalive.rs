@@ -18,7 +18,8 @@ use crate::wire::frame::{self, FrameKind};
 /// The length of a keepalive's body, which tells it from other pings.
 pub const KEEPALIVE_BYTES: usize = 7;
 
-/// A set of groups that may seem to contain others too: each has one of 56 bits.
+/// A set of groups that may seem to contain others too: each has one of 55 bits. The last bit
+/// says that the node is busy with transfers of other peers, which may fill its link.
 #[derive(Clone, Copy, Default)]
 pub struct GroupFilter([u8; KEEPALIVE_BYTES]);
 
@@ -31,6 +32,10 @@ impl GroupFilter {
         }
     }
 
+    pub fn insert_other_peers(&mut self) {
+        self.0[KEEPALIVE_BYTES - 1] |= 0x80;
+    }
+
     pub fn is_empty(self) -> bool {
         self.0 == [0; KEEPALIVE_BYTES]
     }
@@ -41,7 +46,8 @@ impl GroupFilter {
     }
 
     fn bit_of(group_id: GroupId) -> (usize, u8) {
-        ((group_id / 8 % KEEPALIVE_BYTES as u64) as usize, 1 << (group_id % 8))
+        let bit = group_id % (8 * KEEPALIVE_BYTES as u64 - 1);
+        ((bit / 8) as usize, 1 << (bit % 8))
     }
 }
 

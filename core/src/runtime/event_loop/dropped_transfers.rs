@@ -41,6 +41,9 @@ impl EventLoop {
             if progress.time_ignored(is_ignored, now) >= ignored_max {
                 progress.abort("its data does not arrive: check proxies and firewalls");
             }
+            if transfers.iter().filter(is_moving).any(|other| other.peer() != peer) {
+                active.entry(peer).or_default().insert_other_peers();
+            }
             if is_working(progress) {
                 active.entry(peer).or_default().insert(group_id);
             }
