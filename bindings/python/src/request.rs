@@ -111,15 +111,17 @@ fn opened(value: &Bound<'_, PyAny>) -> PyResult<Opened> {
     Ok(Opened { applied_index })
 }
 
-/// Returns an error if a callback returned its work instead of doing it: an iterator, a
-/// future, or an awaitable that it has not awaited.
+/// Returns an error if a callback returned its work instead of doing it: a generator, a
+/// `map`, a future or an awaitable. Other iterators, such as a database cursor, may have run.
 fn check_done(kind: RequestKind, value: &Bound<'_, PyAny>) -> PyResult<()> {
     let has = |name| value.hasattr(name).unwrap_or(false);
     let advice = match () {
         () if value.is_none() => return Ok(()),
         () if is_awaitable(value) => "await it",
         () if has("add_done_callback") => "wait for its result",
-        () if has("__next__") || has("__anext__") => "the callback must not yield, or be lazy",
+        () if has("gi_frame") || has("ag_frame") || type_name(value) == "map" => {
+            "the callback must not yield, or be lazy"
+        }
         () => return Ok(()),
     };
     let (name, returned) = (kind.name(), type_name(value));
