@@ -108,7 +108,11 @@ impl Job {
             // The rest of this job may take long, or never end.
             self.schedule.update(self.context.group.key, |timetable| timetable.found(at_ms));
         }
-        let is_repair = is_replaced || may_repair && has_damaged_blocks;
+        if let Some((place, manifest)) = known.filter(|_| may_repair && has_damaged_blocks) {
+            // The fault may have ended. If not, the damaged blocks are recorded again.
+            drop(self.verify(place, manifest));
+        }
+        let is_repair = is_replaced || may_repair && !self.findings.damaged.is_empty();
         let is_due = is_repair || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + interval_ms);
         let written = if is_due { self.write(previous) } else { Ok(()) };
         match &written {
