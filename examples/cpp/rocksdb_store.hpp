@@ -73,7 +73,7 @@ struct Folders {
   Folders(const Folders &) = delete;
   ~Folders() {
     std::error_code ignored;  // the next start deletes what is left
-    if (!are_kept) fs::remove_all(recent, ignored), fs::remove_all(old, ignored);
+    if (!are_kept) fs::remove_all(old, ignored), fs::remove_all(recent, ignored);
   }
 };
 
