@@ -142,10 +142,7 @@ fn a_repeated_skip_does_not_succeed_after_a_recovery_that_kept_the_effect_of_the
 
 /// Node 3 has its whole log and a snapshot with the skipped entry, and is recovered.
 fn recovered_after_a_skip() -> World {
-    let mut world = World::formed(3);
-    world.node_mut(3).options.group.retained_entries = 1000;
-    restart_third(&mut world);
-    let index = with_saved_poison_in_log(&mut world);
+    let (mut world, index) = with_saved_poison_and_whole_log();
     skip_at_leader(&mut world, index);
     (1..=3).for_each(|node_id| world.crash(node_id));
     world.recover(3);
@@ -192,10 +189,7 @@ fn a_recovered_state_that_was_rebuilt_without_a_skipped_entry_does_not_regain_it
 
 #[test]
 fn a_replaced_snapshot_with_a_skipped_entry_does_not_serve_when_its_successor_is_lost() {
-    let mut world = World::formed(3);
-    world.node_mut(3).options.group.retained_entries = 1000;
-    restart_third(&mut world);
-    let index = with_saved_poison_in_log(&mut world);
+    let (mut world, index) = with_saved_poison_and_whole_log();
     let stale = world.node(3).store.clone();
     skip_at_leader(&mut world, index);
     assert_all_skip_after_restart_of(&mut world, [1, 2]);
@@ -207,20 +201,17 @@ fn a_replaced_snapshot_with_a_skipped_entry_does_not_serve_when_its_successor_is
 }
 
 /// Only node 3 applies the entry, and saves that state. It retains its log.
-fn with_saved_poison_in_log(world: &mut World) -> Index {
-    let index = with_poison(world, &[3]);
-    let completion = world.call(3);
-    world.step(3, Event::TakeSnapshot { completion });
-    (0..10).for_each(|_| world.settle());
-    index
+fn with_saved_poison_and_whole_log() -> (World, Index) {
+    let mut world = World::formed(3);
+    world.node_mut(3).options.group.retained_entries = 1000;
+    restart_third(&mut world);
+    let index = apply_and_save_poison(&mut world, 3);
+    (world, index)
 }
 
 #[test]
 fn a_recovery_uses_a_replaced_snapshot_with_a_skipped_entry_if_no_other_is_left() {
-    let mut world = World::formed(3);
-    world.node_mut(3).options.group.retained_entries = 1000;
-    restart_third(&mut world);
-    let index = with_saved_poison_in_log(&mut world);
+    let (mut world, index) = with_saved_poison_and_whole_log();
     let stale = world.node(3).store.clone();
     skip_at_leader(&mut world, index);
     assert_all_skip_after_restart_of(&mut world, [1, 2]);
@@ -240,12 +231,18 @@ fn a_snapshot_between_two_skips_stays_usable_although_it_was_not_finished_before
     assert_eq!(distrusted, [10, 11, 15, 16]);
 }
 
-/// Only this node applies the entry. It saves that state, and compacts its log.
-fn with_saved_poison(world: &mut World, node_id: NodeId) -> Index {
+/// Only this node applies the entry, and saves that state.
+fn apply_and_save_poison(world: &mut World, node_id: NodeId) -> Index {
     let index = with_poison(world, &[node_id]);
     let completion = world.call(node_id);
     world.step(node_id, Event::TakeSnapshot { completion });
     (0..10).for_each(|_| world.settle());
+    index
+}
+
+/// Like `apply_and_save_poison`, on a node that then compacts its log.
+fn with_saved_poison(world: &mut World, node_id: NodeId) -> Index {
+    let index = apply_and_save_poison(world, node_id);
     assert!(world.status(node_id).first_index > index);
     index
 }
