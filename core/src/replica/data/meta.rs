@@ -176,7 +176,7 @@ impl Meta {
         self.state_since != 0 || !self.distrusted_snapshots.is_empty()
     }
 
-    /// Keeps the current range for the stored snapshots. Each skipped entry has at most one.
+    /// Keeps the current range for the stored snapshots, in place of one with the same start.
     pub fn keep_distrusting_snapshots(&mut self) {
         let (start, end) = (self.skipped_index, self.state_since);
         self.distrusted_snapshots.retain(|range| range.start != start);

@@ -4,7 +4,7 @@
 //! work again, and pushes out an older one. So there is at most one in an interval.
 
 /// How long a backup must be unreadable before it is repaired, unless the interval is shorter. Each
-/// new leader waits again, so elections and restarts cause no series of repairs.
+/// process waits for itself, so brief leaderships cause no series of repairs.
 const UNREADABLE_WAIT_MS: i64 = 300_000;
 
 #[derive(Default)]
