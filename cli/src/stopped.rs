@@ -203,8 +203,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         say(&warning);
     }
     if group.may_keep_skipped {
-        say("The group has skipped an entry. The recovery continues with the newest state that this node has stored, even if");
-        say("that has the entry's effect, and otherwise with the log, without the effect. Prefer a node that served reads last.");
+        say("The group has skipped an entry. If this node has no state without that entry's effect, and its log cannot rebuild");
+        say("one, the recovery keeps the effect. An effect that an earlier recovery has kept is lost if that state is lost.");
     }
     if let Some(mark) = node.mark()? {
         say(&format!(

@@ -123,11 +123,13 @@ pub use self::data::event::{
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub(crate) use self::data::meta::restored_snapshot_id;
+#[cfg(test)]
+pub(crate) use self::data::meta::Meta;
 pub use self::data::options::ReplicaOptions;
 pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
 pub use self::health::{Condition, ConditionKey};
 pub use self::machine::released_log::has_released_log;
-pub use self::machine::skipping::{has_inherited_skips, may_hold_skipped};
+pub use self::machine::skipping::Trust;
 pub use self::members::recovery::{recover_alone, HeldGroup};
 pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone};
 pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};

@@ -1,5 +1,6 @@
 //! Opens the store: scans the storage for snapshots, and determines which of them are usable.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -11,9 +12,7 @@ use super::store::{
     PARTIAL,
 };
 use crate::log::RecoveredGroup;
-use crate::replica::{
-    has_forgotten, has_inherited_skips, has_released_log, is_tombstone, may_hold_skipped, HeldGroup,
-};
+use crate::replica::{has_forgotten, has_released_log, is_tombstone, HeldGroup, Trust};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
@@ -128,12 +127,13 @@ impl SnapshotStore {
         let unread = self.unread();
         let recovered = unread.iter().flat_map(|unread| unread.recovered.iter());
         let mut of_group = recovered.filter(|held| held.group_id == group_id);
-        of_group.all(|held| held.has_whole_log() && !has_inherited_skips(held))
+        of_group.all(|held| held.has_whole_log() && Trust::in_state(held, 0) == Trust::Full)
     }
 
     /// Adds the snapshots to the catalog. Returns those whose manifests cannot be read.
     fn find_manifests(&self, recovered: &[RecoveredGroup]) -> Result<Vec<(GroupId, Uuid)>> {
         let (mut groups, mut unreadable) = (BTreeSet::new(), Vec::new());
+        let mut last_resorts = Vec::new();
         for name in self.storage().list(MANIFESTS).inspect_err(|_| self.set_failed_reads(0))? {
             let Some((group_id, snapshot)) = parse_manifest_name(&name) else { continue };
             if is_orphaned(group_id, recovered) {
@@ -160,13 +160,32 @@ impl SnapshotStore {
             if let Found::Incomplete { error, .. } | Found::Unreadable(error) = &found {
                 tracing::error!(%error, "a snapshot cannot be read");
             }
-            self.catalog().found(group_id, snapshot, found);
             groups.insert(group_id);
+            match found {
+                Found::Intact { manifest, is_consistent: true } => {
+                    let index = manifest.point.index;
+                    match held.map_or(Trust::Never, |held| trust_in(held, index)) {
+                        Trust::LastResort => last_resorts.push(manifest),
+                        trust => self.add_intact(manifest, trust == Trust::Full),
+                    }
+                }
+                found => self.catalog().found(group_id, snapshot, found),
+            }
+        }
+        last_resorts.sort_by_key(|manifest| Reverse(manifest.point.index));
+        for manifest in last_resorts {
+            let has_other = matches!(self.catalog().newest(manifest.point.group_id), Ok(Some(_)));
+            self.add_intact(manifest, !has_other);
         }
         groups.iter().for_each(|group_id| self.catalog().mark_older_obsolete(*group_id, None));
         // Make the removal of manifests durable before their blocks are removed.
         self.sync()?;
         Ok(unreadable)
+    }
+
+    fn add_intact(&self, manifest: Manifest, is_consistent: bool) {
+        let SnapshotPoint { group_id, snapshot, .. } = manifest.point;
+        self.catalog().found(group_id, snapshot, Found::Intact { manifest, is_consistent });
     }
 
     /// Whether an error means that the manifest is lost, as opposed to a transient storage failure.
@@ -258,17 +277,21 @@ fn is_orphaned(group_id: GroupId, recovered: &[RecoveredGroup]) -> bool {
         && recovered.iter().all(|held| held.group_id != group_id || is_tombstone(held))
 }
 
+/// A snapshot that fits the log may still have the effect of an entry that the group has skipped
+/// since. The replica itself judges the one whose restore it repeats.
+fn trust_in(held: &RecoveredGroup, index: Index) -> Trust {
+    match held.unrestored {
+        Some(_) => Trust::Full,
+        None => Trust::in_state(held, index),
+    }
+}
+
 /// Whether a state machine restored from the snapshot can continue with this log. It can if the log
 /// contains the snapshot's last entry, was compacted exactly there, or was reset to this snapshot.
-/// A snapshot that was received but never installed may match the log later, so it must not include
-/// the effect of an entry that the group has since skipped.
 fn fits(held: &RecoveredGroup, manifest: &Manifest) -> bool {
     let SnapshotPoint { index, term, snapshot, .. } = manifest.point;
     if let Some((unrestored, _)) = held.unrestored {
         return snapshot == unrestored;
-    }
-    if may_hold_skipped(held, index) {
-        return false;
     }
     if index == held.compacted_index {
         return term == held.compacted_term;

@@ -61,8 +61,8 @@ pub struct StoppedGroup {
     /// Whether the state machine needs a snapshot to start, and the directory has none that the log
     /// continues. The state is then lost, unless the program has a `snapshot_storage`.
     pub lacks_snapshot: bool,
-    /// Whether a state that this node has stored may have the effect of a skipped entry. If its
-    /// newest state is lost, a recovery may gain or lose that effect.
+    /// Whether a state that this node has stored may have the effect of a skipped entry. A recovery
+    /// continues from such a state if there is no other.
     pub may_keep_skipped: bool,
 }
 

@@ -136,6 +136,11 @@ impl Member {
 }
 
 impl Membership {
+    /// The first entry that this membership skips, and `before` does not.
+    pub fn first_new_skip(&self, before: &Membership) -> Option<Index> {
+        self.skipped.iter().copied().filter(|entry| !before.skipped.contains(entry)).min()
+    }
+
     /// A membership without members.
     pub fn new(next_raft_id: RaftId) -> Membership {
         Membership { next_raft_id: next_raft_id.raw(), ..Membership::default() }

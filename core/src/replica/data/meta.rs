@@ -7,6 +7,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use sha2::{Digest, Sha256};
 
+use super::distrust::{DistrustedStates, IndexRange};
 use super::snapshot::InitialState;
 use crate::options::InitialMember;
 use crate::types::error::{Code, Error, Result};
@@ -33,6 +34,7 @@ struct MetaRecord {
     last_user_index: Option<u64>,
     #[prost(bytes = "bytes", repeated, tag = "8")]
     former_formations: Vec<Bytes>,
+    /// With `skipped_index`, a distrusted range as earlier builds wrote it.
     #[prost(uint64, tag = "9")]
     state_since: u64,
     #[prost(uint64, tag = "10")]
@@ -57,19 +59,13 @@ struct MetaRecord {
     snapshot_unix_seconds: u64,
     #[prost(bool, tag = "20")]
     has_long_pauses: bool,
+    /// The end of a distrusted range from 0, as earlier builds wrote it.
     #[prost(uint64, tag = "21")]
     state_index_min: u64,
     #[prost(message, repeated, tag = "22")]
-    distrusted_snapshots: Vec<IndexRange>,
-}
-
-/// The indexes from `start` up to before `end`.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct IndexRange {
-    #[prost(uint64, tag = "1")]
-    start: Index,
-    #[prost(uint64, tag = "2")]
-    end: Index,
+    distrusted: Vec<IndexRange>,
+    #[prost(bool, tag = "23")]
+    allows_last_resort: bool,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -121,10 +117,8 @@ pub struct Meta {
     /// The formation ids that the group had before recoveries from the loss of its majority, oldest
     /// first.
     pub former_formations: Vec<Uuid>,
-    /// If not 0, the index since which the group skips the entry at `skipped_index`. The state
-    /// machine or a stored snapshot may contain that entry's effect.
-    pub state_since: Index,
-    pub skipped_index: Index,
+    /// The states that the state machine must not continue from, since the group skips an entry.
+    pub distrusted: DistrustedStates,
     /// The last entry of the batch in which `apply` failed. Up to here, entries are applied one at
     /// a time, so that the next error identifies the failing entry.
     pub failed_through: Index,
@@ -152,47 +146,12 @@ pub struct Meta {
     pub snapshot_unix_seconds: u64,
     /// The last snapshot paused the state machine for long: see `snapshots/pause.rs`.
     pub has_long_pauses: bool,
-    /// If not 0, a recovery may have kept the effect of a skipped entry. A state before this index
-    /// may lack that, and replaying the log would skip the entry.
-    pub state_index_min: Index,
-    /// Earlier values of `skipped_index` and `state_since`. A snapshot in such a range has been
-    /// replaced, but may still be stored, and must not serve if its successor is lost.
-    pub distrusted_snapshots: Vec<IndexRange>,
 }
 
 impl Meta {
     /// The metadata of a replica that is not a member yet.
     pub fn new(incarnation: Uuid) -> Meta {
         Meta { incarnation, ..Meta::default() }
-    }
-
-    pub fn may_hold_skipped(&self, index: Index) -> bool {
-        let mut ranges = self.distrusted_snapshots.iter().map(|range| range.start..range.end);
-        (self.skipped_index..self.state_since).contains(&index)
-            || ranges.any(|range| range.contains(&index))
-    }
-
-    pub fn distrusts_any_state(&self) -> bool {
-        self.state_since != 0 || !self.distrusted_snapshots.is_empty()
-    }
-
-    /// Keeps the current range for the stored snapshots, in place of one with the same start.
-    pub fn keep_distrusting_snapshots(&mut self) {
-        let (start, end) = (self.skipped_index, self.state_since);
-        self.distrusted_snapshots.retain(|range| range.start != start);
-        self.distrusted_snapshots.push(IndexRange { start, end });
-    }
-
-    /// From now on, a state from `skipped_index` up to before `since` may have a skipped entry.
-    /// An in-memory state machine may need a snapshot from between an earlier range and this one.
-    pub fn distrust_states(&mut self, skipped_index: Index, since: Index, is_on_disk: bool) {
-        if !is_on_disk && (1..=skipped_index).contains(&self.state_since) {
-            self.keep_distrusting_snapshots();
-            self.state_since = 0;
-        }
-        let earlier = Some(self.skipped_index).filter(|_| self.state_since != 0);
-        self.skipped_index = earlier.map_or(skipped_index, |it| it.min(skipped_index));
-        self.state_since = since;
     }
 
     /// Whether the node has forgotten the group, and was not added again since.
@@ -240,9 +199,7 @@ impl Meta {
             members: or_empty(&self.members),
             last_user_index: self.last_user_index,
             former_formations: self.former_formations.iter().map(uuid).collect(),
-            state_since: self.state_since,
             failed_through: self.failed_through,
-            skipped_index: self.skipped_index,
             repaired_index: self.repaired_index,
             forgotten: forgotten.collect(),
             stop_reason: self.stop_reason.clone(),
@@ -252,8 +209,9 @@ impl Meta {
             log_marks: self.log_marks.clone(),
             snapshot_unix_seconds: self.snapshot_unix_seconds,
             has_long_pauses: self.has_long_pauses,
-            state_index_min: self.state_index_min,
-            distrusted_snapshots: self.distrusted_snapshots.clone(),
+            distrusted: self.distrusted.ranges().to_vec(),
+            allows_last_resort: self.distrusted.allows_last_resort(),
+            ..MetaRecord::default()
         };
         record.encode_to_vec().into()
     }
@@ -286,6 +244,9 @@ impl Meta {
         if record.raft_id == 0 && forgotten.is_empty() || !record.log_marks.is_sorted_by(ascends) {
             return Err(damaged());
         }
+        let mut distrusted = record.distrusted;
+        distrusted.push(IndexRange { start: record.skipped_index, end: record.state_since });
+        distrusted.push(IndexRange { start: 0, end: record.state_index_min });
         Ok(Meta {
             raft_id: RaftId::new(record.raft_id),
             incarnation: uuid(&record.incarnation)?,
@@ -296,9 +257,8 @@ impl Meta {
             members: or_nil(&record.members)?,
             last_user_index: record.last_user_index,
             former_formations: former,
-            state_since: record.state_since,
+            distrusted: DistrustedStates::from_parts(distrusted, record.allows_last_resort),
             failed_through: record.failed_through,
-            skipped_index: record.skipped_index,
             repaired_index: record.repaired_index.max(record.state_since),
             forgotten,
             stop_reason: record.stop_reason,
@@ -308,8 +268,6 @@ impl Meta {
             log_marks: record.log_marks,
             snapshot_unix_seconds: record.snapshot_unix_seconds,
             has_long_pauses: record.has_long_pauses,
-            state_index_min: record.state_index_min,
-            distrusted_snapshots: record.distrusted_snapshots,
         })
     }
 }
@@ -423,8 +381,7 @@ mod tests {
             members: Uuid([6; 16]),
             last_user_index: Some(99),
             former_formations: vec![Uuid([5; 16])],
-            state_since: 70,
-            skipped_index: 60,
+            distrusted: DistrustedStates::from_parts(vec![IndexRange { start: 2, end: 4 }], true),
             repaired_index: 71,
             failed_through: 71,
             forgotten: BTreeMap::from([(Uuid([4; 16]), RaftId::new(3))]),
@@ -432,8 +389,6 @@ mod tests {
             is_contested: true,
             expects_empty_machine: true,
             released_index: 7,
-            state_index_min: 5,
-            distrusted_snapshots: vec![IndexRange { start: 2, end: 4 }],
             log_marks: vec![LogMark { index: 3, total_bytes: 40 }],
             snapshot_unix_seconds: 1_700_000_000,
             has_long_pauses: true,

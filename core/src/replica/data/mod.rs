@@ -3,6 +3,7 @@
 
 pub mod clock;
 pub mod conf_change;
+pub mod distrust;
 pub mod effect;
 pub mod entry;
 pub mod event;

@@ -13,6 +13,7 @@ use super::Machine;
 use crate::deliberate::{is_on, Bug};
 use crate::log::RecoveredGroup;
 use crate::replica::context::Context;
+use crate::replica::data::distrust::Distrust;
 use crate::replica::data::membership::{Member, Membership};
 use crate::replica::data::meta::Meta;
 use crate::replica::data::report::Impairment;
@@ -77,10 +78,7 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
                 "entry {index} cannot be skipped: a majority has applied and compacted it. Start \
                  the program again on node {node_id}, which then gets their state"
             ),
-            None => format!(
-                "no running member has failed at entry {index}: `raftctl status` names the entry. \
-                 If it names several, start the program again on one node"
-            ),
+            None => describe_no_failure(reports, index),
         });
     }
     // They would all give up their state, and depend on the few that have failed.
@@ -104,6 +102,18 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
     Ok(())
 }
 
+fn describe_no_failure(reports: &Reports<'_>, index: Index) -> String {
+    let has_not_reported = |member: &&Member| reports.report_of(member.raft_id()).is_none();
+    let unknown = reports.membership().members.iter().find(has_not_reported);
+    let unknown = unknown.map_or(String::new(), |Member { node_id, .. }| {
+        format!(". Node {node_id} has not reported to this leader: repeat the call once it has")
+    });
+    format!(
+        "the leader knows of no running member that has failed at entry {index}: `raftctl status` \
+         names the entry. If it names several, start the program again on one node{unknown}"
+    )
+}
+
 /// Whether this leader must assume that a member has applied an entry. A silent one counts with its
 /// last report to this leader, or else like the leader, until [`AWAY_ELECTIONS`] have passed.
 fn counts_as_applied(reports: &Reports<'_>, member: RaftId, index: Index) -> bool {
@@ -120,16 +130,27 @@ fn counts_as_applied(reports: &Reports<'_>, member: RaftId, index: Index) -> boo
     report.applied_index >= index && !report.impairment.is_some_and(Impairment::lacks_state)
 }
 
-/// Whether a stored snapshot at `index` may have the effect of an entry that the group skips. The
-/// state machine must not start from it then.
-pub fn may_hold_skipped(group: &RecoveredGroup, index: Index) -> bool {
-    Meta::from_bytes(&group.meta).is_ok_and(|meta| meta.may_hold_skipped(index))
+/// Whether a state machine may start from a stored snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Trust {
+    /// It has the effect of a skipped entry, or lacks one that a recovery has kept.
+    Never,
+    /// Only if there is no other: the group was just recovered, and the log cannot rebuild one.
+    LastResort,
+    Full,
 }
 
-/// Whether the group was recovered with a state that may have the effect of a skipped entry. Its
-/// log is no substitute for its snapshot then.
-pub fn has_inherited_skips(group: &RecoveredGroup) -> bool {
-    Membership::from_bytes(&group.membership).is_ok_and(|it| it.inherited_skips > 0)
+impl Trust {
+    /// The trust in the state at `index`. Index 0 is the empty state.
+    pub fn in_state(group: &RecoveredGroup, index: Index) -> Trust {
+        let distrusted = Meta::from_bytes(&group.meta).unwrap_or_default().distrusted;
+        let can_rebuild = group.has_whole_log() && !distrusted.contains(0);
+        match distrusted.contains(index) {
+            false => Trust::Full,
+            true if distrusted.allows_last_resort() && !can_rebuild => Trust::LastResort,
+            true => Trust::Never,
+        }
+    }
 }
 
 impl Machine {
@@ -141,7 +162,7 @@ impl Machine {
         let restarts_at = if cx.has_on_disk_machine() { self.applied() } else { snapshot_index };
         let can_rebuild = !self.is_restoring()
             && !self.is_state_given_up()
-            && !cx.meta.may_hold_skipped(restarts_at);
+            && !cx.meta.distrusted.contains(restarts_at);
         (first == last && can_rebuild).then_some(first)
     }
 
@@ -156,11 +177,9 @@ impl Machine {
         since: Index,
         failed_entry: Option<Index>,
     ) -> Result<()> {
-        let new = next.skipped.iter().filter(|index| !before.skipped.contains(index));
         // Up to the repaired index, it was noticed before the last start.
-        let Some(&index) = new.min().filter(|_| since > cx.meta.repaired_index) else {
-            return Ok(());
-        };
+        let new = next.first_new_skip(before).filter(|_| since > cx.meta.repaired_index);
+        let Some(index) = new else { return Ok(()) };
         let may_have_applied = match self.is_open() {
             true => index <= self.submitted(),
             // Unless it has failed at this very entry, that is known only when it is open.
@@ -170,91 +189,84 @@ impl Machine {
         // The store may hold a snapshot of a member that has applied the entry.
         let starts_from_store =
             !cx.has_on_disk_machine() && !is_on(Bug::StartFromASnapshotWithASkippedEntry);
-        let (is_on_disk, meta) = (cx.has_on_disk_machine(), &mut cx.meta);
-        meta.repaired_index = since;
+        cx.meta.repaired_index = since;
         if may_have_applied || starts_from_store {
-            meta.distrust_states(index, since, is_on_disk);
+            cx.meta.distrusted.add_skip(index, since);
         }
         // Otherwise the next start could not tell whether it has applied the entry or passed it.
         self.gated_by = cx.sync_meta();
         match may_have_applied && self.is_open() {
-            true => Err(has_applied_skipped(index)),
+            true => Err(Distrust::HasSkipped(index).into()),
             false => Ok(()),
         }
     }
 
-    /// The state machine was opened or restored, with the state at `index`. If the store may still
-    /// hold a snapshot with a skipped entry, returns the index of one that can replace it.
-    ///
-    /// **Errors**: `RestoreFailed` if it must not continue from there.
-    pub(super) fn check_skipped<C>(
-        &mut self,
-        cx: &mut Context<C>,
-        index: Index,
-    ) -> Result<Option<Index>> {
-        if cx.meta.may_hold_skipped(index) {
-            return Err(has_applied_skipped(cx.meta.skipped_index));
-        }
-        if index < cx.meta.state_since && !cx.has_on_disk_machine() {
-            return Ok(Some(cx.meta.state_since));
-        }
-        self.trust_state(cx);
-        Ok(None)
-    }
-
-    /// The state machine was opened with its own state at `index`, and the log continues it.
-    /// Returns whether that leads to the state of the group.
-    ///
-    /// A state from before a recovery may have the effect of skipped entries, and new members get
-    /// it. So the first start after the recovery decides for good: the log is never replayed across
-    /// an entry that this state has passed, and no other snapshot from before the recovery is used.
-    pub(super) fn adopt_recovered_state<C>(
+    /// The state machine was opened with its own state at `index`, and the log continues that. At
+    /// the first start after a recovery it is accepted even if it is distrusted. New members get
+    /// it, so this decides for good which skipped entries have their effect.
+    pub(super) fn accept_last_resort<C>(
         &mut self,
         cx: &mut Context<C>,
         membership: &Membership,
         index: Index,
-    ) -> bool {
-        if index < cx.meta.state_index_min {
-            return false;
-        }
-        if index >= cx.meta.repaired_index || membership.inherited_skips == 0 {
-            return true;
-        }
-        let mut inherited = membership.skipped.iter().take(membership.inherited_skips as usize);
-        let (is_on_disk, meta) = (cx.has_on_disk_machine(), &mut cx.meta);
-        let before = (meta.state_index_min, meta.skipped_index, meta.state_since);
-        if is_on_disk {
-            // After a power cut it may open with less than it has reported now.
-            let passed = inherited.copied().filter(|skipped| *skipped <= index).max();
-            meta.state_index_min = meta.state_index_min.max(passed.unwrap_or(0));
-        } else {
-            if inherited.any(|skipped| *skipped <= index) {
-                meta.state_index_min = index;
-            }
-            meta.distrust_states(index + 1, meta.repaired_index, false);
-        }
-        if before != (meta.state_index_min, meta.skipped_index, meta.state_since) {
-            self.gated_by = cx.sync_meta();
-        }
-        true
+    ) {
+        let distrusted = &cx.meta.distrusted;
+        let reason = distrusted.reason(index).filter(|_| distrusted.allows_last_resort());
+        let Some(reason) = reason else { return };
+        tracing::warn!(
+            group = cx.group_id(),
+            "the recovered group continues from the state at index {index}, although it {}",
+            reason.describe()
+        );
+        // After a power cut, an on-disk state machine may open with less than it has reported now.
+        let passed = membership.skipped.iter().copied().filter(|skipped| *skipped <= index).max();
+        let recovered_at = cx.meta.repaired_index;
+        let same_states = match cx.has_on_disk_machine() {
+            true => (passed.unwrap_or(0), recovered_at),
+            false => (index, index),
+        };
+        cx.meta.distrusted.take_last_resort(same_states, recovered_at);
+        self.gated_by = cx.sync_meta();
     }
 
-    /// Neither the state machine nor the snapshot that it starts from has a skipped entry.
-    pub fn trust_state<C>(&mut self, cx: &mut Context<C>) {
-        if cx.meta.state_since != 0 {
-            if !cx.has_on_disk_machine() {
-                cx.meta.keep_distrusting_snapshots();
-            }
-            (cx.meta.skipped_index, cx.meta.state_since) = (0, 0);
+    /// The state machine continues from the trusted state at `index`. If its next start might find
+    /// only distrusted snapshots, returns the index of one that can replace them.
+    pub(super) fn on_trusted_state<C>(
+        &mut self,
+        cx: &mut Context<C>,
+        index: Index,
+    ) -> Option<Index> {
+        let (is_on_disk, before) = (cx.has_on_disk_machine(), cx.meta.distrusted.clone());
+        debug_assert!(!before.contains(index), "the state is distrusted");
+        cx.meta.distrusted.on_trusted_state(is_on_disk);
+        if cx.meta.distrusted != before {
             self.gated_by = cx.sync_meta();
+        }
+        Some(before.end()).filter(|end| index < *end && !is_on_disk)
+    }
+}
+
+impl Distrust {
+    /// What is wrong, with the state as the subject.
+    pub(super) fn describe(self) -> String {
+        match self {
+            Distrust::HasSkipped(index) => {
+                format!("has the effect of entry {index}, which the group skips")
+            }
+            Distrust::PrecedesRecovery => {
+                "ends before the state that the group was recovered with".to_string()
+            }
         }
     }
 }
 
-fn has_applied_skipped(index: Index) -> Error {
-    let message = format!(
-        "the state machine has applied entry {index}, which the group now skips (if no member has \
-         a state without it, `raftctl recover` continues with this one)"
-    );
-    Error::rejected(Code::RestoreFailed, message)
+impl From<Distrust> for Error {
+    fn from(reason: Distrust) -> Error {
+        let message = format!(
+            "the state machine's state {} (if that is so on every member, see \"When no member \
+             can apply a command\" in docs/operations.md)",
+            reason.describe()
+        );
+        Error::rejected(Code::RestoreFailed, message)
+    }
 }

@@ -7,6 +7,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::log::Record;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
+use crate::replica::data::distrust::Distrust;
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::{SnapshotMeta, FORMATION_INDEX};
@@ -115,28 +116,27 @@ impl Machine {
         let repeats = u64::from(applied > compacted && is_on(Bug::ApplyTwiceAfterARestart));
         self.queue.begin(applied + skips - repeats, reported);
         self.on_synced(reported);
-        let is_outdated =
-            applied >= compacted && !self.adopt_recovered_state(cx, membership, reported);
-        let Ok(snapshot_wanted) = self.check_skipped(cx, reported) else {
-            self.search_state(format!(
-                "the state machine has applied an entry that the group skips; {WAITS}"
-            ));
-            return Opened::Waiting;
-        };
-        if applied < compacted || is_outdated {
-            let outlook = match &membership.members[..] {
-                [only] if only.raft_id() == cx.raft_id() => ALONE,
-                _ => WAITS,
-            };
-            let cause = match () {
-                () if is_outdated => "ends before the state that the group was recovered with",
-                () if snapshot_wanted.is_some() => "has no snapshot without a skipped entry",
-                () => "ends before the log begins",
-            };
-            let last_resort = if is_outdated && outlook == ALONE { REBUILD } else { "" };
-            self.search_state(format!("the state machine's state {cause}; {outlook}{last_resort}"));
+        if applied >= compacted {
+            self.accept_last_resort(cx, membership, reported);
         }
-        Opened::Resumed { snapshot_wanted }
+        let distrusted = &cx.meta.distrusted;
+        let is_alone = membership.raft_ids().eq([cx.raft_id()]);
+        let (cause, remedy) = match distrusted.reason(reported) {
+            None if applied >= compacted => {
+                return Opened::Resumed { snapshot_wanted: self.on_trusted_state(cx, reported) }
+            }
+            Some(reason @ Distrust::HasSkipped(_)) => (reason.describe(), KEEP),
+            Some(reason) if applied >= compacted => (reason.describe(), REBUILD),
+            None if compacted < distrusted.end() && !cx.has_on_disk_machine() => {
+                ("is in no stored snapshot without a skipped entry".to_string(), KEEP)
+            }
+            _ => ("ends before the log begins".to_string(), ""),
+        };
+        self.search_state(match is_alone {
+            true => format!("the state machine's state {cause}; {ALONE}{remedy}"),
+            false => format!("the state machine's state {cause}; {WAITS}"),
+        });
+        Opened::Waiting
     }
 
     fn search_state(&mut self, why: String) {
@@ -277,7 +277,10 @@ impl Machine {
         };
         self.restore_delay = None;
         self.restored_with = cx.outbox.record_synced(Record::Restored { snapshot });
-        let snapshot_wanted = self.check_skipped(cx, meta.index)?;
+        if let Some(reason) = cx.meta.distrusted.reason(meta.index) {
+            return Err(reason.into());
+        }
+        let snapshot_wanted = self.on_trusted_state(cx, meta.index);
         self.restore.enter(Restore::Idle);
         self.search.on_restored();
         self.on_synced(meta.index);
@@ -322,6 +325,8 @@ const ALONE: &str = "this node has lost its state, and no other member has the s
                      files back and restart it, unless the group has since been recovered or \
                      restored on another node. See \"When a member is lost\" in docs/operations.md";
 
+const KEEP: &str = ". If only a state with the skipped entry is left, `raftctl recover` continues \
+                    from that";
 const REBUILD: &str = ". If they are lost, another `raftctl recover` rebuilds the state from the \
                        log, without the effect of skipped entries";
 

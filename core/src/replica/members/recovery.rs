@@ -52,7 +52,7 @@ impl HeldGroup {
             });
         }
         let meta = Meta::from_bytes(&group.meta)?;
-        let may_keep_skipped = meta.state_index_min != 0 || meta.distrusts_any_state();
+        let may_keep_skipped = !meta.distrusted.is_empty();
         let Meta { raft_id, formation, former_formations, last_user_index, .. } = meta;
         let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
         let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
@@ -100,8 +100,18 @@ pub fn recover_alone(
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
     let mut membership = Membership::from_bytes(&group.membership)?;
-    let noticed_skips = membership.skipped.len();
-    if let Some(newest) = newest_in_log(group, reader)? {
+    let mut newest: Option<Membership> = None;
+    for_each_later_membership(group, reader, |since, next| {
+        // The replica has not acted on this decision. An interrupted recovery also raises the
+        // repaired index, but not the commit index.
+        let is_new = since > meta.repaired_index.min(group.hard_state.commit);
+        let before = newest.as_ref().unwrap_or(&membership);
+        if let Some(entry) = next.first_new_skip(before).filter(|_| is_new) {
+            meta.distrusted.add_skip(entry, since);
+        }
+        newest = Some(next);
+    })?;
+    if let Some(newest) = newest.filter(|_| !is_on(Bug::RecoverWithAnOldMembership)) {
         // Its versions and skipped entries may already have taken effect. This node continues even
         // if it was about to be removed.
         let names_it = newest.get(meta.raft_id).is_some();
@@ -121,12 +131,10 @@ pub fn recover_alone(
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
     // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
-    if meta.distrusts_any_state() || membership.skipped.len() > noticed_skips {
+    meta.distrusted.allow_last_resort();
+    if meta.distrusted.allows_last_resort() {
         membership.inherited_skips = membership.skipped.len() as u64;
     }
-    // There is no other state to wait for.
-    (meta.skipped_index, meta.state_since, meta.state_index_min) = (0, 0, 0);
-    meta.distrusted_snapshots.clear();
     // The former initial members must not mistake this replica for one of them and form the old
     // group again.
     meta.initial_nodes.clear();
@@ -142,16 +150,19 @@ pub fn recover_alone(
     Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])
 }
 
-/// The membership in the last configuration entry after the recorded membership.
-fn newest_in_log(group: &RecoveredGroup, reader: &dyn EntryReader) -> Result<Option<Membership>> {
-    let (mut newest, mut next) = (None, group.membership_index.max(group.compacted_index) + 1);
+/// Visits the index and membership of each configuration entry after the recorded membership.
+fn for_each_later_membership(
+    group: &RecoveredGroup,
+    reader: &dyn EntryReader,
+    mut visit: impl FnMut(Index, Membership),
+) -> Result<()> {
+    let mut next = group.membership_index.max(group.compacted_index) + 1;
     while next <= group.last_index {
         let entries = reader.read(next, group.last_index + 1, SCAN_BYTES_MAX)?;
-        let last = entries.iter().rfind(|entry| entry.entry_type != EntryType::EntryNormal);
-        if let Some(entry) = last.filter(|_| !is_on(Bug::RecoverWithAnOldMembership)) {
-            newest = Some(ConfChange::from_bytes(&entry.data)?.1);
+        for entry in entries.iter().filter(|entry| entry.entry_type != EntryType::EntryNormal) {
+            visit(entry.index, ConfChange::from_bytes(&entry.data)?.1);
         }
         next += entries.len() as u64;
     }
-    Ok(newest)
+    Ok(())
 }

@@ -70,7 +70,7 @@ impl<C> SnapshotHandler<'_, C> {
         let machine = &*self.machine;
         let mut index = machine.submitted();
         // The next start would not trust a snapshot that may have a skipped entry.
-        if !machine.has_state() || index == 0 || self.cx.meta.may_hold_skipped(index) {
+        if !machine.has_state() || index == 0 || self.cx.meta.distrusted.contains(index) {
             return None;
         }
         if index < machine.applying() && is_on(Bug::DateASnapshotAhead) {
@@ -96,9 +96,6 @@ impl<C> SnapshotHandler<'_, C> {
         let Some(membership) = membership.ok().filter(|_| meta.index >= index_min) else { return };
         self.consensus.log_mut().set_snapshot(&meta);
         self.snapshots.schedule.on_adopted(self.cx, meta.index);
-        if meta.index >= self.cx.meta.state_since {
-            self.machine.trust_state(self.cx);
-        }
         self.cx.record_last_user_index(membership.last_user_index);
         self.compact();
     }

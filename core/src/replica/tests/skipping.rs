@@ -2,7 +2,6 @@
 
 use super::world::World;
 use crate::machine::MachineKind;
-use crate::replica::data::meta::Meta;
 use crate::replica::Event;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, NodeId};
@@ -140,13 +139,11 @@ fn a_repeated_skip_does_not_succeed_after_a_recovery_that_kept_the_effect_of_the
     assert!(world.outcome(repeated).is_err());
 }
 
-/// Node 3 has its whole log and a snapshot with the skipped entry, and is recovered.
-fn recovered_after_a_skip() -> World {
-    let (mut world, index) = with_saved_poison_and_whole_log();
-    skip_at_leader(&mut world, index);
+/// Skips the entry at `index`, and recovers the group on node 3 before that gets another state.
+fn skip_and_recover(world: &mut World, index: Index) {
+    skip_at_leader(world, index);
     (1..=3).for_each(|node_id| world.crash(node_id));
     world.recover(3);
-    world
 }
 
 fn restart_third(world: &mut World) {
@@ -157,11 +154,16 @@ fn restart_third(world: &mut World) {
 
 #[test]
 fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it() {
-    let mut world = recovered_after_a_skip();
+    let mut world = World::formed_on_disk(3);
+    let index = with_poison(&mut world, &[3]);
+    world.sync_machine(3);
+    skip_and_recover(&mut world, index);
     restart_third(&mut world);
     assert_eq!(world.applied(3), ["before", "poison"]);
 
-    world.node_mut(3).store.clear();
+    world.crash(3);
+    world.node_mut(3).machine = Default::default();
+    world.sync_machine(3);
     restart_third(&mut world);
     assert!(world.applied(3).is_empty(), "{:?}", world.applied(3));
     let warning = world.status(3).warning.expect("it has no state");
@@ -175,14 +177,42 @@ fn a_recovered_state_with_a_skipped_entry_is_not_rebuilt_from_the_log_without_it
 }
 
 #[test]
-fn a_recovered_state_that_was_rebuilt_without_a_skipped_entry_does_not_regain_it() {
-    let mut world = recovered_after_a_skip();
-    let unreadable = std::mem::take(&mut world.node_mut(3).store);
-    world.restart(3).unwrap();
-    world.work(3);
+fn a_recovery_prefers_the_whole_log_to_a_snapshot_with_a_skipped_entry() {
+    let (mut world, index) = with_saved_poison_and_whole_log();
+    let stale = world.node(3).store.clone();
+    skip_and_recover(&mut world, index);
+    restart_third(&mut world);
+    assert_eq!(world.applied(3), ["before"]);
+
+    world.node_mut(3).store = stale;
+    restart_third(&mut world);
+    assert_eq!(world.applied(3), ["before"]);
+}
+
+#[test]
+fn a_recovered_state_without_a_skipped_entry_is_rebuilt_from_the_log() {
+    let (mut world, index) = with_saved_poison_and_whole_log();
+    skip_at_leader(&mut world, index);
+    assert_all_skip_after_restart_of(&mut world, [1, 2]);
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    world.recover(3);
+    restart_third(&mut world);
+
+    world.node_mut(3).store.clear();
+    restart_third(&mut world);
+    assert_eq!(world.applied(3), ["before"]);
+}
+
+#[test]
+fn a_recovery_that_commits_a_skip_does_not_keep_the_effect_if_the_log_is_whole() {
+    let (mut world, index) = with_saved_poison_and_whole_log();
+    (0..60).for_each(|_| world.settle());
+    world.elect_by_transfer(3);
+    (0..5).for_each(|_| world.settle());
+    skip(&mut world, 3, index);
     world.sync(3);
-    world.crash(3);
-    world.node_mut(3).store = unreadable;
+    (1..=3).for_each(|node_id| world.crash(node_id));
+    world.recover(3);
     restart_third(&mut world);
     assert_eq!(world.applied(3), ["before"]);
 }
@@ -193,7 +223,7 @@ fn a_replaced_snapshot_with_a_skipped_entry_does_not_serve_when_its_successor_is
     let stale = world.node(3).store.clone();
     skip_at_leader(&mut world, index);
     assert_all_skip_after_restart_of(&mut world, [1, 2]);
-    assert_eq!(Meta::from_bytes(&world.node(3).durable.meta).unwrap().state_since, 0);
+    assert!(world.node(3).store.keys().any(|snapshot| !stale.contains_key(snapshot)));
 
     world.node_mut(3).store = stale;
     restart_third(&mut world);
@@ -207,28 +237,6 @@ fn with_saved_poison_and_whole_log() -> (World, Index) {
     restart_third(&mut world);
     let index = apply_and_save_poison(&mut world, 3);
     (world, index)
-}
-
-#[test]
-fn a_recovery_uses_a_replaced_snapshot_with_a_skipped_entry_if_no_other_is_left() {
-    let (mut world, index) = with_saved_poison_and_whole_log();
-    let stale = world.node(3).store.clone();
-    skip_at_leader(&mut world, index);
-    assert_all_skip_after_restart_of(&mut world, [1, 2]);
-    (1..=3).for_each(|node_id| world.crash(node_id));
-    world.node_mut(3).store = stale;
-    world.recover(3);
-    restart_third(&mut world);
-    assert_eq!(world.applied(3)[..2], ["before", "poison"]);
-}
-
-#[test]
-fn a_snapshot_between_two_skips_stays_usable_although_it_was_not_finished_before_the_second() {
-    let mut meta = Meta::default();
-    meta.distrust_states(10, 12, false);
-    meta.distrust_states(15, 17, false);
-    let distrusted: Vec<Index> = (0..20).filter(|index| meta.may_hold_skipped(*index)).collect();
-    assert_eq!(distrusted, [10, 11, 15, 16]);
 }
 
 /// Only this node applies the entry, and saves that state.

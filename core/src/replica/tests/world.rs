@@ -769,12 +769,15 @@ impl World {
         let usable = |stored: &&StoredSnapshot| {
             stored.received.index >= recovered.compacted_index
                 && stored.received.index <= recovered.last_index
-                && !may_hold_skipped(&recovered, stored.received.index)
+                && Trust::in_state(&recovered, stored.received.index) != Trust::Never
+        };
+        let rank = |stored: &&StoredSnapshot| {
+            (Trust::in_state(&recovered, stored.received.index), stored.received.index)
         };
         // As in the runtime, an in-memory state machine starts from the newest snapshot in the
         // store.
         if node.options.machine_kind != MachineKind::OnDisk && recovered.unrestored.is_none() {
-            let newest = node.store.values().filter(usable).max_by_key(|s| s.received.index);
+            let newest = node.store.values().filter(usable).max_by_key(rank);
             node.options.stored_snapshot = newest.map(|stored| stored.received.clone());
             node.machine = newest.map(|stored| stored.machine.clone()).unwrap_or_default();
         }

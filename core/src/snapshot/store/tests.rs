@@ -9,8 +9,9 @@ use bytes::Bytes;
 use super::*;
 use crate::disk::{Disk, FileSystem, MemoryDisk, OpenMode};
 use crate::log::{HardState, RecoveredGroup};
+use crate::replica::Meta;
 use crate::snapshot::DirectoryStorage;
-use crate::types::ids::Term;
+use crate::types::ids::{RaftId, Term};
 
 const GROUP: GroupId = 3;
 /// Small, so that damage and crashes can be tried at every byte and step.
@@ -818,4 +819,36 @@ fn what_else_lies_in_the_snapshot_directory_is_left_alone() {
     let names = disk.list(Path::new("")).unwrap();
     assert!(before.iter().all(|name| names.contains(name)), "{names:?}");
     assert_eq!(disk.list(Path::new("blocks")).unwrap(), ["notes", "readme"]);
+}
+
+/// The log of a group that skips entry 10 since index 20.
+fn log_with_skip(compacted_index: Index, is_recovered: bool) -> RecoveredGroup {
+    let mut meta = Meta { raft_id: RaftId::new(1), ..Meta::default() };
+    meta.distrusted.add_skip(10, 20);
+    if is_recovered {
+        meta.distrusted.allow_last_resort();
+    }
+    RecoveredGroup { meta: meta.to_bytes(), compacted_index, compacted_term: 1, ..log_up_to(1000) }
+}
+
+#[test]
+fn a_snapshot_with_a_skipped_entry_serves_only_a_recovery_that_has_nothing_else() {
+    let newest = |received: &[Index], held: RecoveredGroup| {
+        let disk = MemoryDisk::new();
+        let store = open(&disk);
+        received.iter().for_each(|index| drop(receive(&store, *index as u8, *index).unwrap()));
+        drop(store);
+        newest_index(&try_open(disk, &[held]).unwrap())
+    };
+    assert_eq!(newest(&[12, 15], log_with_skip(5, false)), None);
+    assert_eq!(newest(&[12, 15], log_with_skip(5, true)), Some(15));
+    assert_eq!(newest(&[8, 15], log_with_skip(5, true)), Some(8));
+    assert_eq!(newest(&[12, 15], log_with_skip(1, true)), None);
+}
+
+#[test]
+fn a_whole_log_needs_no_storage_after_a_skip_and_a_recovery() {
+    let storage = DirectoryStorage::open_exclusively(Arc::new(MemoryDisk::new()), 0).unwrap();
+    let store = SnapshotStore::open_later(Arc::new(storage), &[log_with_skip(1, true)], SMALL);
+    assert_eq!(newest_index(&store), None);
 }
