@@ -198,8 +198,11 @@ impl Comparisons {
     /// comparison. Called at every tick.
     pub fn ask_for_hashes<C>(&mut self, cx: &mut Context<C>, members: &Members) {
         let has_hash = |member| self.has_hash_of(member, self.last_index);
-        if self.ask_at.is_some() && members.membership().raft_ids().all(has_hash) {
-            // The member whose hash was missing may have been removed.
+        // The member whose hash was missing, or differed, may have been removed.
+        let is_complete = self.ask_at.is_some() && members.membership().raft_ids().all(has_hash);
+        let verdict_count = self.verdicts.len();
+        self.verdicts.retain(|member, _| members.membership().get(*member).is_some());
+        if is_complete || self.verdicts.len() < verdict_count {
             self.compare_all(cx, members);
         }
         if self.ask_at.take_if(|at| *at <= cx.now()).is_none() {
@@ -275,7 +278,6 @@ impl Comparisons {
             // No verdict is possible until more members have sent their hashes.
             return Vec::new();
         }
-        self.verdicts.retain(|member, _| members.contains(member));
         let mut found = Vec::new();
         for (member, hash) in reported {
             let known = self.verdicts.get(&member).copied().unwrap_or_default();

@@ -121,3 +121,16 @@ fn a_comparison_completes_when_the_member_without_a_hash_is_removed() {
     pass(&mut world, 3 * INTERVAL_TICKS, false);
     assert!(world.status(1).compared_index > before);
 }
+
+#[test]
+fn a_comparison_succeeds_when_the_member_that_differs_is_removed() {
+    let mut world = comparing();
+    world.node_mut(3).machine.entries[0].1 = "wrong".into();
+    world.propose(1, "second");
+    let index = world.status(1).last_index;
+    pass(&mut world, 3 * INTERVAL_TICKS, true);
+    assert!(world.status(1).compared_index < index);
+    world.change(1, vec![crate::Change::remove(3)]);
+    pass(&mut world, 3 * INTERVAL_TICKS, true);
+    assert!(world.status(1).compared_index > index);
+}
