@@ -10,7 +10,7 @@ use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::report::Impairment;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
-use crate::types::ids::RaftId;
+use crate::types::ids::{NodeId, RaftId};
 
 /// One thing that keeps a replica from serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -235,10 +235,7 @@ impl<C> Diagnosis<'_, C> {
                     && roster.hears_leader()
                     && !self.has(Problem::Stalled)
             }
-            // The member that this node was before its directory was emptied is still listed.
-            Problem::Returning => {
-                roster.membership().of_node(self.cx.node_id()).any(|m| m.raft_id() < roster.own_id)
-            }
+            Problem::Returning => member_to_succeed(roster, self.cx.node_id()).is_some(),
             Problem::OutOfService
             | Problem::Refused
             | Problem::BackupUnavailable
@@ -350,20 +347,25 @@ impl<C> Diagnosis<'_, C> {
     fn describe_return(&self, roster: &Roster<'_>) -> Option<String> {
         let own = roster.own_member()?;
         let Member { node_id, address, .. } = own;
-        let earlier = roster.membership().of_node(*node_id).next()?;
-        let votes = |member: &Member| member.role() == ConfiguredRole::Voter;
-        let advice = match self.cx.options.group.refuse_emptied_nodes {
-            false => String::new(),
-            true if votes(earlier) && !votes(own) => {
-                format!(": run `raftctl replace {node_id} {node_id} {address}`")
-            }
-            true => {
-                format!(": run `raftctl remove {node_id} --incarnation {}`", earlier.incarnation())
-            }
+        let other = member_to_succeed(roster, *node_id)?;
+        let remove = format!("`raftctl remove {node_id} --incarnation {}`", other.incarnation());
+        let (cause, advice) = match other.raft_id() < own.raft_id() {
+            true => (
+                "this node was emptied, and has not taken the place of its earlier member yet",
+                match votes(other) && !votes(own) {
+                    true => format!("`raftctl replace {node_id} {node_id} {address}`"),
+                    false => remove,
+                },
+            ),
+            false => (
+                "this node runs with an earlier data directory, and a later one has its vote",
+                format!("{remove} if the later one is gone, and then `raftctl promote {node_id}`"),
+            ),
         };
-        Some(format!(
-            "this node was emptied, and has not taken the place of its earlier member yet{advice}"
-        ))
+        Some(match self.cx.options.group.refuse_emptied_nodes {
+            true => format!("{cause}: run {advice}"),
+            false => cause.to_string(),
+        })
     }
 
     fn describe_stuck_machine(&self) -> Option<String> {
@@ -437,8 +439,8 @@ impl<C> Diagnosis<'_, C> {
             roster.membership().raft_ids().all(|id| id == roster.own_id || !roster.answers(id));
         (is_alone && listed != actual && !actual.is_empty()).then(|| {
             format!(
-                "this node has moved from {listed} to {actual}: give it the present addresses of \
-                 the others in `initial_members`"
+                "this node has moved from {listed} to {actual}: if the others have moved too, give \
+                 it their present addresses in `initial_members`"
             )
         })
     }
@@ -482,4 +484,17 @@ impl<C> Diagnosis<'_, C> {
         let effect = if self.is_stalled(roster) { "commits nothing: " } else { "" };
         format!("this node leads the group, but {effect}{}", causes.join("; "))
     }
+}
+
+fn votes(member: &Member) -> bool {
+    member.role() == ConfiguredRole::Voter
+}
+
+/// Another member of this node, whose place this replica has yet to take: the one that the node was
+/// before it was emptied, or a later one that has its vote.
+fn member_to_succeed<'a>(roster: &Roster<'a>, node_id: NodeId) -> Option<&'a Member> {
+    let lacks_vote = !roster.own_member().is_some_and(votes);
+    let is_in_place =
+        |other: &&Member| other.raft_id() < roster.own_id || votes(other) && lacks_vote;
+    roster.membership().of_node(node_id).find(is_in_place)
 }

@@ -113,6 +113,43 @@ fn a_node_waits_for_a_person_if_the_option_says_so() {
 }
 
 #[test]
+fn a_learner_is_not_healthy_while_a_later_directory_of_its_node_has_the_vote() {
+    let mut world = World::default();
+    for node_id in 1..=3 {
+        let off = |group: &mut crate::GroupOptions| group.refuse_emptied_nodes = true;
+        world.add(options_with(node_id, &[1, 2, 3], off)).unwrap();
+    }
+    world.settle();
+    world.elect(1);
+    let demoted = world.change(1, vec![Change::demote(3)]);
+    world.run_until(|world| world.has_succeeded(demoted));
+    world.crash(3);
+    let earlier = world.nodes.remove(&3).unwrap();
+    let incarnation = Uuid([33; 16]);
+    world.add(ReplicaOptions { incarnation, ..options(3, &[]) }).unwrap();
+    let add = Change { kind: ChangeKind::AddVoter, ..learner(3).of(incarnation) };
+    let added = world.change(1, vec![add]);
+    world.run_until(|world| world.has_succeeded(added));
+    world.nodes.insert(3, earlier);
+    world.restart(3).unwrap();
+    world.run(&[&[1, 2, 3]], 50);
+
+    let advice = format!("`raftctl remove 3 --incarnation {incarnation}`");
+    let problems = world.node(3).replica.as_ref().unwrap().condition().problems.join("; ");
+    assert!(problems.contains(&advice), "{problems}");
+    let refused = world.change(1, vec![Change::promote(3)]);
+    world.run(&[&[1, 2, 3]], 5);
+    let refusal = world.outcome(refused).clone().unwrap_err();
+    assert!(refusal.message.contains(&advice), "{refusal}");
+
+    for step in [Change::remove(3).of(incarnation), Change::promote(3)] {
+        let changed = world.change(1, vec![step]);
+        world.run_until(|world| world.has_succeeded(changed));
+    }
+    assert_eq!(roles(&world, 1)[2..], [(3, 3, MemberRole::Voter)]);
+}
+
+#[test]
 fn a_learner_takes_the_vote_of_a_member_that_is_away_for_long() {
     let mut world = World::default();
     for node_id in 1..=4 {
