@@ -28,7 +28,7 @@ pub enum Distrust {
 /// A part of the replica's persistent metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DistrustedStates {
-    /// One for each skip, and at most two for a recovery. Only a recovery adds one that starts at 0.
+    /// One for each skip, and at most two for a recovery. Only those of a recovery start at 0.
     ranges: Vec<IndexRange>,
     /// The group was recovered, and no state machine has had a state since.
     allows_last_resort: bool,
@@ -101,8 +101,8 @@ impl DistrustedStates {
     /// The state machine continues from a trusted state.
     ///
     /// An on-disk state machine has no other, and now passes the skipped entries without applying
-    /// them. An in-memory one starts from a stored snapshot, and the storage may keep a replaced one
-    /// indefinitely.
+    /// them. An in-memory one starts from a stored snapshot, and the storage may keep a replaced
+    /// one indefinitely.
     pub fn on_trusted_state(&mut self, is_on_disk: bool) {
         self.ranges.retain(|range| !is_on_disk || range.start == 0);
         self.allows_last_resort = false;
