@@ -14,7 +14,9 @@ const PIECE_BYTES: usize = 1 << 20;
 
 #[derive(Default)]
 enum State {
+    /// No call was made yet.
     #[default]
+    Unused,
     Idle,
     /// The name of the call that has not been awaited to its end.
     Pending(String),
@@ -65,6 +67,11 @@ impl AwaitedCalls {
         .map_err(|message| invalid(py, message))
     }
 
+    /// Whether the callback has made no call on the stream. Ask before [`AwaitedCalls::finish`].
+    pub fn is_unused(&self) -> bool {
+        matches!(*self.0.lock(), State::Unused)
+    }
+
     /// Wraps a stream, so that a long call stops when the stream fails.
     pub fn guard<S>(&self, stream: S) -> Guarded<S> {
         Guarded { stream, calls: self.clone() }
@@ -83,7 +90,7 @@ impl AwaitedCalls {
     fn require_idle(&self, next: State, why: impl FnOnce(&str) -> String) -> Result<(), String> {
         let mut state = self.0.lock();
         let message = match &*state {
-            State::Idle => {
+            State::Unused | State::Idle => {
                 *state = next;
                 return Ok(());
             }
@@ -105,7 +112,7 @@ impl<S> Guarded<S> {
     fn stream(&mut self) -> io::Result<&mut S> {
         match &*self.calls.0.lock() {
             State::Failed(message) => Err(io::Error::other(message.clone())),
-            State::Idle | State::Pending(_) => Ok(&mut self.stream),
+            State::Unused | State::Idle | State::Pending(_) => Ok(&mut self.stream),
         }
     }
 }

@@ -9,9 +9,9 @@ use libraft::machine::{AnyReply, MachineResult, Opened, Reply, RequestKind};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyList, PyString};
+use pyo3::types::{PyInt, PyList};
 
-use crate::arguments::{bytes, number, type_name};
+use crate::arguments::{number, type_name};
 use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{of_callback, wrong_type};
@@ -57,11 +57,31 @@ impl Unanswered {
         program: &Arc<Program>,
         returned: PyResult<Bound<'_, PyAny>>,
     ) -> Answer {
+        let returned = returned.and_then(|value| self.check_saved(&value).map(|()| value));
         match self.calls.as_ref().map_or(Ok(()), |calls| calls.finish(py)) {
             Ok(()) => self.convert(py, program, returned),
             // The answer waits for a read or write that still runs, and an event loop must not.
             Err(error) => self.convert(py, program, returned.and(Err(error))).on_own_thread(),
         }
+    }
+
+    /// Returns an error if `save_snapshot` may have returned the state instead of writing it, which
+    /// would lose the state. It may return only `None`, or the count that a write has returned.
+    fn check_saved(&self, value: &Bound<'_, PyAny>) -> PyResult<()> {
+        let has_written = || self.calls.as_ref().is_some_and(|calls| !calls.is_unused());
+        if self.kind != RequestKind::SaveSnapshot
+            || value.is_none()
+            || value.is_instance_of::<PyInt>() && has_written()
+        {
+            return Ok(());
+        }
+        check_done(self.kind, value)?;
+        let message = format!(
+            "save_snapshot returned {}, which would be discarded: if that is the state, pass it \
+             to writer.write(). Return None",
+            type_name(value)
+        );
+        Err(wrong_type(value.py(), &message))
     }
 
     fn convert(
@@ -85,11 +105,6 @@ impl Unanswered {
                     Box::new(Prepared { program: program.clone(), snapshot }) as _
                 });
                 Answer::of(reply, prepared)
-            }
-            AnyReply::Done(reply) if self.kind == RequestKind::SaveSnapshot => {
-                let check =
-                    |value| check_done(self.kind, &value).and_then(|()| check_saved(&value));
-                Answer::of(reply, in_words(py, returned.and_then(check)))
             }
             AnyReply::Done(reply) => {
                 let done = returned.and_then(|value| check_done(self.kind, &value));
@@ -126,19 +141,6 @@ fn check_done(kind: RequestKind, value: &Bound<'_, PyAny>) -> PyResult<()> {
     };
     let (name, returned) = (kind.name(), type_name(value));
     Err(wrong_type(value.py(), &format!("{name} returned {returned}, which has not run: {advice}")))
-}
-
-/// Returns an error if `save_snapshot` returned the state instead of writing it. Without this check
-/// the snapshot would be empty, and the state lost.
-fn check_saved(value: &Bound<'_, PyAny>) -> PyResult<()> {
-    if value.is_instance_of::<PyString>() || bytes(value, "").is_ok() {
-        let message = format!(
-            "save_snapshot returned {}, which would be discarded: pass it to writer.write()",
-            type_name(value)
-        );
-        return Err(wrong_type(value.py(), &message));
-    }
-    Ok(())
 }
 
 /// Whether a callback returned an awaitable. For the usual return values, checking the type is

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import io
 import itertools
 import threading
 import weakref
@@ -353,10 +354,11 @@ def test_a_failed_save_fails_the_snapshot_only(group: libraft.Group, counter: Co
     group.take_snapshot().result()
 
 
+@pytest.mark.parametrize("state", [b"state", io.BytesIO(b"state"), iter([b"state"]), {"a": 1}, 7])
 def test_a_state_that_is_returned_instead_of_written_fails_the_snapshot(
-    group: libraft.Group, counter: Counter
+    group: libraft.Group, counter: Counter, state: Any
 ) -> None:
-    counter.save_snapshot = lambda writer: b"the state"  # type: ignore[method-assign, assignment]
+    counter.save_snapshot = lambda writer: state  # type: ignore[method-assign]
     with fails(libraft.Code.SAVE_FAILED, match=r"pass it to writer\.write\(\)"):
         group.take_snapshot().result()
 
