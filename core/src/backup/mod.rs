@@ -26,7 +26,9 @@ mod writer;
 pub(crate) use archive::{Archive, Place};
 pub(crate) use manifest::{BackupManifest, Origin};
 pub(crate) use mark::{Mark, Owner, Work};
-pub(crate) use retention::{is_damage, remove_expired, verify_blocks, Retention, Verdicts};
+pub(crate) use retention::{
+    is_damage, read_with_retry, recheck_blocks, remove_expired, verify_blocks, Retention, Verdicts,
+};
 pub(crate) use upkeep::remove_unused;
 pub use upkeep::{list, prune, verify, ArchivedBackup};
 pub(crate) use writer::{BackupContext, BackupWriter, ScheduledBackup};

@@ -223,6 +223,31 @@ pub(crate) fn remove_expired(
     storage.sync()
 }
 
+/// Repeats a read that indicates damage. One bad read is no reason for a repair.
+pub(crate) fn read_with_retry<T>(mut read: impl FnMut() -> Result<T>) -> Result<T> {
+    read().or_else(|error| if is_damage(&error) { read() } else { Err(error) })
+}
+
+/// Empties `damaged` if none of its blocks in this backup is damaged any more. Reads only those,
+/// and only up to the first that fails, so that it can be repeated often.
+pub(crate) fn recheck_blocks(
+    storage: &dyn Storage,
+    manifest: &BackupManifest,
+    context: &dyn BackupContext,
+    damaged: &mut BTreeSet<BlockHash>,
+) -> Result<()> {
+    let mut content = Vec::new();
+    for block in manifest.snapshot.blocks.iter() {
+        if damaged.contains(&block.hash) {
+            context.check_not_cancelled()?;
+            read_with_retry(|| Archive::new(storage).read_block(block, &mut content))?;
+            damaged.remove(&block.hash);
+        }
+    }
+    damaged.clear();
+    Ok(())
+}
+
 /// Reads every block of a backup, and adds the damaged, missing or unreadable ones to `damaged`.
 ///
 /// **Errors**: `Corrupted`, which names the first of them; any error from the archive.
@@ -235,9 +260,7 @@ pub(crate) fn verify_blocks(
     let (mut content, mut seen, mut result) = (Vec::new(), BTreeSet::new(), Ok(()));
     for block in manifest.snapshot.blocks.iter().filter(|block| seen.insert(block.hash)) {
         context.check_not_cancelled()?;
-        let mut read = || Archive::new(storage).read_block(block, &mut content);
-        // One bad read is no reason to overwrite a block that other backups share.
-        match read().or_else(|error| if is_damage(&error) { read() } else { Err(error) }) {
+        match read_with_retry(|| Archive::new(storage).read_block(block, &mut content)) {
             Err(error) if error.code == Code::Corrupted => {
                 damaged.insert(block.hash);
                 result = result.and(Err(error));

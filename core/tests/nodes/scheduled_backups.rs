@@ -1,7 +1,7 @@
 //! Tests of `backup_to`: the schedule, the retention, and archives that fail.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
-use std::sync::{mpsc, Arc, Mutex};
+use std::sync::{mpsc, Arc, Mutex, OnceLock};
 
 use crate::backups::{back_up, hooked, open_archive};
 use crate::support::{
@@ -220,6 +220,39 @@ fn the_backup_of_an_idle_group_is_read_again_and_repaired() {
     pruned_to(&archive, 2);
     blocks(&archive).iter().for_each(|block| archive.put(block, b"rotten").unwrap());
     eventually("the repair", || backup::find(&*archive, 1, 0, true).ok());
+}
+
+#[test]
+fn a_repair_that_waits_for_a_prune_does_not_read_intact_blocks_again() {
+    let folder = Folder::new();
+    let files = open_archive(&folder.node(9));
+    let (counted, attempts) = counting(&files, "backup");
+    let (read, victim) = (Arc::new(Mutex::new(Vec::new())), Arc::new(OnceLock::<String>::new()));
+    let (noted, rotten, inner) = (read.clone(), victim.clone(), files.clone());
+    let has_rotted = AtomicBool::new(false);
+    // The prune begins when the schedule first reads the rotten block.
+    let archive = hooked(&counted, move |method, name| {
+        if method != "get" || !name.starts_with("backup-blocks/") {
+            return Ok(());
+        }
+        noted.lock().unwrap().push(name.to_string());
+        if rotten.get().is_some_and(|it| it == name) && !has_rotted.swap(true, SeqCst) {
+            let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+            inner.put(name, b"rotten")?;
+            inner.put(&format!("backup-marks/prune-0-{now}"), b"")?;
+        }
+        Ok(())
+    });
+    let member = alone(&folder, &archive);
+    backed_up(&member.group, &(0..900_000).map(|it| format!("{it} ")).collect::<String>());
+    let all = blocks(&files);
+    assert!(all.len() > 1, "{all:?}");
+    let rotten = victim.get_or_init(|| all[0].clone());
+    eventually("the failure", || status(&member.group).backup_failure);
+    await_more(&attempts, 2);
+    read.lock().unwrap().clear();
+    await_more(&attempts, 3);
+    assert!(read.lock().unwrap().iter().all(|name| name == rotten));
 }
 
 #[test]

@@ -15,8 +15,9 @@ use super::repairs::Repairs;
 use super::timetable::{GoodBackup, Setback, Task};
 use super::{BackupSchedule, POLL_EVERY};
 use crate::backup::{
-    is_damage, remove_expired, remove_unused, verify_blocks, Archive, BackupContext,
-    BackupManifest, Mark, Owner, Place, Retention, ScheduledBackup, Verdicts, Work,
+    is_damage, read_with_retry, recheck_blocks, remove_expired, remove_unused, verify_blocks,
+    Archive, BackupContext, BackupManifest, Mark, Owner, Place, Retention, ScheduledBackup,
+    Verdicts, Work,
 };
 use crate::os::lock::Mutex;
 use crate::replica::Event;
@@ -93,14 +94,16 @@ impl Job {
     fn back_up(&mut self, progress: &mut Progress) -> Attempt {
         let (begun_ms, formation) = (self.schedule.now_ms(), self.context.group.status().formation);
         let newest = self.places()?.pop().filter(|place| place.formation == formation);
-        let read = newest.as_ref().map(|it| Archive::new(&*self.archive).read_manifest(it));
+        let archive = Archive::new(&*self.archive);
+        let read = newest.as_ref().map(|it| read_with_retry(|| archive.read_manifest(it)));
         let has_damaged_blocks = !self.findings.damaged.is_empty();
         let (interval_ms, repairs) = (self.interval_ms(), &mut self.findings.repairs);
-        if matches!(&read, Some(Err(error)) if is_damage(error)) || has_damaged_blocks {
-            repairs.on_unreadable(begun_ms, interval_ms);
+        let is_unreadable = matches!(&read, Some(Err(error)) if is_damage(error));
+        if let Some(place) = newest.as_ref().filter(|_| is_unreadable || has_damaged_blocks) {
+            repairs.on_unreadable(place.number, begun_ms, interval_ms);
         }
         let may_repair = repairs.is_allowed(begun_ms);
-        let is_replaced = matches!(&read, Some(Err(error)) if is_damage(error) && may_repair);
+        let is_replaced = is_unreadable && may_repair;
         let previous = read.filter(|_| !is_replaced).transpose()?;
         let known = newest.as_ref().zip(previous.as_ref());
         let current_at_ms = known.and_then(|(place, manifest)| self.current_at_ms(place, manifest));
@@ -108,14 +111,19 @@ impl Job {
             // The rest of this job may take long, or never end.
             self.schedule.update(self.context.group.key, |timetable| timetable.found(at_ms));
         }
-        if let Some((place, manifest)) = known.filter(|_| may_repair && has_damaged_blocks) {
-            // The fault may have ended. If not, the damaged blocks are recorded again.
-            drop(self.verify(place, manifest));
+        if let Some((_, manifest)) = known.filter(|_| may_repair) {
+            // The fault may have ended. If not, the repair follows.
+            let damaged = &mut self.findings.damaged;
+            drop(recheck_blocks(&*self.archive, manifest, &self.context, damaged));
         }
         let is_repair = is_replaced || may_repair && !self.findings.damaged.is_empty();
         let is_due = is_repair || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + interval_ms);
         let written = if is_due { self.write(previous) } else { Ok(()) };
         match &written {
+            Err(Setback::Blocked(rival)) if is_repair => {
+                let message = format!("the newest backup is damaged, and {}", rival.message);
+                return Err(Setback::Blocked(Error { message, ..rival.clone() }));
+            }
             Err(Setback::Blocked(_)) => return written,
             Err(Setback::Failed(error)) => progress.has_garbage = error.code == Code::NoSpace,
             Ok(()) if is_repair => self.findings.repairs.on_written(begun_ms, interval_ms),

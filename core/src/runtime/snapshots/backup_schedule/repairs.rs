@@ -11,12 +11,17 @@ const UNREADABLE_WAIT_MS: i64 = 300_000;
 pub(super) struct Repairs {
     /// The earliest time of the next one; `None` while the newest backup is intact.
     next_ms: Option<i64>,
+    /// The number of the backup that was unreadable last.
+    unreadable: Option<u64>,
 }
 
 impl Repairs {
-    /// A part of the newest backup was damaged, or gave an I/O error.
-    pub(super) fn on_unreadable(&mut self, now_ms: i64, interval_ms: i64) {
-        self.next_ms.get_or_insert(now_ms + interval_ms.min(UNREADABLE_WAIT_MS));
+    /// A part of the newest backup, which has this number, was damaged or gave an I/O error. The
+    /// wait begins anew for each backup, since another leader may have made it.
+    pub(super) fn on_unreadable(&mut self, number: u64, now_ms: i64, interval_ms: i64) {
+        if self.unreadable.replace(number) != Some(number) {
+            self.next_ms = self.next_ms.max(Some(now_ms + interval_ms.min(UNREADABLE_WAIT_MS)));
+        }
     }
 
     pub(super) fn is_allowed(&self, now_ms: i64) -> bool {
@@ -28,7 +33,7 @@ impl Repairs {
     }
 
     pub(super) fn on_verified(&mut self) {
-        self.next_ms = None;
+        *self = Repairs::default();
     }
 }
 
@@ -43,7 +48,7 @@ mod tests {
         let mut repairs = Repairs::default();
         let writes = |minute: &i64| {
             let now_ms = minute * 60_000;
-            repairs.on_unreadable(now_ms, HOUR_MS);
+            repairs.on_unreadable(1, now_ms, HOUR_MS);
             repairs.is_allowed(now_ms).then(|| repairs.on_written(now_ms, HOUR_MS)).is_some()
         };
         (0..outage_minutes).filter(writes).collect()
@@ -53,5 +58,14 @@ mod tests {
     fn an_outage_of_reads_causes_no_more_backups_than_the_schedule_would() {
         assert_eq!(repairs_during(2), [0; 0]);
         assert_eq!(repairs_during(180), [5, 65, 125]);
+    }
+
+    #[test]
+    fn the_wait_for_an_older_backup_does_not_count_for_the_newest() {
+        let mut repairs = Repairs::default();
+        repairs.on_unreadable(1, 0, HOUR_MS);
+        repairs.on_unreadable(2, 2 * HOUR_MS, HOUR_MS);
+        assert!(!repairs.is_allowed(2 * HOUR_MS));
+        assert!(repairs.is_allowed(2 * HOUR_MS + UNREADABLE_WAIT_MS));
     }
 }
