@@ -128,7 +128,15 @@ class Store : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
       }
     std::unique_ptr<Folders> folders = folders_named(name);
     folders->are_kept = true;
-    use(open_database(std::move(folders)));
+    const fs::path old = folders->old;
+    const bool is_missing = !fs::exists(old) || fs::is_empty(old);
+    try {
+      use(open_database(std::move(folders)));
+    } catch (const std::exception &error) {
+      if (!is_missing) throw;
+      throw std::runtime_error(error.what() + ("; " + old.string()) +
+                               " has no files: if its disk is not mounted, mount it");
+    }
   }
 
   Result<void> open(libraft::OpenRequest &request) override {
