@@ -37,9 +37,13 @@ impl EventLoop {
                 && !is_on(Bug::WaitOnADroppedConnection);
             let is_alone = moving <= usize::from(is_moving(&progress))
                 && at_peer.is_some_and(GroupFilter::is_empty);
-            let ignored_max = if is_alone { IGNORED_MAX } else { IGNORED_AMONG_OTHERS_MAX };
-            if progress.time_ignored(is_ignored, now) >= ignored_max {
-                progress.abort("its data does not arrive: check proxies and firewalls");
+            let ignored = progress.time_ignored(is_ignored, now);
+            let ignored_alone = ignored.min(progress.time_alone(is_alone, now));
+            if ignored_alone >= IGNORED_MAX || ignored >= IGNORED_AMONG_OTHERS_MAX {
+                progress.abort(
+                    "its data does not arrive: the link is overloaded, or a proxy or a firewall \
+                     has dropped the connection",
+                );
             }
             if transfers.iter().filter(is_moving).any(|other| other.peer() != peer) {
                 active.entry(peer).or_default().insert_other_peers();

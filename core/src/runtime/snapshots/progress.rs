@@ -64,6 +64,8 @@ pub(in crate::runtime) struct Progress {
     /// What it waits for, and since when.
     wait: Mutex<(Wait, Instant)>,
     silence: Mutex<Silence>,
+    /// Since when no other transfer may be filling its link.
+    alone_since: Mutex<Option<Instant>>,
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     abort_reason: OnceLock<&'static str>,
@@ -100,6 +102,7 @@ impl Progress {
             transfer,
             wait,
             silence: Mutex::new(Silence::BrokenAt(now)),
+            alone_since: Mutex::new(None),
             sent,
             abort_reason,
             opening,
@@ -139,6 +142,13 @@ impl Progress {
             Silence::Since(at) => now.saturating_duration_since(at),
             Silence::BrokenAt(_) => Duration::ZERO,
         }
+    }
+
+    /// How long no other transfer may have filled its link, given whether that is so now.
+    pub(in crate::runtime) fn time_alone(&self, is_alone: bool, now: Instant) -> Duration {
+        let mut since = self.alone_since.lock();
+        *since = is_alone.then(|| since.unwrap_or(now));
+        now.saturating_duration_since(since.unwrap_or(now))
     }
 
     /// `None` until the snapshot is identified.
