@@ -223,6 +223,10 @@ pub(crate) fn remove_expired(
     storage.sync()
 }
 
+/// After this many, the whole archive may be out of order, and each further read may take long. The
+/// remaining blocks count as unreadable, so that one repair covers them all.
+const UNREADABLE_IN_A_ROW_MAX: u32 = 4;
+
 /// Repeats a read that indicates damage. One bad read is no reason for a repair.
 pub(crate) fn read_with_retry<T>(mut read: impl FnMut() -> Result<T>) -> Result<T> {
     read().or_else(|error| if is_damage(&error) { read() } else { Err(error) })
@@ -258,19 +262,22 @@ pub(crate) fn verify_blocks(
     damaged: &mut BTreeSet<BlockHash>,
 ) -> Result<()> {
     let (mut content, mut seen, mut result) = (Vec::new(), BTreeSet::new(), Ok(()));
+    let mut unreadable_count = 0;
     for block in manifest.snapshot.blocks.iter().filter(|block| seen.insert(block.hash)) {
+        if unreadable_count >= UNREADABLE_IN_A_ROW_MAX {
+            damaged.insert(block.hash);
+            continue;
+        }
         context.check_not_cancelled()?;
         match read_with_retry(|| Archive::new(storage).read_block(block, &mut content)) {
-            Err(error) if error.code == Code::Corrupted => {
+            Ok(()) => unreadable_count = 0,
+            // A bad sector is repaired by writing it, too.
+            Err(error) if is_damage(&error) => {
+                unreadable_count = if error.code == Code::Io { unreadable_count + 1 } else { 0 };
                 damaged.insert(block.hash);
                 result = result.and(Err(error));
             }
-            // A bad sector is repaired by writing it. But the whole archive may be out of order.
-            Err(error) if error.code == Code::Io => {
-                damaged.insert(block.hash);
-                return Err(error);
-            }
-            read => read?,
+            Err(error) => return Err(error),
         }
     }
     result

@@ -40,6 +40,11 @@ fn backed_up(group: &Group, text: &str) -> u64 {
     eventually("a backup", || Some(status(group).backup_index).filter(|it| *it >= index))
 }
 
+/// A text that fills more than one block.
+fn long_text(separator: char) -> String {
+    (0..900_000).map(|it| format!("{it}{separator}")).collect()
+}
+
 fn indexes(archive: &Arc<dyn Storage>) -> Vec<u64> {
     backup::list(&**archive).unwrap().into_iter().flatten().map(|it| it.backup.index).collect()
 }
@@ -223,6 +228,36 @@ fn the_backup_of_an_idle_group_is_read_again_and_repaired() {
 }
 
 #[test]
+fn one_repair_writes_all_unreadable_blocks_again() {
+    let folder = Folder::new();
+    let (counted, attempts) = counting(&open_archive(&folder.node(9)), "backup");
+    let (bad, repairs) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Vec::new())));
+    let (sectors, noted) = (bad.clone(), repairs.clone());
+    let archive = hooked(&counted, move |method, name| {
+        let mut sectors = sectors.lock().unwrap();
+        let Some(position) = sectors.iter().position(|it| it == name) else { return Ok(()) };
+        if method == "get" {
+            return Err(Error::rejected(Code::Io, "bad sector"));
+        } else if method == "put" {
+            sectors.remove(position);
+            noted.lock().unwrap().push(attempts.load(SeqCst));
+        }
+        Ok(())
+    });
+    let member = alone(&folder, &archive);
+    propose(&member.group, &long_text(',')).unwrap();
+    propose(&member.group, &long_text(';')).unwrap();
+    backed_up(&member.group, &long_text(' '));
+    *bad.lock().unwrap() = blocks(&archive);
+    eventually("the repair", || backup::find(&*archive, 1, 0, true).ok());
+    let mut repairs = repairs.lock().unwrap().clone();
+    assert!(repairs.len() > 2, "{repairs:?}");
+    repairs.dedup();
+    // A verification that was under way may have passed some blocks before they went bad.
+    assert!(repairs.len() <= 2, "{repairs:?}");
+}
+
+#[test]
 fn a_repair_that_waits_for_a_prune_does_not_read_intact_blocks_again() {
     let folder = Folder::new();
     let files = open_archive(&folder.node(9));
@@ -244,7 +279,7 @@ fn a_repair_that_waits_for_a_prune_does_not_read_intact_blocks_again() {
         Ok(())
     });
     let member = alone(&folder, &archive);
-    backed_up(&member.group, &(0..900_000).map(|it| format!("{it} ")).collect::<String>());
+    backed_up(&member.group, &long_text(' '));
     let all = blocks(&files);
     assert!(all.len() > 1, "{all:?}");
     let rotten = victim.get_or_init(|| all[0].clone());
