@@ -278,6 +278,10 @@ impl Comparisons {
             // No verdict is possible until more members have sent their hashes.
             return Vec::new();
         }
+        // A tie does not clear a member that a majority has outvoted, nor blame the others.
+        let mut trusted = reported.iter().filter(|(member, _)| !self.is_outvoted(*member));
+        let first = trusted.next().map(|(_, hash)| *hash);
+        let usual = usual.or(first.filter(|first| trusted.all(|(_, hash)| hash == first)));
         let mut found = Vec::new();
         for (member, hash) in reported {
             let known = self.verdicts.get(&member).copied().unwrap_or_default();

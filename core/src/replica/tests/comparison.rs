@@ -134,3 +134,18 @@ fn a_comparison_succeeds_when_the_member_that_differs_is_removed() {
     pass(&mut world, 3 * INTERVAL_TICKS, true);
     assert!(world.status(1).compared_index > index);
 }
+
+#[test]
+fn the_member_that_differs_stays_the_only_one_when_another_is_removed() {
+    let mut world = comparing();
+    world.node_mut(3).machine.entries[0].1 = "wrong".into();
+    world.propose(1, "second");
+    world.run(&[&[1, 2, 3]], 3 * INTERVAL_TICKS);
+    world.change(1, vec![crate::Change::remove(2)]);
+    for _ in 0..2 {
+        world.run(&[&[1, 2, 3]], 3 * INTERVAL_TICKS);
+        assert!(world.status(1).warning.is_none(), "{:?}", world.status(1).warning);
+        assert!(world.node(3).replica.as_ref().unwrap().check_not_diverged().is_err());
+        world.propose(1, "more");
+    }
+}
