@@ -174,13 +174,27 @@ impl SnapshotStore {
         }
         last_resorts.sort_by_key(|manifest| Reverse(manifest.point.index));
         for manifest in last_resorts {
-            let has_other = matches!(self.catalog().newest(manifest.point.group_id), Ok(Some(_)));
+            let has_other = self.has_intact_snapshot(manifest.point.group_id);
             self.add_intact(manifest, !has_other);
         }
         groups.iter().for_each(|group_id| self.catalog().mark_older_obsolete(*group_id, None));
         // Make the removal of manifests durable before their blocks are removed.
         self.sync()?;
         Ok(unreadable)
+    }
+
+    /// Reads the ready snapshots of a group, newest first, until one is not found damaged.
+    fn has_intact_snapshot(&self, group_id: GroupId) -> bool {
+        let mut content = Vec::new();
+        loop {
+            let Ok(Some(newest)) = self.catalog().newest(group_id) else { return false };
+            match newest.blocks.iter().try_for_each(|block| self.read_block(block, &mut content)) {
+                Err(error) if error.code == Code::Corrupted => {
+                    self.catalog().mark_damaged(group_id, newest.point.snapshot, error);
+                }
+                _ => return true,
+            }
+        }
     }
 
     fn add_intact(&self, manifest: Manifest, is_consistent: bool) {

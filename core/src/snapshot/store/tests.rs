@@ -852,3 +852,15 @@ fn a_whole_log_needs_no_storage_after_a_skip_and_a_recovery() {
     let store = SnapshotStore::open_later(Arc::new(storage), &[log_with_skip(1, true)], SMALL);
     assert_eq!(newest_index(&store), None);
 }
+
+#[test]
+fn a_damaged_snapshot_does_not_hide_the_last_resort_of_a_recovery() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    let older = receive(&store, 8, 8).unwrap();
+    receive(&store, 15, 15).unwrap();
+    store.storage().put(&block_name(&older.blocks[0].hash), b"rotten!!").unwrap();
+    store.storage().sync().unwrap();
+    drop(store);
+    assert_eq!(newest_index(&try_open(disk, &[log_with_skip(5, true)]).unwrap()), Some(15));
+}
