@@ -203,8 +203,9 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         say(&warning);
     }
     if group.may_keep_skipped {
-        say("The group has skipped an entry. If this node has no state without that entry's effect, and its log cannot rebuild");
-        say("one, the recovery keeps the effect. An effect that an earlier recovery has kept is lost if that state is lost.");
+        say("This log has a decision to skip an entry. The effect of that entry is lost, unless this node has no state without it:");
+        say("its on-disk state has the effect, or its log is compacted and only a snapshot with the effect is left.");
+        say("An effect that an earlier recovery has kept is lost only if that state is lost.");
     }
     if let Some(mark) = node.mark()? {
         say(&format!(

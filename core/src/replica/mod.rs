@@ -130,7 +130,7 @@ pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
 pub use self::health::{Condition, ConditionKey};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;
-pub use self::members::recovery::{recover_alone, HeldGroup};
+pub use self::members::recovery::{may_keep_skipped, recover_alone, HeldGroup};
 pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone};
 pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
 pub use crate::types::status::GroupStatus as ReplicaStatus;

@@ -10,7 +10,7 @@ use crate::log::{
     CheckpointPlace, Log, LogOptions, LogStatus, ProgramStore, RecoveredGroup, SLED_FOLDER,
 };
 use crate::options::NodeOptions;
-use crate::replica::{is_tombstone, recover_alone, tombstone, HeldGroup};
+use crate::replica::{is_tombstone, may_keep_skipped, recover_alone, tombstone, HeldGroup};
 use crate::runtime::{refuse_in_forked_child, with_signals_blocked};
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
@@ -148,7 +148,9 @@ impl StoppedNode {
                 .map(|manifest| (manifest.point.index, manifest.stream_bytes))
                 .collect(),
             lacks_snapshot: held.snapshot_index_min.is_some_and(|min| !has_one_from(min)),
-            may_keep_skipped: held.may_keep_skipped,
+            // A log that cannot be read is reported by `verify`, and cannot be recovered.
+            may_keep_skipped: may_keep_skipped(group, &*self.log.reader(group.log_id))
+                .unwrap_or(false),
         })
     }
 

@@ -34,8 +34,6 @@ pub struct HeldGroup {
     /// The index up to which the state must come from a snapshot, because the log lacks those
     /// entries. `None` if it lacks none, or the state machine keeps its own state.
     pub snapshot_index_min: Option<Index>,
-    /// Whether a state that this node has stored may have the effect of a skipped entry.
-    pub may_keep_skipped: bool,
 }
 
 impl HeldGroup {
@@ -48,11 +46,9 @@ impl HeldGroup {
                 former_formations: Vec::new(),
                 members,
                 snapshot_index_min: None,
-                may_keep_skipped: false,
             });
         }
         let meta = Meta::from_bytes(&group.meta)?;
-        let may_keep_skipped = !meta.distrusted.is_empty();
         let Meta { raft_id, formation, former_formations, last_user_index, .. } = meta;
         let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
         let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
@@ -60,14 +56,7 @@ impl HeldGroup {
             true => Vec::new(),
             false => Membership::from_bytes(&group.membership)?.to_public(),
         };
-        Ok(HeldGroup {
-            raft_id,
-            formation,
-            former_formations,
-            members,
-            snapshot_index_min,
-            may_keep_skipped,
-        })
+        Ok(HeldGroup { raft_id, formation, former_formations, members, snapshot_index_min })
     }
 
     /// Whether this node is a voter, and not the only member.
@@ -100,17 +89,7 @@ pub fn recover_alone(
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
     let mut membership = Membership::from_bytes(&group.membership)?;
-    let mut newest: Option<Membership> = None;
-    for_each_later_membership(group, reader, |since, next| {
-        // The replica has not acted on this decision. An interrupted recovery also raises the
-        // repaired index, but not the commit index.
-        let is_new = since > meta.repaired_index.min(group.hard_state.commit);
-        let before = newest.as_ref().unwrap_or(&membership);
-        if let Some(entry) = next.first_new_skip(before).filter(|_| is_new) {
-            meta.distrusted.add_skip(entry, since);
-        }
-        newest = Some(next);
-    })?;
+    let newest = commit_whole_log(group, reader, &membership, &mut meta)?;
     if let Some(newest) = newest.filter(|_| !is_on(Bug::RecoverWithAnOldMembership)) {
         // Its versions and skipped entries may already have taken effect. This node continues even
         // if it was about to be removed.
@@ -150,19 +129,41 @@ pub fn recover_alone(
     Ok(vec![Record::Meta(meta.to_bytes()), Record::HardState(hard_state), membership])
 }
 
-/// Visits the index and membership of each configuration entry after the recorded membership.
-fn for_each_later_membership(
+/// Whether a recovery would find a skipped entry whose effect a stored state may have.
+///
+/// **Errors**: `Corrupted`; any error from `reader`.
+pub fn may_keep_skipped(group: &RecoveredGroup, reader: &dyn EntryReader) -> Result<bool> {
+    if group.meta.is_empty() || group.membership.is_empty() {
+        return Ok(false);
+    }
+    let mut meta = Meta::from_bytes(&group.meta)?;
+    commit_whole_log(group, reader, &Membership::from_bytes(&group.membership)?, &mut meta)?;
+    Ok(!meta.distrusted.is_empty())
+}
+
+/// Notes in `meta` the skips of the configuration entries after the `recorded` membership. Returns
+/// the membership of the last one.
+fn commit_whole_log(
     group: &RecoveredGroup,
     reader: &dyn EntryReader,
-    mut visit: impl FnMut(Index, Membership),
-) -> Result<()> {
-    let mut next = group.membership_index.max(group.compacted_index) + 1;
+    recorded: &Membership,
+    meta: &mut Meta,
+) -> Result<Option<Membership>> {
+    // The replica has acted on the decisions up to here. An interrupted recovery also raises the
+    // repaired index, but not the commit index.
+    let noticed_index = meta.repaired_index.min(group.hard_state.commit);
+    let (mut newest, mut next) = (None, group.membership_index.max(group.compacted_index) + 1);
     while next <= group.last_index {
         let entries = reader.read(next, group.last_index + 1, SCAN_BYTES_MAX)?;
         for entry in entries.iter().filter(|entry| entry.entry_type != EntryType::EntryNormal) {
-            visit(entry.index, ConfChange::from_bytes(&entry.data)?.1);
+            let (_, membership) = ConfChange::from_bytes(&entry.data)?;
+            let skipped = membership.first_new_skip(newest.as_ref().unwrap_or(recorded));
+            if let Some(skipped) = skipped.filter(|_| entry.index > noticed_index) {
+                meta.distrusted.add_skip(skipped, entry.index);
+            }
+            newest = Some(membership);
         }
         next += entries.len() as u64;
     }
-    Ok(())
+    Ok(newest)
 }

@@ -1,8 +1,8 @@
 //! Tests of entries that no state machine can apply.
 
-use super::world::World;
+use super::world::{Reader, World};
 use crate::machine::MachineKind;
-use crate::replica::Event;
+use crate::replica::{may_keep_skipped, Event};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, NodeId};
 use crate::types::status::Role;
@@ -212,6 +212,8 @@ fn a_recovery_that_commits_a_skip_does_not_keep_the_effect_if_the_log_is_whole()
     skip(&mut world, 3, index);
     world.sync(3);
     (1..=3).for_each(|node_id| world.crash(node_id));
+    let node = world.node(3);
+    assert!(may_keep_skipped(&node.durable.recovered(), &Reader(node.log.clone())).unwrap());
     world.recover(3);
     restart_third(&mut world);
     assert_eq!(world.applied(3), ["before"]);
