@@ -118,6 +118,8 @@ pub(super) struct Written {
 pub struct Barrier {
     pub(super) writer: Writer,
     pub(super) pending: Pending,
+    /// Its last record is a seal.
+    pub(super) is_sealed: bool,
 }
 
 /// A barrier that has run.
@@ -136,7 +138,13 @@ impl Barrier {
     /// Writes and syncs the records. If that fails, `Log::finish_barrier` returns the error.
     pub fn run(mut self) -> FinishedBarrier {
         let result = self.writer.write(&mut self.pending);
-        FinishedBarrier { writer: self.writer, pending: self.pending, result }
+        let mut finished = FinishedBarrier { writer: self.writer, pending: self.pending, result };
+        if let Some(lsn) = finished.durable_lsn().filter(|_| self.is_sealed) {
+            // The loss of the seal itself is harmless.
+            finished.writer.newest.sealed_lsn = lsn - 1;
+            finished.writer.newest_file.note_seal(finished.writer.newest);
+        }
+        finished
     }
 }
 
@@ -255,7 +263,7 @@ impl Writer {
         let (checkpoint, bytes) = (self.checkpoint, file.bytes);
         let previous = self.newest.number;
         let header = SegmentHeader { sequence, salt, checkpoint, bytes, previous };
-        self.newest = Newest { sequence, number: file.number, previous };
+        self.newest = Newest { sequence, number: file.number, previous, ..self.newest };
         self.newest_file.write(self.newest)?;
         self.files.attach(&mut self.direct, &file);
         file.write_blocks(&mut self.direct, [&header.encode()[..]].into_iter(), BLOCK_BYTES, 0)?;

@@ -526,7 +526,7 @@ impl Log {
         let pending = std::mem::replace(&mut self.pending, empty);
         self.barrier_bytes = pending.bytes();
         self.usual_barrier_bytes = (15 * self.usual_barrier_bytes + self.barrier_bytes) / 16;
-        Some(Barrier { writer, pending })
+        Some(Barrier { writer, pending, is_sealed: self.is_sealed })
     }
 
     /// Processes the result of a barrier, and returns the position up to which

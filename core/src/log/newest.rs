@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::batch::BLOCK_BYTES;
 use super::codec::Fields;
 use super::segment::JOURNAL_FOLDER;
+use super::Lsn;
 use crate::disk::{is_replaced, Disk, File, OpenMode};
 use crate::types::error::{Code, Error, Result};
 
@@ -27,6 +28,8 @@ pub(super) struct Newest {
     /// The number of the file that holds the end of the journal until this segment has a batch; 0
     /// if there is none, or the segment is known to have one.
     pub previous: u64,
+    /// The journal is known to be durable up to here. A seal could be lost with the data before it.
+    pub sealed_lsn: Lsn,
 }
 
 impl Newest {
@@ -37,6 +40,7 @@ impl Newest {
         sector[16..24].copy_from_slice(&self.sequence.to_le_bytes());
         sector[24..32].copy_from_slice(&self.number.to_le_bytes());
         sector[32..40].copy_from_slice(&self.previous.to_le_bytes());
+        sector[40..48].copy_from_slice(&self.sealed_lsn.to_le_bytes());
         let crc = crc32c::crc32c(&sector[12..]);
         sector[8..12].copy_from_slice(&crc.to_le_bytes());
         sector
@@ -60,12 +64,12 @@ impl Newest {
             return Err(Error::rejected(Code::NewerFormat, message));
         }
         let mut next = || fields.u64().unwrap_or(0);
-        Ok(Some(Newest { sequence: next(), number: next(), previous: next() }))
+        Ok(Some(Newest { sequence: next(), number: next(), previous: next(), sealed_lsn: next() }))
     }
 }
 
-/// The open file. It is written once per segment, before the segment's first batch. It never grows,
-/// so writing it works on a full disk too.
+/// The open file. It is written before the first batch of each segment, and after each seal. It
+/// never grows, so writing it works on a full disk too.
 #[derive(Clone)]
 pub(super) struct NewestFile {
     file: Arc<dyn File>,
@@ -127,6 +131,13 @@ impl NewestFile {
         match is_cut || is_replaced(disk, &path(FILE), &*self.file) {
             true => Err(Error::file_replaced(&self.display)),
             false => Ok(()),
+        }
+    }
+
+    /// Records a later `sealed_lsn`. The earlier one stays true, so this is unsynced and may fail.
+    pub fn note_seal(&self, newest: Newest) {
+        if let Err(error) = self.file.write_at(&newest.encode(), 0) {
+            tracing::debug!(file = self.display, %error, "the seal was not recorded");
         }
     }
 

@@ -38,6 +38,8 @@ pub(super) struct Recovered {
     pub last_lsn: Lsn,
     pub next_log_id: LogId,
     pub is_sealed: bool,
+    /// See [`Newest::sealed_lsn`].
+    sealed_lsn: Lsn,
     /// The last live segment ends with a part of a record that a crash left incomplete.
     pub has_partial_end: bool,
     pub store: Arc<dyn KeyValueStore>,
@@ -53,10 +55,31 @@ pub(super) fn recover(
     open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)>,
 ) -> Result<Recovered> {
     let (files, found) = SegmentFiles::open(disk)?;
-    let numbers: BTreeSet<u64> = found.iter().map(|file| file.number).collect();
-    let (mut segments, mut fresh, mut unreadable) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut identified, mut cut) = (Vec::new(), None);
     for file in found {
-        match file.identify()? {
+        let found = match file.identify() {
+            // Like a file without a header, it is missed only if it is needed.
+            Err(error) if error.code == Code::Corrupted => {
+                cut.get_or_insert(error);
+                Found::Unreadable
+            }
+            found => found?,
+        };
+        identified.push((file, found));
+    }
+    recover_from(files, identified, open_store)
+        .map_err(|error| cut.filter(|_| error.code == Code::Corrupted).unwrap_or(error))
+}
+
+fn recover_from(
+    files: SegmentFiles,
+    identified: Vec<(SegmentFile, Found)>,
+    open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)>,
+) -> Result<Recovered> {
+    let numbers: BTreeSet<u64> = identified.iter().map(|(file, _)| file.number).collect();
+    let (mut segments, mut fresh, mut unreadable) = (Vec::new(), Vec::new(), Vec::new());
+    for (file, found) in identified {
+        match found {
             Found::Used(header) => {
                 let segment = Segment::new(header, file, Summary::default());
                 segments.push(Arc::new(segment));
@@ -85,20 +108,22 @@ pub(super) fn recover(
         last_lsn: state.checkpointed_lsn,
         next_log_id: state.next_log_id.max(1),
         is_sealed: true,
+        sealed_lsn: named.sealed_lsn,
         has_partial_end: false,
         store,
         state,
         deletions: Vec::new(),
     };
     recovered.load_groups()?;
-    let replayed = recovered.replay(segments, &unreadable);
-    let verified = replayed.and_then(|()| recovered.verify_checkpoint());
-    verified.map_err(|error| name_unreadable(error, &unreadable))?;
+    let last = segments.last().map(|last| last.file.clone());
+    recovered.replay(segments, &unreadable).map_err(|error| name_unreadable(error, &unreadable))?;
     if recovered.newest().sequence < named.sequence {
         for number in [named.number, named.previous].into_iter().filter(|number| *number != 0) {
             require_file(&recovered.files, number, &unreadable, &recovered.numbers)?;
         }
     }
+    let verified = recovered.check_sealed(last).and_then(|()| recovered.verify_checkpoint());
+    verified.map_err(|error| name_unreadable(error, &unreadable))?;
     recovered.store.confirm()?;
     // These are free. But a power cut at their next use could keep the first batch without the new
     // header, which could not be told from lost data.
@@ -136,11 +161,24 @@ fn require_file(
 impl Recovered {
     /// The segment that holds the end of the journal.
     pub fn newest(&self) -> Newest {
+        let replayed_seal = self.last_lsn.saturating_sub(1) * u64::from(self.is_sealed);
         self.live.back().map_or(Newest::default(), |live| Newest {
             sequence: live.segment.header.sequence,
             number: live.segment.file.number,
             previous: 0,
+            sealed_lsn: self.sealed_lsn.max(replayed_seal),
         })
+    }
+
+    /// Fails if the journal ends before its last seal. `last` is the file with the newest header.
+    fn check_sealed(&self, last: Option<SegmentFile>) -> Result<()> {
+        let Some(file) = last.filter(|_| self.last_lsn < self.sealed_lsn) else { return Ok(()) };
+        let live = self.live.back().filter(|live| live.segment.file.number == file.number);
+        let what = format!(
+            "the journal ends at position {}, but was durable up to {}",
+            self.last_lsn, self.sealed_lsn
+        );
+        Err(file.corrupted(live.map_or(BLOCK_BYTES as u64, |live| live.end), &what))
     }
 
     fn load_groups(&mut self) -> Result<()> {

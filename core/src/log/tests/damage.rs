@@ -148,8 +148,41 @@ fn a_segment_that_reads_as_zeros_is_named() {
 }
 
 #[test]
-fn a_segment_that_was_cut_off_anywhere_is_named_with_the_place() {
+fn a_sealed_segment_that_reads_as_zeros_after_its_header_is_named() {
     let disk = written(true);
+    let (log, _) = open(&disk.crash(1), 2).unwrap();
+    let last = log.live.back().unwrap();
+    // All but the seal itself, which is the last block.
+    for offset in (4096..last.end - 4096).step_by(4096) {
+        let (damaged, segment) = (disk.crash(1), &last.segment.file);
+        let file = damaged.open(&segment.path, OpenMode::ReadWrite).unwrap();
+        // The position of the seal is recorded again at each start.
+        drop(open(&damaged, 2).unwrap());
+        file.write_at(&vec![0; (segment.bytes - offset) as usize], offset).unwrap();
+        let error = open(&damaged, 3).err().expect("its records are lost");
+        assert!(error.message.contains(&*segment.display), "{error}");
+    }
+}
+
+#[test]
+fn the_loss_of_a_seal_with_its_data_is_noticed_at_the_first_start() {
+    let disk = MemoryDisk::new();
+    let (mut log, _) = open(&disk, 1).unwrap();
+    log.create_group(1);
+    log.barrier().unwrap();
+    let segment = log.live.back().unwrap().segment.file.clone();
+    log.close().unwrap();
+    segment.write(&vec![0; segment.bytes as usize - 4096], 4096).unwrap();
+    let error = open(&disk.image(), 2).err().expect("its records are lost");
+    assert!(error.message.contains(&format!("{} is damaged at", segment.display)), "{error}");
+}
+
+#[test]
+fn a_segment_that_was_cut_off_anywhere_is_named_with_the_place_unless_it_is_free() {
+    let disk = written(true);
+    let intact = describe(&disk.crash(1)).unwrap();
+    let (log, _) = open(&disk.crash(1), 2).unwrap();
+    let is_live = |path: &Path| log.live.iter().any(|live| live.segment.file.path == path);
     let mut random = Random(3);
     for (name, length) in files(&disk).into_iter().filter(|(name, _)| name.ends_with(".segment")) {
         let path = Path::new("journal").join(&name);
@@ -157,6 +190,10 @@ fn a_segment_that_was_cut_off_anywhere_is_named_with_the_place() {
             let damaged = disk.crash(1);
             let file = damaged.open(&path, OpenMode::ReadWrite).unwrap();
             file.set_len(cut).unwrap();
+            if !is_live(&path) {
+                assert!(describe(&damaged).unwrap() == intact, "{name}, {cut}");
+                continue;
+            }
             let error = open(&damaged, 2).err().unwrap();
             assert_eq!(error.code, Code::Corrupted, "{error}");
             let place = format!("{name} is damaged at offset {cut}: ");
@@ -205,7 +242,7 @@ fn a_segment_that_was_named_and_never_used_is_not_missed() {
     let number = log.ready.front().unwrap().number;
     drop(log);
     let files = SegmentFiles::open(Arc::new(disk.clone())).unwrap().0;
-    let named = newest::Newest { sequence: sequence + 1, number, previous: 0 };
+    let named = newest::Newest { sequence: sequence + 1, number, ..Default::default() };
     files.open_newest(named).unwrap();
     let (mut log, again) = open(&disk.crash(1), 3).unwrap();
     assert_eq!(format!("{groups:?}"), format!("{again:?}"));
