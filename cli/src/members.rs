@@ -213,7 +213,7 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
                     ", or, if the earlier directory is back, `--incarnation {later}`{regain}"
                 ),
             };
-            return Err(format!("node {old} votes with its new data directory already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`{otherwise}").into());
+            return Err(format!("node {old} has two members, and the later one votes already. Remove the member that does not run: `raftctl remove {old} --incarnation {earlier}`{otherwise}. If the node was emptied again, run the first command, and then repeat this one").into());
         }
     }
     let leaving = of_node.iter().find(|member| member["role"] != "learner").or(of_node.first());

@@ -419,8 +419,17 @@ impl<C> Diagnosis<'_, C> {
                 && is_expected
         };
         let missed = roster.membership().members.iter().filter(is_missed);
-        let mut causes: Vec<String> =
-            missed.map(|member| roster.describe_silence(member)).collect();
+        // A leader that has stepped down sends nothing to a learner.
+        let describe = |member: &Member| {
+            let (node_id, peers) = (member.node_id, roster.peers());
+            let is_up =
+                peers.is_connected(member.raft_id()) && peers.dial_failure(node_id).is_none();
+            match is_up && !roster.consensus.is_voter() {
+                true => format!("node {node_id} is connected, but no longer leads, or hangs"),
+                false => roster.describe_silence(member),
+            }
+        };
+        let mut causes: Vec<String> = missed.map(describe).collect();
         causes.extend(self.describe_move(roster));
         if self.cx.meta.is_contested {
             causes.push("the group has run twice, and the other formation may still serve".into());

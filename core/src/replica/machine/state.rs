@@ -128,7 +128,7 @@ impl Machine {
             Some(reason @ Distrust::HasSkipped(_)) => (reason.describe(), KEEP),
             Some(reason) if applied >= compacted => (reason.describe(), REBUILD),
             None if compacted < distrusted.end() && !cx.has_on_disk_machine() => {
-                ("is in no stored snapshot without a skipped entry".to_string(), KEEP)
+                ("is in no stored snapshot, or only in one with a skipped entry".to_string(), KEEP)
             }
             _ => ("ends before the log begins".to_string(), ""),
         };

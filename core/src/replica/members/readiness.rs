@@ -139,8 +139,15 @@ impl Readiness {
         if !reports.is_up_to_date(raft_id) {
             let matched = reports.consensus.matched(raft_id).unwrap_or(0);
             let last = reports.consensus.last_index();
+            let needs_state = matched < reports.consensus.log().compacted_index().max(1);
+            let cause = match reports.own.impairment.filter(|it| it.lacks_state() && needs_state) {
+                Some(own) => {
+                    format!(", and the leader, which must send its state, {}", own.description())
+                }
+                None => String::new(),
+            };
             return Some(format!(
-                "node {node_id} has the log up to index {matched} of {last} only"
+                "node {node_id} has the log up to index {matched} of {last} only{cause}"
             ));
         }
         let (applied, index) = (reports.last_report_of(raft_id).applied_index, self.index);

@@ -138,7 +138,9 @@ pub fn may_keep_skipped(group: &RecoveredGroup, reader: &dyn EntryReader) -> Res
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
     commit_whole_log(group, reader, &Membership::from_bytes(&group.membership)?, &mut meta)?;
-    Ok(!meta.distrusted.is_empty())
+    // No in-memory state machine starts from a snapshot that the log does not continue.
+    let index_min = if meta.last_user_index.is_some() { 0 } else { group.compacted_index };
+    Ok(meta.distrusted.end() > index_min)
 }
 
 /// Notes in `meta` the skips of the configuration entries after the `recorded` membership. Returns
