@@ -55,20 +55,22 @@ pub(super) fn recover(
     open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)>,
 ) -> Result<Recovered> {
     let (files, found) = SegmentFiles::open(disk)?;
-    let (mut identified, mut cut) = (Vec::new(), None);
+    let (mut identified, mut cut) = (Vec::new(), Vec::new());
     for file in found {
         let found = match file.identify() {
             // Like a file without a header, it is missed only if it is needed.
             Err(error) if error.code == Code::Corrupted => {
-                cut.get_or_insert(error);
+                cut.push((file.display.clone(), error));
                 Found::Unreadable
             }
             found => found?,
         };
         identified.push((file, found));
     }
-    recover_from(files, identified, open_store)
-        .map_err(|error| cut.filter(|_| error.code == Code::Corrupted).unwrap_or(error))
+    recover_from(files, identified, open_store).map_err(|error| {
+        let is_named = |file: &str| error.code == Code::Corrupted && error.message.contains(file);
+        cut.into_iter().find(|(file, _)| is_named(file)).map_or(error, |(_, cut)| cut)
+    })
 }
 
 fn recover_from(
@@ -89,7 +91,11 @@ fn recover_from(
         }
     }
     segments.sort_by_key(|segment| segment.header.sequence);
-    let named = files.read_newest()?.unwrap_or_default();
+    let named = match (files.read_newest()?, unreadable.first()) {
+        // Nothing shows that it was free.
+        (None, Some(file)) => return Err(file.corrupted(0, "the header is unreadable")),
+        (named, _) => named.unwrap_or_default(),
+    };
     // The process may have died after naming a segment and before using it.
     if segments.last().map_or(0, |last| last.header.sequence) < named.sequence {
         require_file(&files, named.number, &unreadable, &numbers)?;
@@ -115,19 +121,26 @@ fn recover_from(
         deletions: Vec::new(),
     };
     recovered.load_groups()?;
-    let last = segments.last().map(|last| last.file.clone());
+    let has_header = segments.last().is_some_and(|last| last.file.number == named.number);
     recovered.replay(segments, &unreadable).map_err(|error| name_unreadable(error, &unreadable))?;
     if recovered.newest().sequence < named.sequence {
         for number in [named.number, named.previous].into_iter().filter(|number| *number != 0) {
             require_file(&recovered.files, number, &unreadable, &recovered.numbers)?;
         }
     }
-    let verified = recovered.check_sealed(last).and_then(|()| recovered.verify_checkpoint());
+    let verified = recovered.check_sealed(named.number, has_header);
+    let verified = verified.and_then(|()| recovered.verify_checkpoint());
     verified.map_err(|error| name_unreadable(error, &unreadable))?;
     recovered.store.confirm()?;
     // These are free. But a power cut at their next use could keep the first batch without the new
     // header, which could not be told from lost data.
-    unreadable.iter().try_for_each(|file| recovered.files.delete(file))?;
+    for file in &unreadable {
+        tracing::warn!(
+            file = &*file.display,
+            "a segment that is not needed is damaged, and is dropped"
+        );
+        recovered.files.delete(file)?;
+    }
     Ok(recovered)
 }
 
@@ -170,15 +183,20 @@ impl Recovered {
         })
     }
 
-    /// Fails if the journal ends before its last seal. `last` is the file with the newest header.
-    fn check_sealed(&self, last: Option<SegmentFile>) -> Result<()> {
-        let Some(file) = last.filter(|_| self.last_lsn < self.sealed_lsn) else { return Ok(()) };
-        let live = self.live.back().filter(|live| live.segment.file.number == file.number);
-        let what = format!(
-            "the journal ends at position {}, but was durable up to {}",
-            self.last_lsn, self.sealed_lsn
-        );
-        Err(file.corrupted(live.map_or(BLOCK_BYTES as u64, |live| live.end), &what))
+    /// Fails if the journal ends before its last seal. `number` is the file of the newest segment.
+    fn check_sealed(&self, number: u64, has_header: bool) -> Result<()> {
+        if self.last_lsn >= self.sealed_lsn {
+            return Ok(());
+        }
+        let live = self.live.back().filter(|live| live.segment.file.number == number);
+        let offset = live.map_or(if has_header { BLOCK_BYTES as u64 } else { 0 }, |live| live.end);
+        Err(Error::damaged(format!(
+            "{} is damaged at offset {offset}: the journal ends at position {}, but was durable up \
+             to {}",
+            self.files.display_segment(number),
+            self.last_lsn,
+            self.sealed_lsn
+        )))
     }
 
     fn load_groups(&mut self) -> Result<()> {

@@ -164,14 +164,19 @@ fn a_sealed_segment_that_reads_as_zeros_after_its_header_is_named() {
     }
 }
 
-#[test]
-fn the_loss_of_a_seal_with_its_data_is_noticed_at_the_first_start() {
+fn with_one_sealed_segment() -> (MemoryDisk, segment::SegmentFile) {
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk, 1).unwrap();
     log.create_group(1);
     log.barrier().unwrap();
     let segment = log.live.back().unwrap().segment.file.clone();
     log.close().unwrap();
+    (disk, segment)
+}
+
+#[test]
+fn the_loss_of_a_seal_with_its_data_is_noticed_at_the_first_start() {
+    let (disk, segment) = with_one_sealed_segment();
     segment.write(&vec![0; segment.bytes as usize - 4096], 4096).unwrap();
     let error = open(&disk.image(), 2).err().expect("its records are lost");
     assert!(error.message.contains(&format!("{} is damaged at", segment.display)), "{error}");
@@ -200,6 +205,32 @@ fn a_segment_that_was_cut_off_anywhere_is_named_with_the_place_unless_it_is_free
             assert!(error.message.contains(&place), "{error}");
         }
     }
+}
+
+#[test]
+fn damage_to_all_files_of_the_journal_does_not_pass_for_a_new_log() {
+    type Damage = fn(&dyn crate::disk::File, u64) -> std::io::Result<()>;
+    let damages: [Damage; 2] =
+        [|file, _| file.set_len(0), |file, bytes| file.write_at(&vec![0; bytes as usize], 0)];
+    for damage in damages {
+        let (disk, _) = with_one_sealed_segment();
+        for (name, bytes) in files(&disk) {
+            let file = disk.open(&Path::new("journal").join(name), OpenMode::ReadWrite).unwrap();
+            damage(&*file, bytes).unwrap();
+        }
+        assert_eq!(open(&disk, 2).err().expect("its records are lost").code, Code::Corrupted);
+    }
+}
+
+#[test]
+fn a_sealed_segment_that_has_its_unused_header_again_is_named() {
+    let (disk, segment) = with_one_sealed_segment();
+    let files = SegmentFiles::open(Arc::new(disk.image())).unwrap().0;
+    let mut header = vec![0; 4096];
+    files.create(segment.bytes, 0).unwrap().read(&mut header, 0).unwrap();
+    segment.write(&header, 0).unwrap();
+    let error = open(&disk, 2).err().expect("its records are lost");
+    assert!(error.message.contains(&*segment.display), "{error}");
 }
 
 #[test]
