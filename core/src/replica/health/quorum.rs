@@ -26,7 +26,17 @@ impl Quorum<'_> {
         };
         let keeps_up =
             roster.consensus.matched(member) >= Some(peers.sampled_commit_index().max(1));
-        roster.answers(member) && takes_entries && keeps_up
+        roster.answers(member) && !self.ignores_leader(member) && takes_entries && keeps_up
+    }
+
+    /// Whether a member answers neither heartbeats nor entries. One that this leader cannot reach
+    /// may still be heard, since it asks for votes or for a leader.
+    fn ignores_leader(&self, member: RaftId) -> bool {
+        let (peers, clock) = (self.roster.peers(), self.roster.clock);
+        let answered_at = peers.get(member).and_then(|it| it.answered_at.max(it.acknowledged_at));
+        member != self.roster.own_id
+            && peers.leads_since().is_some_and(|since| clock.has_lasted(since))
+            && !answered_at.is_some_and(|at| clock.is_recent(at))
     }
 
     /// How many voters other than `without` store entries, beyond the majority that is needed.
@@ -76,6 +86,10 @@ impl Quorum<'_> {
         let (listed, peers) = (reports.membership().get(member)?, reports.peers());
         if !reports.answers(member) || peers.get(member).is_some_and(|peer| peer.is_disconnected) {
             return Some(reports.silence_of(listed));
+        }
+        if self.ignores_leader(member) {
+            let cause = peers.describe_dial_failure(listed.node_id);
+            return Some(format!("sends messages, but does not answer those of the leader{cause}"));
         }
         let refuses = || reports.report_of(member).is_some_and(|report| report.refuses_entries);
         let description = match reports.impairment_of(member) {

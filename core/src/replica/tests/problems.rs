@@ -710,3 +710,20 @@ fn a_save_that_a_member_needs_is_reported_behind_steady_ones_if_nothing_commits(
     assert_says(&world, 1, "a member needs waits for one of this node's saving threads");
     assert_says(&world, 1, "a member that needs it: a snapshot has waited");
 }
+
+#[test]
+fn a_member_that_is_heard_but_not_reached_does_not_count() {
+    let mut world = running(3);
+    for tick in 0..80 {
+        (1..=3).for_each(|node_id| world.tick(node_id));
+        while (1..=3).any(|node_id| world.sync(node_id)) || !world.network.is_empty() {
+            if let Some(packet) = world.network.pop_front().filter(|packet| packet.to != 3) {
+                world.deliver(packet);
+            }
+        }
+        if tick > 20 {
+            assert_eq!(condition(&world, 1).failures_tolerated, 0, "at tick {tick}");
+            assert!(!condition(&world, 2).can_stop, "at tick {tick}");
+        }
+    }
+}
