@@ -49,8 +49,23 @@ pub struct Comparisons {
 #[derive(Clone, Copy, Debug, Default)]
 struct Verdict {
     index: Index,
-    /// Its state differed from the majority's.
-    differs: bool,
+    standing: Standing,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Standing {
+    #[default]
+    Agrees,
+    /// The states differ, and no majority says which is right.
+    Tied,
+    /// Its state differed from a majority's, and has not agreed with the others since.
+    Outvoted,
+}
+
+impl Verdict {
+    fn differs(&self) -> bool {
+        self.standing != Standing::Agrees
+    }
 }
 
 impl Comparisons {
@@ -67,27 +82,29 @@ impl Comparisons {
     pub fn different_at(&self, member: RaftId) -> Index {
         self.verdicts
             .get(&member)
-            .filter(|verdict| verdict.differs)
+            .filter(|verdict| verdict.differs())
             .map_or(0, |verdict| verdict.index)
     }
 
-    /// Whether the state of a member differs, and that of some other member does not.
+    /// Whether the state of a member is known to be the wrong one.
     pub fn is_outvoted(&self, member: RaftId) -> bool {
-        let index = self.different_at(member);
-        index > 0
-            && self.verdicts.values().any(|verdict| verdict.index >= index && !verdict.differs)
+        self.verdicts.get(&member).is_some_and(|verdict| verdict.standing == Standing::Outvoted)
     }
 
     pub fn has_found_difference(&self) -> bool {
-        self.verdicts.values().any(|verdict| verdict.differs)
+        self.verdicts.values().any(Verdict::differs)
     }
 
     /// The warning of the replica `own`, if its state differs.
     pub fn warning(&self, own: RaftId) -> Option<Error> {
         let index = Some(self.different_at(own)).filter(|index| *index > 0)?;
+        let effect = match self.is_outvoted(own) {
+            true => "It is outvoted, and withholds its state until it restarts",
+            false => "No majority agrees, so copy the states before you replace any",
+        };
         let message = format!(
             "at index {index}, the state machine of this node had a different state from those of \
-             other members; its `apply` may depend on more than the entries"
+             other members; its `apply` may depend on more than the entries. {effect}"
         );
         Some(Error::rejected(Code::Corrupted, message))
     }
@@ -285,11 +302,15 @@ impl Comparisons {
         let mut found = Vec::new();
         for (member, hash) in reported {
             let known = self.verdicts.get(&member).copied().unwrap_or_default();
-            // Without a majority, each of them may be the one that is wrong.
-            let differs = usual != Some(hash);
+            let standing = match usual {
+                Some(usual) if usual == hash => Standing::Agrees,
+                None if known.standing != Standing::Outvoted => Standing::Tied,
+                _ => Standing::Outvoted,
+            };
             if known.index <= index {
-                self.verdicts.insert(member, Verdict { index, differs });
-                if differs && !known.differs {
+                let verdict = Verdict { index, standing };
+                self.verdicts.insert(member, verdict);
+                if verdict.differs() && !known.differs() {
                     found.push(member);
                 }
             }
@@ -348,6 +369,19 @@ mod tests {
         let (comparisons, found) =
             reported(&[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 3, 8), (13, 1, 7)], &[1, 2, 3]);
         assert_eq!((found, comparisons.different_at(RaftId::new(3))), (vec![3], 5));
+    }
+
+    #[test]
+    fn a_member_stays_outvoted_when_the_others_come_to_differ_too() {
+        let (comparisons, found) = reported(
+            &[(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 1, 4), (9, 2, 5), (9, 3, 6)],
+            &[1, 2, 3],
+        );
+        assert_eq!(found, [3, 1, 2]);
+        assert_eq!(
+            [1, 2, 3].map(|id| comparisons.is_outvoted(RaftId::new(id))),
+            [false, false, true]
+        );
     }
 
     #[test]
