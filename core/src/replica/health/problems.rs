@@ -270,7 +270,14 @@ impl<C> Diagnosis<'_, C> {
         let said = |code, message: &str| Some(Error::rejected(code, message));
         let (cx, machine) = (self.cx, self.machine);
         match problem {
-            Problem::LostState => machine.loss().cloned(),
+            Problem::LostState => {
+                let loss = machine.loss()?;
+                let refuser = machine.state_refuser().and_then(|id| self.members.node_of(id));
+                let refusal = refuser.map_or(String::new(), |node_id| {
+                    format!("; node {node_id} has not given its state: its health says why")
+                });
+                said(loss.code, &format!("{}{refusal}", loss.message))
+            }
             Problem::SecondGroup => self.health.rivals.warning(cx.now()).cloned(),
             Problem::RestoreDelayed => machine.restore_delay().cloned(),
             Problem::LogUnreadable => match roster.consensus.read_failures().oldest() {
@@ -425,7 +432,10 @@ impl<C> Diagnosis<'_, C> {
             let is_up =
                 peers.is_connected(member.raft_id()) && peers.dial_failure(node_id).is_none();
             match is_up && !roster.consensus.is_voter() {
-                true => format!("node {node_id} is connected, but no longer leads, or hangs"),
+                true => format!(
+                    "node {node_id} at {} is connected, but sends no heartbeats",
+                    member.address
+                ),
                 false => roster.describe_silence(member),
             }
         };
