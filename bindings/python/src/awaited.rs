@@ -27,7 +27,11 @@ enum State {
 /// The awaitable calls on one stream. At most one is pending at a time.
 #[pyclass(frozen, module = "libraft._libraft")]
 #[derive(Clone, Default)]
-pub struct AwaitedCalls(Arc<Mutex<State>>);
+pub struct AwaitedCalls {
+    state: Arc<Mutex<State>>,
+    /// Makes the last writes, if a buffer may still hold some.
+    flush: Arc<Mutex<Option<Py<PyAny>>>>,
+}
 
 #[pymethods]
 impl AwaitedCalls {
@@ -41,9 +45,15 @@ impl AwaitedCalls {
         self.enter(name, State::Pending(name.to_string())).map_err(|message| invalid(py, message))
     }
 
+    /// Has `flush` called when the callback has succeeded.
+    fn flush_with(&self, flush: Py<PyAny>) {
+        let replaced = self.flush.lock().replace(flush);
+        drop(replaced);
+    }
+
     /// Ends the pending call. If it has raised `error`, the stream fails.
     fn end(&self, error: Option<&str>) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let State::Pending(name) = &*state else { return };
         *state = error.map_or(State::Idle, |error| {
             State::Failed(format!(
@@ -67,9 +77,15 @@ impl AwaitedCalls {
         .map_err(|message| invalid(py, message))
     }
 
+    /// The callback has succeeded. Writes what its buffers still hold.
+    pub fn flush(&self, py: Python<'_>) -> PyResult<()> {
+        let flush = self.flush.lock().take();
+        flush.map_or(Ok(()), |flush| flush.call0(py).map(drop))
+    }
+
     /// Whether the callback has made no call on the stream. Ask before [`AwaitedCalls::finish`].
     pub fn is_unused(&self) -> bool {
-        matches!(*self.0.lock(), State::Unused)
+        matches!(*self.state.lock(), State::Unused)
     }
 
     /// Wraps a stream, so that a long call stops when the stream fails.
@@ -88,7 +104,7 @@ impl AwaitedCalls {
 
     /// Returns text, because creating an exception runs Python code, which must not hold the lock.
     fn require_idle(&self, next: State, why: impl FnOnce(&str) -> String) -> Result<(), String> {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let message = match &*state {
             State::Unused | State::Idle => {
                 *state = next;
@@ -110,7 +126,7 @@ pub struct Guarded<S> {
 
 impl<S> Guarded<S> {
     fn stream(&mut self) -> io::Result<&mut S> {
-        match &*self.calls.0.lock() {
+        match &*self.calls.state.lock() {
             State::Failed(message) => Err(io::Error::other(message.clone())),
             State::Unused | State::Idle | State::Pending(_) => Ok(&mut self.stream),
         }

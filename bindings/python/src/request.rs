@@ -57,7 +57,10 @@ impl Unanswered {
         program: &Arc<Program>,
         returned: PyResult<Bound<'_, PyAny>>,
     ) -> Answer {
-        let returned = returned.and_then(|value| self.check_saved(&value).map(|()| value));
+        let returned = returned.and_then(|value| {
+            self.calls.as_ref().map_or(Ok(()), |calls| calls.flush(py))?;
+            self.check_returns_no_state(&value).map(|()| value)
+        });
         match self.calls.as_ref().map_or(Ok(()), |calls| calls.finish(py)) {
             Ok(()) => self.convert(py, program, returned),
             // The answer waits for a read or write that still runs, and an event loop must not.
@@ -65,21 +68,25 @@ impl Unanswered {
         }
     }
 
-    /// Returns an error if `save_snapshot` may have returned the state instead of writing it, which
-    /// would lose the state. It may return only `None`, or the count that a write has returned.
-    fn check_saved(&self, value: &Bound<'_, PyAny>) -> PyResult<()> {
+    /// Returns an error if a save or a restore may have returned the state, which would be lost.
+    /// Besides `None`, a save may return the count of a write, and a restore a database cursor.
+    fn check_returns_no_state(&self, value: &Bound<'_, PyAny>) -> PyResult<()> {
         let has_written = || self.calls.as_ref().is_some_and(|calls| !calls.is_unused());
-        if self.kind != RequestKind::SaveSnapshot
-            || value.is_none()
-            || value.is_instance_of::<PyInt>() && has_written()
-        {
-            return Ok(());
-        }
+        let advice = match self.kind {
+            _ if value.is_none() => return Ok(()),
+            RequestKind::SaveSnapshot if !(value.is_instance_of::<PyInt>() && has_written()) => {
+                "pass it to writer.write()"
+            }
+            RequestKind::RestoreSnapshot if !value.hasattr("fetchone")? => {
+                "store it in the machine"
+            }
+            _ => return Ok(()),
+        };
         check_done(self.kind, value)?;
+        let (name, returned) = (self.kind.name(), type_name(value));
         let message = format!(
-            "save_snapshot returned {}, which would be discarded: if that is the state, pass it \
-             to writer.write(). Return None",
-            type_name(value)
+            "{name} returned {returned}, which would be discarded: if that is the state, {advice}. \
+             Return None"
         );
         Err(wrong_type(value.py(), &message))
     }

@@ -363,6 +363,23 @@ def test_a_state_that_is_returned_instead_of_written_fails_the_snapshot(
         group.take_snapshot().result()
 
 
+def test_a_state_that_a_restore_returns_instead_of_keeping_stops_the_group(
+    open_node: OpenNode,
+) -> None:
+    with open_node() as node:
+        group = start(node, Counter())
+        group.propose(b"x").result()
+        group.take_snapshot().result()
+
+    class Functional(Counter):
+        def restore_snapshot(self, reader: libraft.SnapshotReader) -> Any:
+            return reader.read()
+
+    group = open_node().start_group(1, Functional())
+    with fails(libraft.Code.RESTORE_FAILED, match="store it in the machine"):
+        group.wait_ready(TIMEOUT_S).result()
+
+
 def test_a_failed_restore_stops_the_group(open_node: OpenNode) -> None:
     with open_node() as node:
         group = start(node, Counter())

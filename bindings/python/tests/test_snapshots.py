@@ -105,6 +105,18 @@ def test_text_and_readinto(open_node: OpenNode) -> None:
     assert found == [4, "grüße\n".encode(), b""]
 
 
+def test_a_wrapper_that_outlives_the_save_is_flushed(open_node: OpenNode) -> None:
+    kept: list[io.TextIOWrapper] = []
+    found: list[bytes] = []
+
+    def save(writer: libraft.SnapshotWriter) -> None:
+        kept.append(io.TextIOWrapper(io.BufferedWriter(writer), encoding="utf-8"))
+        kept[-1].write("the end")
+
+    saved_and_restored(open_node, save, lambda reader: found.append(reader.read()))
+    assert found == [b"the end"]
+
+
 def test_an_empty_snapshot_is_one(open_node: OpenNode) -> None:
     found: list[bytes] = []
     saved_and_restored(open_node, lambda writer: None, lambda reader: found.append(reader.read()))

@@ -739,6 +739,9 @@ class AwaitedCalls:
     def begin(self, name: str) -> None:
         """Admits the awaitable call `name`, which is pending until `end`."""
 
+    def flush_with(self, flush: Callable[[], None]) -> None:
+        """Has `flush` called when the callback has succeeded."""
+
     def end(self, error: str | None) -> None:
         """Ends the pending call. If it has raised `error`, the stream fails."""
 

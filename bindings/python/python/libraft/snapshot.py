@@ -2,10 +2,13 @@
 
 import asyncio
 import concurrent.futures
+import functools
+import gc
 import io
 import os
 import sys
 import threading
+import weakref
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -24,7 +27,9 @@ class SnapshotWriter(io.RawIOBase):
     """A file object to write a snapshot to. Any thread may use it until the callback has ended.
 
     For many small writes, wrap it in an `io.BufferedWriter`; for text, in an `io.TextIOWrapper`.
-    `pickle.dump` and similar functions accept it as it is.
+    `pickle.dump` and similar functions accept it as it is. Close every wrapper before the callback
+    returns, as `with` does. libraft closes those two if they are still open, but it cannot see
+    others, such as a `gzip.GzipFile`: the snapshot would lack what they hold.
 
     `write` and `write_folder` block. In an `async def`, await `awrite` and `awrite_folder` instead.
     """
@@ -36,6 +41,8 @@ class SnapshotWriter(io.RawIOBase):
 
     def writable(self) -> bool:
         """True."""
+        # The wrappers of `io` ask this first.
+        self._calls.flush_with(functools.partial(_close_forgotten_wrappers, weakref.ref(self)))
         return True
 
     def write(self, data: "ReadableBuffer", /) -> int:
@@ -87,6 +94,22 @@ class SnapshotWriter(io.RawIOBase):
     def awrite_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
         """Like `write_folder`, but awaitable. The rules of `awrite` apply."""
         return _awaitable(self, "awrite_folder", lambda: self._native.write_folder(path))
+
+
+def _close_forgotten_wrappers(writer_ref: "weakref.ref[SnapshotWriter]") -> None:
+    """A wrapper closes its writer when it is destroyed, but a reference cycle delays that."""
+    writer = writer_ref()
+    if writer is not None and not writer.closed:
+        _close_wrappers(writer)
+
+
+def _close_wrappers(stream: io.IOBase) -> None:
+    """Closes the file objects that write to `stream`, the outermost first."""
+    kinds = (io.BufferedWriter, io.TextIOWrapper)
+    for wrapper in gc.get_referrers(stream):
+        if issubclass(type(wrapper), kinds) and not wrapper.closed:
+            _close_wrappers(wrapper)
+            wrapper.close()
 
 
 @dataclass(frozen=True)
