@@ -228,6 +228,29 @@ fn the_backup_of_an_idle_group_is_read_again_and_repaired() {
 }
 
 #[test]
+fn a_damaged_block_is_repaired_although_each_attempt_finds_a_newer_backup_made_by_hand() {
+    let folder = Folder::new();
+    let files = open_archive(&folder.node(9));
+    let (by_hand, inner) = (Arc::new(Mutex::new(None::<Group>)), files.clone());
+    let group = by_hand.clone();
+    let archive = hooked(&files, move |method, name| {
+        let is_listing = method == "list" && name.starts_with("backups/");
+        let group = group.lock().unwrap().clone().filter(|_| is_listing);
+        if let Some(group) = group {
+            drop(propose(&group, "more").and_then(|_| back_up(&group, &inner)));
+        }
+        Ok(())
+    });
+    let member = alone(&folder, &archive);
+    backed_up(&member.group, &long_text(' '));
+    backed_up(&member.group, &long_text(','));
+    *by_hand.lock().unwrap() = Some(member.group.clone());
+    blocks(&files).iter().for_each(|block| files.put(block, b"rotten").unwrap());
+    eventually("the repair", || backup::find(&*files, 1, 0, true).ok());
+    *by_hand.lock().unwrap() = None;
+}
+
+#[test]
 fn one_repair_writes_all_unreadable_blocks_again() {
     let folder = Folder::new();
     let (counted, attempts) = counting(&open_archive(&folder.node(9)), "backup");

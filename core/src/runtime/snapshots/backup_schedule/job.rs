@@ -13,7 +13,7 @@ use super::super::back_up::Running;
 use super::known_archives::KnownArchive;
 use super::repairs::Repairs;
 use super::timetable::{GoodBackup, Setback, Task};
-use super::{BackupSchedule, POLL_EVERY};
+use super::{BackupSchedule, POLL_EVERY, PRUNE_PAUSE_MS_MAX};
 use crate::backup::{
     is_damage, read_with_retry, recheck_blocks, remove_expired, remove_unused, verify_blocks,
     Archive, BackupContext, BackupManifest, Mark, Owner, Place, Retention, ScheduledBackup,
@@ -35,6 +35,8 @@ pub(super) struct Findings {
     verified: Option<(Place, GoodBackup)>,
     /// The blocks of the newest backup that were not.
     damaged: BTreeSet<BlockHash>,
+    /// When the last backup of this process began, even if it added nothing or is not verified.
+    written_at_ms: Option<i64>,
     verdicts: Verdicts,
     repairs: Repairs,
 }
@@ -92,15 +94,18 @@ impl Job {
     }
 
     fn back_up(&mut self, progress: &mut Progress) -> Attempt {
-        let (begun_ms, formation) = (self.schedule.now_ms(), self.context.group.status().formation);
+        let (begun_ms, status) = (self.schedule.now_ms(), self.context.group.status());
+        let formation = status.formation;
         let newest = self.places()?.pop().filter(|place| place.formation == formation);
         let archive = Archive::new(&*self.archive);
         let read = newest.as_ref().map(|it| read_with_retry(|| archive.read_manifest(it)));
         let has_damaged_blocks = !self.findings.damaged.is_empty();
         let (interval_ms, repairs) = (self.interval_ms(), &mut self.findings.repairs);
         let is_unreadable = matches!(&read, Some(Err(error)) if is_damage(error));
-        if let Some(place) = newest.as_ref().filter(|_| is_unreadable || has_damaged_blocks) {
-            repairs.on_unreadable(place.number, begun_ms, interval_ms);
+        if let Some(place) = newest.as_ref().filter(|_| is_unreadable) {
+            repairs.on_unreadable_manifest((place.number, status.term), begun_ms, interval_ms);
+        } else if has_damaged_blocks {
+            repairs.on_damaged_blocks(begun_ms, interval_ms);
         }
         let may_repair = repairs.is_allowed(begun_ms);
         let is_replaced = is_unreadable && may_repair;
@@ -111,17 +116,22 @@ impl Job {
             // The rest of this job may take long, or never end.
             self.schedule.update(self.context.group.key, |timetable| timetable.found(at_ms));
         }
-        if let Some((_, manifest)) = known.filter(|_| may_repair) {
-            // The fault may have ended. If not, the repair follows.
+        if let Some((_, manifest)) = known {
+            // The fault may have ended. If not, the next backup writes these blocks again.
             let damaged = &mut self.findings.damaged;
             drop(recheck_blocks(&*self.archive, manifest, &self.context, damaged));
         }
         let is_repair = is_replaced || may_repair && !self.findings.damaged.is_empty();
-        let is_due = is_repair || current_at_ms.is_none_or(|at_ms| begun_ms >= at_ms + interval_ms);
+        // Any backup writes the damaged blocks again, so a retry must not count as a due one.
+        let written_at_ms =
+            self.findings.written_at_ms.filter(|_| !self.findings.damaged.is_empty());
+        let last_ms = current_at_ms.max(written_at_ms);
+        let is_due = is_repair || last_ms.is_none_or(|at_ms| begun_ms >= at_ms + interval_ms);
         let written = if is_due { self.write(previous) } else { Ok(()) };
         match &written {
             Err(Setback::Blocked(rival)) if is_repair => {
-                let message = format!("the newest backup is damaged, and {}", rival.message);
+                let message =
+                    format!("the newest backup is damaged or unreadable, and {}", rival.message);
                 return Err(Setback::Blocked(Error { message, ..rival.clone() }));
             }
             Err(Setback::Blocked(_)) => return written,
@@ -131,6 +141,7 @@ impl Job {
         }
         // The retention also follows a failure, which may be that of a full archive.
         let confirmed_at_ms = (is_due && written.is_ok()).then_some(begun_ms);
+        self.findings.written_at_ms = confirmed_at_ms.or(self.findings.written_at_ms);
         let retained = self.verify_and_retain(formation, confirmed_at_ms, progress);
         written.and(retained.map_err(Setback::from))
     }
@@ -271,8 +282,12 @@ impl Job {
 
     fn verify(&mut self, newest: &Place, manifest: &BackupManifest) -> Result<()> {
         let Findings { damaged, verdicts, .. } = &mut self.findings;
-        damaged.clear();
+        let mut known = std::mem::take(damaged);
         let verified = verify_blocks(&*self.archive, manifest, &self.context, damaged);
+        if verified.as_ref().is_err_and(|error| !is_damage(error)) {
+            // It has not read every block.
+            damaged.append(&mut known);
+        }
         match verified {
             Ok(()) => verdicts.add_intact(newest),
             // Older backups may share the damaged blocks.
@@ -284,10 +299,14 @@ impl Job {
     fn prune(&self) -> Attempt {
         self.check_cluster()?;
         let mut mark = self.mark(Work::Prune);
-        let pruned = self.await_backups(&mut mark).and_then(|()| {
-            let begun_ms = self.schedule.now_ms();
+        let asked_ms = self.schedule.now_ms();
+        let awaited = self.await_backups(&mut mark);
+        let begun_ms = self.schedule.now_ms();
+        // The wait has held up new backups too, even if it was in vain.
+        self.schedule.pause_prunes(begun_ms - asked_ms, 2 * self.interval_ms());
+        let pruned = awaited.and_then(|()| {
             remove_unused(&*self.archive, &mut mark, &self.context, &mut |_, _| ())?;
-            self.schedule.pause_prunes(self.schedule.now_ms() - begun_ms);
+            self.schedule.pause_prunes(self.schedule.now_ms() - begun_ms, PRUNE_PAUSE_MS_MAX);
             Ok(())
         });
         mark.remove(&*self.archive);

@@ -236,9 +236,10 @@ impl BackupSchedule {
         }
     }
 
-    fn pause_prunes(&self, took_ms: i64) {
-        let pause_ms = (took_ms * PRUNE_PAUSE_FACTOR).min(PRUNE_PAUSE_MS_MAX);
-        self.state.lock().next_prune_ms = self.now_ms() + pause_ms;
+    fn pause_prunes(&self, took_ms: i64, pause_ms_max: i64) {
+        let until_ms = self.now_ms() + (took_ms * PRUNE_PAUSE_FACTOR).min(pause_ms_max);
+        let mut state = self.state.lock();
+        state.next_prune_ms = state.next_prune_ms.max(until_ms);
     }
 
     /// Whether a job of this group is running.
