@@ -153,6 +153,7 @@ impl NodeHandle {
             node_id: identity.node_id,
             shortage: Mutex::default(),
             incoming: Default::default(),
+            scarcity: Default::default(),
             send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),
             receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),
             store: snapshots.clone(),

@@ -32,6 +32,7 @@ pub(super) mod receive;
 pub(super) mod restore;
 mod reuse;
 mod saves;
+mod scarcity;
 pub(super) mod send;
 mod take;
 pub(super) mod transfers;

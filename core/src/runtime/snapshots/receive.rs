@@ -49,17 +49,31 @@ fn receive_over(
     stall_max: Duration,
     progress: &Arc<Progress>,
 ) -> Result<()> {
+    let (mut admitted, mut reuses_state, mut received_bytes) = (None, false, 0);
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
         transfers.incoming.add(begin, progress);
+        admitted = Some(transfers.scarcity.admit(begin.point.group_id, transfers.system.now())?);
+        reuses_state = group.options.snapshot_reuse_state;
         // The sender waits meanwhile.
         save_old_state(transfers, &group, stall_max / 2);
         progress.begin(group, begin);
         Ok(())
     };
-    let (store, moved) = (&transfers.store, |bytes| progress.moved(bytes));
-    let (begin, manifest) =
-        receive_snapshot(stream, store, accept, SNAPSHOT_BYTES_MAX, stall_max, moved)?;
+    let moved = |bytes| {
+        received_bytes = bytes;
+        progress.moved(bytes);
+    };
+    let mut result =
+        receive_snapshot(stream, &transfers.store, accept, SNAPSHOT_BYTES_MAX, stall_max, moved);
+    if let Some(error) = result.as_mut().err().filter(|it| it.code == Code::NoSpace && reuses_state)
+    {
+        error.message += " (with `snapshot_reuse_state`, the old state needs room there too)";
+    }
+    if let Some(admitted) = admitted {
+        admitted.end(result.as_ref().err(), received_bytes, transfers.system.now());
+    }
+    let (begin, manifest) = result?;
     let Some(group) = transfers.groups.get(begin.point.group_id) else {
         return transfers.store.remove(begin.point.group_id, manifest.point.snapshot);
     };

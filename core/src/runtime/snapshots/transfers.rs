@@ -11,6 +11,7 @@ use super::super::connections::BlockingConnections;
 use super::super::system::System;
 use super::progress::{Direction, Progress};
 use super::rate_limit::RateLimit;
+use super::scarcity::Scarcity;
 use crate::os::lock::Mutex;
 use crate::snapshot::{Begin, SnapshotStore};
 use crate::types::error::{Code, Error};
@@ -29,6 +30,7 @@ pub(in crate::runtime) struct Transfers {
     /// The shortage that a transfer has met.
     pub(in crate::runtime) shortage: Mutex<Option<Error>>,
     pub(in crate::runtime) incoming: IncomingTransfers,
+    pub(in crate::runtime) scarcity: Scarcity,
 }
 
 /// The incoming transfers by group, sending node and receiving member. A sender runs one at a time,
