@@ -77,10 +77,10 @@ impl AwaitedCalls {
         .map_err(|message| invalid(py, message))
     }
 
-    /// The callback has succeeded. Writes what its buffers still hold.
-    pub fn flush(&self, py: Python<'_>) -> PyResult<()> {
-        let flush = self.flush.lock().take();
-        flush.map_or(Ok(()), |flush| flush.call0(py).map(drop))
+    /// What writes the rest of the callback's buffers. It refers to the stream, which refers to
+    /// this, so take it however the callback has ended.
+    pub fn take_flush(&self) -> Option<Py<PyAny>> {
+        self.flush.lock().take()
     }
 
     /// Whether the callback has made no call on the stream. Ask before [`AwaitedCalls::finish`].

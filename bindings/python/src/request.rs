@@ -57,8 +57,9 @@ impl Unanswered {
         program: &Arc<Program>,
         returned: PyResult<Bound<'_, PyAny>>,
     ) -> Answer {
+        let flush = self.calls.as_ref().and_then(AwaitedCalls::take_flush);
         let returned = returned.and_then(|value| {
-            self.calls.as_ref().map_or(Ok(()), |calls| calls.flush(py))?;
+            flush.map(|flush| flush.call0(py)).transpose()?;
             self.check_returns_no_state(&value).map(|()| value)
         });
         match self.calls.as_ref().map_or(Ok(()), |calls| calls.finish(py)) {

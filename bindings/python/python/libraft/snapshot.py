@@ -8,7 +8,6 @@ import io
 import os
 import sys
 import threading
-import weakref
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -28,8 +27,8 @@ class SnapshotWriter(io.RawIOBase):
 
     For many small writes, wrap it in an `io.BufferedWriter`; for text, in an `io.TextIOWrapper`.
     `pickle.dump` and similar functions accept it as it is. Close every wrapper before the callback
-    returns, as `with` does. libraft closes those two if they are still open, but it cannot see
-    others, such as a `gzip.GzipFile`: the snapshot would lack what they hold.
+    returns, the outermost first, as `with` does. As with any file, the snapshot may otherwise lack
+    what a wrapper still holds.
 
     `write` and `write_folder` block. In an `async def`, await `awrite` and `awrite_folder` instead.
     """
@@ -41,8 +40,9 @@ class SnapshotWriter(io.RawIOBase):
 
     def writable(self) -> bool:
         """True."""
-        # The wrappers of `io` ask this first.
-        self._calls.flush_with(functools.partial(_close_forgotten_wrappers, weakref.ref(self)))
+        # The wrappers of `io` ask this first. The reference keeps the garbage collector from
+        # closing this writer before them.
+        self._calls.flush_with(functools.partial(_close_forgotten_wrappers, self))
         return True
 
     def write(self, data: "ReadableBuffer", /) -> int:
@@ -96,10 +96,9 @@ class SnapshotWriter(io.RawIOBase):
         return _awaitable(self, "awrite_folder", lambda: self._native.write_folder(path))
 
 
-def _close_forgotten_wrappers(writer_ref: "weakref.ref[SnapshotWriter]") -> None:
+def _close_forgotten_wrappers(writer: SnapshotWriter) -> None:
     """A wrapper closes its writer when it is destroyed, but a reference cycle delays that."""
-    writer = writer_ref()
-    if writer is not None and not writer.closed:
+    if not writer.closed:
         _close_wrappers(writer)
 
 
