@@ -54,6 +54,7 @@ pub use pairing::{StoreOwner, SLED_FOLDER};
 pub use presence::OpenFiles;
 pub use program_store::ProgramStore;
 pub use record::{HardState, LogId, Record, RecoveredGroup};
+pub use segment::check_journal_exists;
 
 use batch::{Batch, BLOCK_BYTES};
 use builtin_store::BuiltinStore;

@@ -14,7 +14,9 @@ use super::journal::LiveSegment;
 use super::newest::Newest;
 use super::reclaim::Deletion;
 use super::record::{LogId, RecoveredGroup};
-use super::segment::{CheckpointMark, Found, Scanner, Segment, SegmentFile, SegmentFiles};
+use super::segment::{
+    CheckpointMark, Found, Scanner, Segment, SegmentFile, SegmentFiles, Unreadable,
+};
 use super::summary::Summary;
 use super::Lsn;
 use crate::deliberate::{is_on, Bug};
@@ -55,45 +57,23 @@ pub(super) fn recover(
     open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)>,
 ) -> Result<Recovered> {
     let (files, found) = SegmentFiles::open(disk)?;
-    let (mut identified, mut cut) = (Vec::new(), Vec::new());
-    for file in found {
-        let found = match file.identify() {
-            // Like a file without a header, it is missed only if it is needed.
-            Err(error) if error.code == Code::Corrupted => {
-                cut.push((file.display.clone(), error));
-                Found::Unreadable
-            }
-            found => found?,
-        };
-        identified.push((file, found));
-    }
-    recover_from(files, identified, open_store).map_err(|error| {
-        let is_named = |file: &str| error.code == Code::Corrupted && error.message.contains(file);
-        cut.into_iter().find(|(file, _)| is_named(file)).map_or(error, |(_, cut)| cut)
-    })
-}
-
-fn recover_from(
-    files: SegmentFiles,
-    identified: Vec<(SegmentFile, Found)>,
-    open_store: impl FnOnce(CheckpointMark) -> Result<(Arc<dyn KeyValueStore>, CheckpointState)>,
-) -> Result<Recovered> {
-    let numbers: BTreeSet<u64> = identified.iter().map(|(file, _)| file.number).collect();
+    let numbers: BTreeSet<u64> = found.iter().map(|file| file.number).collect();
     let (mut segments, mut fresh, mut unreadable) = (Vec::new(), Vec::new(), Vec::new());
-    for (file, found) in identified {
-        match found {
+    for file in found {
+        match file.identify()? {
             Found::Used(header) => {
                 let segment = Segment::new(header, file, Summary::default());
                 segments.push(Arc::new(segment));
             }
             Found::Fresh => fresh.push(file),
-            Found::Unreadable => unreadable.push(file),
+            // It is missed only if it is needed.
+            Found::Unreadable(damaged) => unreadable.push(damaged),
         }
     }
     segments.sort_by_key(|segment| segment.header.sequence);
     let named = match (files.read_newest()?, unreadable.first()) {
         // Nothing shows that it was free.
-        (None, Some(file)) => return Err(file.corrupted(0, "the header is unreadable")),
+        (None, Some(damaged)) => return Err(damaged.error()),
         (named, _) => named.unwrap_or_default(),
     };
     // The process may have died after naming a segment and before using it.
@@ -134,7 +114,7 @@ fn recover_from(
     recovered.store.confirm()?;
     // These are free. But a power cut at their next use could keep the first batch without the new
     // header, which could not be told from lost data.
-    for file in &unreadable {
+    for Unreadable { file, .. } in &unreadable {
         tracing::warn!(
             file = &*file.display,
             "a segment that is not needed is damaged, and is dropped"
@@ -145,12 +125,12 @@ fn recover_from(
 }
 
 /// A segment that is zeroed cannot be told from a free one, so its loss shows only as a gap.
-fn name_unreadable(error: Error, unreadable: &[SegmentFile]) -> Error {
-    let is_named = unreadable.iter().any(|file| error.message.contains(&*file.display));
+fn name_unreadable(error: Error, unreadable: &[Unreadable]) -> Error {
+    let is_named = unreadable.iter().any(|it| error.message.contains(&*it.file.display));
     match unreadable.first().filter(|_| error.code == Code::Corrupted && !is_named) {
-        Some(SegmentFile { display, .. }) => {
-            let cause = format!("{display} is damaged at offset 0: the header is unreadable");
-            Error { message: format!("{cause}. That may be why {}", error.message), ..error }
+        Some(damaged) => {
+            let message = format!("{}. That may be why {}", damaged.describe(), error.message);
+            Error { message, ..error }
         }
         None => error,
     }
@@ -161,11 +141,11 @@ fn name_unreadable(error: Error, unreadable: &[SegmentFile]) -> Error {
 fn require_file(
     files: &SegmentFiles,
     number: u64,
-    unreadable: &[SegmentFile],
+    unreadable: &[Unreadable],
     numbers: &BTreeSet<u64>,
 ) -> Result<()> {
-    match unreadable.iter().find(|file| file.number == number) {
-        Some(file) => Err(file.corrupted(0, "the header of the newest segment is unreadable")),
+    match unreadable.iter().find(|damaged| damaged.file.number == number) {
+        Some(damaged) => Err(damaged.error()),
         None if numbers.contains(&number) => Ok(()),
         None => Err(files.missing(number)),
     }
@@ -222,7 +202,7 @@ impl Recovered {
 
     /// Replays the segments that hold records beyond the checkpoint, and finds out which
     /// files are free.
-    fn replay(&mut self, segments: Vec<Arc<Segment>>, unreadable: &[SegmentFile]) -> Result<()> {
+    fn replay(&mut self, segments: Vec<Arc<Segment>>, unreadable: &[Unreadable]) -> Result<()> {
         let start = self.first_needed(&segments)?;
         let mut replay = Replay {
             assembly: Assembly::default(),
@@ -275,16 +255,13 @@ impl Recovered {
     /// Finds the cause of a gap in the journal. If a file with an unreadable header holds the
     /// missing batch, the error names that file. If the gap is before the first batch, its number
     /// is not known, and `before` is the file that must hold it.
-    fn blame_header(&self, unreadable: &[SegmentFile], before: Option<u64>, gap: Error) -> Error {
-        let holds_next = |file: &&SegmentFile| {
+    fn blame_header(&self, unreadable: &[Unreadable], before: Option<u64>, gap: Error) -> Error {
+        let holds_next = |Unreadable { file, .. }: &&Unreadable| {
             let found = Scanner::new(file).find(None, self.next_batch);
             before == Some(file.number)
                 || matches!(found, Ok(Some((_, sequence))) if sequence == self.next_batch)
         };
-        match unreadable.iter().find(holds_next) {
-            Some(file) => file.corrupted(0, "the header is unreadable"),
-            None => gap,
-        }
+        unreadable.iter().find(holds_next).map_or(gap, Unreadable::error)
     }
 
     /// Whether the file that was active before this segment is missing. That alone is not damage:
@@ -475,7 +452,7 @@ impl Recovered {
         segments: &[Arc<Segment>],
         start: usize,
         replay: &Replay,
-        unreadable: &[SegmentFile],
+        unreadable: &[Unreadable],
     ) -> Result<()> {
         let next = if replay.end.is_some() { self.next_batch } else { 1 };
         let newest = self.live.back().map(|live| live.segment.header.sequence);
@@ -493,9 +470,9 @@ impl Recovered {
                 return Err(segment.file.corrupted(bad, "a later batch is intact"));
             }
         }
-        for file in unreadable {
-            if Scanner::new(file).find(None, next)?.is_some() {
-                return Err(file.corrupted(0, "the header is unreadable, but batches follow"));
+        for damaged in unreadable {
+            if Scanner::new(&damaged.file).find(None, next)?.is_some() {
+                return Err(Error::damaged(damaged.describe() + ", and it holds batches"));
             }
         }
         Ok(())

@@ -80,8 +80,24 @@ pub(super) enum Found {
     /// It was never used.
     Fresh,
     Used(SegmentHeader),
-    /// The header is damaged.
-    Unreadable,
+    Unreadable(Unreadable),
+}
+
+/// A file whose header is damaged, or that does not have the length it was created with.
+pub(super) struct Unreadable {
+    pub file: SegmentFile,
+    offset: u64,
+    what: String,
+}
+
+impl Unreadable {
+    pub fn describe(&self) -> String {
+        format!("{} is damaged at offset {}: {}", self.file.display, self.offset, self.what)
+    }
+
+    pub fn error(&self) -> Error {
+        Error::damaged(self.describe())
+    }
 }
 
 /// The state of the checkpoint when a segment became active. If recovery finds less in the
@@ -275,6 +291,22 @@ impl SegmentFiles {
     }
 }
 
+/// Fails if a log that has been opened before has lost its whole journal. It would pass for a new
+/// one, and the node would forget its votes.
+pub fn check_journal_exists(disk: &dyn Disk) -> Result<()> {
+    let folder = Path::new(JOURNAL_FOLDER);
+    let fail = |error| Error::from_io("list", disk.display(folder), &error);
+    let names = match disk.exists(folder).map_err(fail)? {
+        true => disk.list(folder).map_err(fail)?,
+        false => Vec::new(),
+    };
+    if names.iter().any(|name| name.ends_with(SUFFIX) || name == super::newest::FILE) {
+        return Ok(());
+    }
+    let folder = disk.display(folder);
+    Err(Error::damaged(format!("{folder} is missing or empty, although this node has run before")))
+}
+
 fn segment_path(number: u64) -> PathBuf {
     Path::new(JOURNAL_FOLDER).join(format!("{number:08}{SUFFIX}"))
 }
@@ -310,24 +342,26 @@ impl SegmentFile {
             .map_err(|error| Error::from_io("read", &self.display, &error))
     }
 
-    /// Reads the header. **Errors**: `Corrupted` if the file does not have the length it was
-    /// created with; `NewerFormat`; `Io`.
+    /// Reads the header. **Errors**: `NewerFormat`; `Io`.
     pub fn identify(&self) -> Result<Found> {
         let length = self.file.len();
         let length = length.map_err(|error| Error::from_io("measure", &self.display, &error))?;
         let mut block = [0; HEADER_BYTES];
         let count = self.read(&mut block, 0)?;
+        let unreadable = |offset, what: &str| {
+            Ok(Found::Unreadable(Unreadable { file: self.clone(), offset, what: what.into() }))
+        };
         if count < HEADER_BYTES {
-            return Err(self.corrupted(length, "it was cut off"));
+            return unreadable(length, "it was cut off");
         }
         match SegmentHeader::decode(&block, &self.display)? {
             Some(header) if header.bytes != length => {
                 let what = format!("it has {length} bytes, and was made with {}", header.bytes);
-                Err(self.corrupted(length.min(header.bytes), &what))
+                unreadable(length.min(header.bytes), &what)
             }
             Some(header) if header.sequence == 0 => Ok(Found::Fresh),
             Some(header) => Ok(Found::Used(header)),
-            None => Ok(Found::Unreadable),
+            None => unreadable(0, "the header is unreadable"),
         }
     }
 

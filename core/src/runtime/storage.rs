@@ -10,7 +10,9 @@ use super::watched_store::WatchedStore;
 use crate::deliberate::{is_on, Bug};
 use crate::directory::{Identity, Mark, Opening, Presence};
 use crate::disk::Disk;
-use crate::log::{CheckpointPlace, Log, LogOptions, ProgramStore, Record, RecoveredGroup};
+use crate::log::{
+    check_journal_exists, CheckpointPlace, Log, LogOptions, ProgramStore, Record, RecoveredGroup,
+};
 use crate::options::NodeOptions;
 use crate::replica::HeldGroup;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
@@ -71,6 +73,9 @@ impl Storage {
             checkpoint,
         };
         let presence = Presence::of(&data, &disks.log)?;
+        if !identity.openings.is_empty() {
+            check_journal_exists(&*disks.log)?;
+        }
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
         log.keep_oldest(&mut recovered);
         let own = recovered.iter().position(|group| group.group_id == OWN_RECORDS);

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use crate::directory::{Access, Claim, Directory, Identity, Mark, Secret};
 use crate::disk::FileSystem;
 use crate::log::{
-    CheckpointPlace, Log, LogOptions, LogStatus, ProgramStore, RecoveredGroup, SLED_FOLDER,
+    check_journal_exists, CheckpointPlace, Log, LogOptions, LogStatus, ProgramStore,
+    RecoveredGroup, SLED_FOLDER,
 };
 use crate::options::NodeOptions;
 use crate::replica::{is_tombstone, may_keep_skipped, recover_alone, tombstone, HeldGroup};
@@ -85,6 +86,9 @@ impl StoppedNode {
 
     pub(super) fn load(directory: Directory, checkpoint: CheckpointPlace) -> Result<StoppedNode> {
         let disk = directory.disk(&directory.log_directory());
+        if !directory.identity().openings.is_empty() {
+            check_journal_exists(&*disk)?;
+        }
         let options = LogOptions { checkpoint, ..LogOptions::default() };
         // sled starts threads of its own, which must not receive the program's signals.
         let (mut log, mut groups) = with_signals_blocked(|| Log::open(disk, options))?;

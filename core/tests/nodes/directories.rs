@@ -327,6 +327,23 @@ fn a_node_whose_log_files_are_no_longer_the_ones_that_it_opened_stops_acknowledg
 }
 
 #[test]
+fn a_node_that_has_lost_its_journal_and_its_checkpoint_does_not_start_with_an_empty_log() {
+    let folder = Folder::new();
+    let behaviour = |_| Behaviour::default();
+    let member = crate::support::cluster_with(&folder, 1, behaviour, |it| it).remove(0);
+    propose(&member.group, "acknowledged").unwrap();
+    member.node.close().wait().unwrap();
+    for name in ["log/journal", "log/sled"] {
+        fs::remove_dir_all(folder.node(1).join(name)).unwrap();
+    }
+    let options = node_options(&folder, 1);
+    for refused in [StoppedNode::open(&options).err(), Node::open(options).err()] {
+        let refused = refused.expect("the directory is accepted");
+        assert!(refused.message.contains("log/journal is missing or empty"), "{refused}");
+    }
+}
+
+#[test]
 fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of_the_error() {
     let folder = Folder::new();
     let behaviour = |_| Behaviour::default();
