@@ -99,6 +99,8 @@ enum Reason {
     },
     /// Members that lag, or are new, would get no snapshot, or one of a state that differs.
     Snapshots,
+    /// Its state is outvoted. That of this voter differs from others too, but may be right.
+    Outvoted(RaftId),
     /// Members that lag would get no entries.
     LogUnreadable,
     /// Nothing commits, and it fails to supply the members that lag. A transfer wastes no work.
@@ -204,6 +206,7 @@ impl<C> Handover<C> {
                     !has_state && is_well || peer.reported.applied_index > applied
                 }
                 Reason::Snapshots | Reason::LogUnreadable => is_well && has_recovered,
+                Reason::Outvoted(tied) => id == tied,
                 Reason::Stalled | Reason::Shortage => is_well,
                 Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
                 // A preferred member that has handed over for its snapshot must take that first.
@@ -329,7 +332,13 @@ impl<C> HealthHandler<'_, C> {
             Some(Reason::Stalled)
         } else if diagnosis.is_log_unreadable() {
             Some(Reason::LogUnreadable)
-        } else if cannot_save || machine.comparisons().is_outvoted(self.cx.raft_id()) {
+        } else if machine.comparisons().is_outvoted(self.cx.raft_id()) {
+            let (roster, comparisons) = (diagnosis.roster()?, machine.comparisons());
+            let is_tied = |id| comparisons.different_at(id) > 0 && !comparisons.is_outvoted(id);
+            let mut voters = roster.membership().voters().map(Member::raft_id);
+            let tied = voters.find(|id| is_tied(*id) && roster.can_take_over(*id));
+            Some(tied.map_or(Reason::Snapshots, Reason::Outvoted))
+        } else if cannot_save {
             Some(Reason::Snapshots)
         } else if diagnosis.lacks_resources() {
             Some(Reason::Shortage)

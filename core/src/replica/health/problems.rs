@@ -273,8 +273,10 @@ impl<C> Diagnosis<'_, C> {
             Problem::LostState => {
                 let loss = machine.loss()?;
                 let refuser = machine.state_refuser().and_then(|id| self.members.node_of(id));
+                // A member also declines after a transfer that has failed on this side.
+                let refuser = refuser.filter(|_| !self.has(Problem::SnapshotNotStored));
                 let refusal = refuser.map_or(String::new(), |node_id| {
-                    format!("; node {node_id} has not given its state: its health says why")
+                    format!("; node {node_id} has declined, or its transfer has failed")
                 });
                 said(loss.code, &format!("{}{refusal}", loss.message))
             }

@@ -99,7 +99,7 @@ impl Comparisons {
     pub fn warning(&self, own: RaftId) -> Option<Error> {
         let index = Some(self.different_at(own)).filter(|index| *index > 0)?;
         let effect = match self.is_outvoted(own) {
-            true => "It is outvoted, and withholds its state until it restarts",
+            true => "It is outvoted, and withholds its state unless it leads or restarts",
             false => "No majority agrees, so copy the states before you replace any",
         };
         let message = format!(

@@ -188,7 +188,8 @@ impl Machine {
             };
             error.message = format!("{what}: {}", error.message);
             cx.meta.failed_through = last;
-            cx.record_meta();
+            // The program may exit at once, and no other record may follow.
+            cx.sync_meta();
         }
         self.status.enter(Status::Failed { error: error.clone(), is_given_up: false });
         error

@@ -13,6 +13,9 @@ use crate::replica::data::event::DialFailures;
 use crate::replica::data::report::{LeaderReport, MemberReport};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 
+/// The context of a heartbeat response that answers no heartbeat. No read has it.
+pub(super) const UNPROMPTED: &[u8] = b"?";
+
 /// What is known of another member.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Peer {
@@ -181,8 +184,10 @@ impl Peers {
         match message.get_msg_type() {
             MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),
             MessageType::MsgHeartbeatResponse => {
-                self.report_count += 1;
-                (peer.answered_at, peer.report_number) = (Some(now), self.report_count);
+                if message.context != UNPROMPTED {
+                    self.report_count += 1;
+                    (peer.answered_at, peer.report_number) = (Some(now), self.report_count);
+                }
                 (peer.reported, peer.reported_in) = (MemberReport::read(message), message.term);
             }
             MessageType::MsgAppend if message.term >= term => self.follow(clock, message.commit),

@@ -136,6 +136,7 @@ pub fn ask<C>(cx: &mut Context<C>, reports: &Reports<'_>, to: RaftId) {
     let (from, term) = (reports.own_id, reports.consensus.term());
     let mut message = Message { from: from.raw(), to: to.raw(), term, ..Message::default() };
     message.set_msg_type(MessageType::MsgHeartbeatResponse);
+    message.context = super::peers::UNPROMPTED.into();
     reports.own.write(&mut message);
     reports.members.send(cx, to, PeerMessage::Raft(message));
 }

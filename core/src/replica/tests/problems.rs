@@ -711,19 +711,35 @@ fn a_save_that_a_member_needs_is_reported_behind_steady_ones_if_nothing_commits(
     assert_says(&world, 1, "a member that needs it: a snapshot has waited");
 }
 
-#[test]
-fn a_member_that_is_heard_but_not_reached_does_not_count() {
-    let mut world = running(3);
-    for tick in 0..80 {
-        (1..=3).for_each(|node_id| world.tick(node_id));
-        while (1..=3).any(|node_id| world.sync(node_id)) || !world.network.is_empty() {
-            if let Some(packet) = world.network.pop_front().filter(|packet| packet.to != 3) {
-                world.deliver(packet);
-            }
-        }
-        if tick > 20 {
-            assert_eq!(condition(&world, 1).failures_tolerated, 0, "at tick {tick}");
-            assert!(!condition(&world, 2).can_stop, "at tick {tick}");
+/// One tick in which no message reaches node 3.
+fn tick_without_reaching_third(world: &mut World) {
+    (1..=3).for_each(|node_id| world.tick(node_id));
+    while (1..=3).any(|id| world.sync(id) | world.work(id)) || !world.network.is_empty() {
+        if let Some(packet) = world.network.pop_front().filter(|packet| packet.to != 3) {
+            world.deliver(packet);
         }
     }
+}
+
+#[test]
+fn a_voter_that_is_heard_but_not_reached_does_not_count() {
+    let mut world = running(3);
+    (0..20).for_each(|_| tick_without_reaching_third(&mut world));
+    for tick in 0..60 {
+        tick_without_reaching_third(&mut world);
+        assert_eq!(condition(&world, 1).failures_tolerated, 0, "at tick {tick}");
+        assert!(!condition(&world, 2).can_stop, "at tick {tick}");
+    }
+}
+
+#[test]
+fn a_learner_that_is_heard_but_not_reached_is_not_promoted() {
+    let mut world = running(3);
+    let demoted = world.change(1, vec![crate::Change::demote(3)]);
+    world.run_until(|world| world.has_succeeded(demoted));
+    live(&mut world, 10, &[], &[]);
+    (0..40).for_each(|_| tick_without_reaching_third(&mut world));
+    let promoted = world.change(1, vec![crate::Change::promote(3)]);
+    (0..80).for_each(|_| tick_without_reaching_third(&mut world));
+    assert!(world.outcome(promoted).is_err());
 }

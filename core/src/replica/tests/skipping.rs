@@ -2,7 +2,7 @@
 
 use super::world::{Reader, World};
 use crate::machine::MachineKind;
-use crate::replica::{may_keep_skipped, Event};
+use crate::replica::{may_keep_skipped, Effects, Event};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, NodeId};
 use crate::types::status::Role;
@@ -473,4 +473,15 @@ fn a_report_from_an_earlier_leadership_does_not_allow_a_skip_before_the_first_ti
     world.run(&[&[2, 3]], 5);
     let message = &world.outcome(skipped).as_ref().unwrap_err().message;
     assert!(message.contains("does not answer, and with it a majority"), "{message}");
+}
+
+#[test]
+fn a_failed_batch_is_synced_without_waiting_for_another_write() {
+    let mut world = World::formed(1);
+    world.propose(1, "poison");
+    world.settle_without_machines();
+    let (replica, mut effects) = (world.node_mut(1).replica.as_mut().unwrap(), Effects::new());
+    replica.step(Event::MachineFailed { error: Error::unknown(Code::ApplyFailed, "a defect") });
+    replica.drain(&mut effects);
+    assert!(effects.must_sync);
 }
