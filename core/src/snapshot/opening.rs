@@ -174,7 +174,7 @@ impl SnapshotStore {
         }
         last_resorts.sort_by_key(|manifest| Reverse(manifest.point.index));
         for manifest in last_resorts {
-            let has_other = self.has_intact_snapshot(manifest.point.group_id)?;
+            let has_other = self.has_intact_snapshot(manifest.point.group_id);
             self.add_intact(manifest, !has_other);
         }
         groups.iter().for_each(|group_id| self.catalog().mark_older_obsolete(*group_id, None));
@@ -184,15 +184,16 @@ impl SnapshotStore {
     }
 
     /// Reads the ready snapshots of a group, newest first, until one is not found damaged.
-    fn has_intact_snapshot(&self, group_id: GroupId) -> Result<bool> {
+    fn has_intact_snapshot(&self, group_id: GroupId) -> bool {
         let mut content = Vec::new();
         loop {
-            let Ok(Some(newest)) = self.catalog().newest(group_id) else { return Ok(false) };
+            let Ok(Some(newest)) = self.catalog().newest(group_id) else { return false };
             match newest.blocks.iter().try_for_each(|block| self.read_block(block, &mut content)) {
-                Err(error) if self.is_damage(&error) => {
+                Err(error) if error.code == Code::Corrupted => {
                     self.catalog().mark_damaged(group_id, newest.point.snapshot, error);
                 }
-                read => return read.map(|()| true),
+                // Any other fault may pass, and a last resort is final. The operator decides.
+                _ => return true,
             }
         }
     }
@@ -202,7 +203,7 @@ impl SnapshotStore {
         self.catalog().found(group_id, snapshot, Found::Intact { manifest, is_consistent });
     }
 
-    /// Whether an error means that an object is lost, as opposed to a transient storage failure.
+    /// Whether an error means that the manifest is lost, as opposed to a transient storage failure.
     fn is_damage(&self, error: &Error) -> bool {
         let failed_reads = self.unread().as_ref().map_or(0, |unread| unread.failed_reads);
         match error.code {
