@@ -43,6 +43,8 @@ pub(super) struct Storage {
     pub(super) own: RecoveredGroup,
     pub(super) recovered: Vec<RecoveredGroup>,
     pub(super) snapshots: Arc<SnapshotStore>,
+    /// Their disk, unless the program has a storage of its own.
+    pub(super) snapshot_disk: Option<Arc<dyn Disk>>,
     pub(super) program_storages: ProgramStorages,
     pub(super) storage_calls: Arc<StorageCalls>,
 }
@@ -89,6 +91,7 @@ impl Storage {
             let (calls, system) = (storage_calls.clone(), program_storages.new_system());
             Arc::new(WatchedStorage { storage, calls, system })
         };
+        let snapshot_disk = options.snapshot_storage.is_none().then(|| disks.snapshots.clone());
         let snapshots = match options.snapshot_storage.clone() {
             Some(storage) => {
                 let storage = program_storages.add(storage, prefix_of(identity));
@@ -111,6 +114,7 @@ impl Storage {
             own,
             recovered,
             snapshots: Arc::new(snapshots),
+            snapshot_disk,
             program_storages,
             storage_calls,
         })

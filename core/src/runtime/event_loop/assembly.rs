@@ -35,7 +35,7 @@ pub(in crate::runtime) fn make_event_loop(
     random: Random,
 ) -> EventLoop {
     let Storage { data, presence, log, checkpoint_store, own, recovered, .. } = storage;
-    let Storage { snapshots, program_storages, storage_calls, .. } = storage;
+    let Storage { snapshots, snapshot_disk, program_storages, storage_calls, .. } = storage;
     let Connected { address, mut network, waker, system, security } = connected;
     let node = Arc::new(NodeHandle::new(node::Parts {
         system,
@@ -44,6 +44,7 @@ pub(in crate::runtime) fn make_event_loop(
         address,
         inbox: Arc::new(Inbox::new(waker)),
         snapshots,
+        snapshot_disk,
         program_storages,
         storage_calls,
         checkpoint_store,

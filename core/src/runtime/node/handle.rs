@@ -32,6 +32,7 @@ use super::super::watched_store::WatchedStore;
 use super::health::{self, NodeFacts};
 use crate::diagnostics::metrics::{self, GroupView, Histogram, NodeTimes};
 use crate::directory::Identity;
+use crate::disk::Disk;
 use crate::log::FinishedMaintenance;
 use crate::machine::RequestHandler;
 use crate::options::{GroupOptions, NodeOptions};
@@ -117,6 +118,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) address: String,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) snapshots: Arc<SnapshotStore>,
+    pub(in crate::runtime) snapshot_disk: Option<Arc<dyn Disk>>,
     pub(in crate::runtime) program_storages: ProgramStorages,
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
@@ -154,6 +156,7 @@ impl NodeHandle {
             shortage: Mutex::default(),
             incoming: Default::default(),
             scarcity: Default::default(),
+            snapshot_disk: parts.snapshot_disk,
             send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),
             receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),
             store: snapshots.clone(),

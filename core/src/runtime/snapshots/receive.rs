@@ -6,9 +6,10 @@ use std::time::Duration;
 use super::super::calls::closed;
 use super::super::calls::group_handle::{GroupHandle, Moved};
 use super::super::calls::inbox::Command;
-use super::progress::{Direction, Progress};
+use super::progress::{Direction, Progress, Wait};
 use super::rate_limit::LimitedStream;
 use super::reuse::save_old_state;
+use super::scarcity::Admitted;
 use super::transfers::Transfers;
 use crate::os::stream::Stream;
 use crate::replica::{Event, SnapshotMeta};
@@ -20,6 +21,8 @@ use crate::types::status::Member;
 /// The largest snapshot, in bytes, that is accepted from a peer. In practice the disk sets the
 /// limit.
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 50;
+/// How often a transfer that waits for its turn checks.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Receives one snapshot over `stream`, on a background thread, and offers it to its replica.
 pub(in crate::runtime) fn receive(
@@ -53,9 +56,10 @@ fn receive_over(
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
         transfers.incoming.add(begin, progress);
-        admitted = Some(transfers.scarcity.admit(begin.point.group_id, transfers.system.now())?);
+        let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;
         // The sender waits meanwhile.
+        await_turn(transfers, admitted.insert(place), progress, stall_max / 4)?;
         save_old_state(transfers, &group, stall_max / 2);
         progress.begin(group, begin);
         Ok(())
@@ -79,6 +83,27 @@ fn receive_over(
     };
     let event = received(peer, &begin, &manifest);
     transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
+}
+
+/// Blocks while space is scarce and an earlier transfer runs. It counts as waiting meanwhile.
+fn await_turn(
+    transfers: &Transfers,
+    place: &mut Admitted<'_>,
+    progress: &Progress,
+    wait_max: Duration,
+) -> Result<()> {
+    let (system, (wait, _)) = (&transfers.system, progress.wait());
+    let end = system.now() + wait_max;
+    while !place.has_turn(transfers.reading()) {
+        if system.now() >= end || progress.check_not_aborted().is_err() {
+            let message = "the receiver has run out of space, and takes one snapshot at a time";
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        progress.set_wait(Wait::Thread, system.now());
+        system.sleep(LOOK_EVERY);
+    }
+    progress.set_wait(wait, system.now());
+    Ok(())
 }
 
 /// Checks whether an announced snapshot is usable here. The error is returned to the sender.

@@ -2,7 +2,8 @@
 //!
 //! A transfer that runs out of space loses what it has received, since the log may need the room.
 //! Snapshots that fit only one by one would keep evicting each other, and one that does not fit at
-//! all would be sent again and again. A refused sender tries again, at little cost.
+//! all would be sent again and again. So they take turns for a while, and a group that keeps
+//! failing is refused, which costs its sender little. Both end early if space is freed.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,59 +12,95 @@ use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 
-/// A lack of space is forgotten when it has held up no transfer for this long.
+/// After a lack of space, transfers take turns for at least this long.
+const TURNS_MIN: Duration = Duration::from_secs(5);
+/// A group's failures are forgotten this long after its pause.
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 /// The pause after a failure is this many times as long as the attempt, and keeps the wasted data
 /// below this rate. But it is no longer than the failures have lasted, nor than the limit.
 const PAUSE_PER_ATTEMPT: u32 = 4;
 const WASTED_BYTES_PER_SECOND: u64 = 1 << 20;
 const PAUSE_MAX: Duration = Duration::from_secs(600);
+/// Smaller gains of free space happen all the time on a disk that the log uses too.
+const FREED_BYTES_MIN: u64 = 8 << 20;
 
 #[derive(Default)]
 pub(in crate::runtime) struct Scarcity(Mutex<State>);
 
+/// The time, and the free space of the storage. That is 0 if it is unknown.
+#[derive(Clone, Copy)]
+pub(super) struct Reading {
+    pub(super) now: Instant,
+    pub(super) free_bytes: u64,
+}
+
 #[derive(Default)]
 struct State {
-    running: usize,
-    /// Until then, transfers run one at a time.
-    scarce_until: Option<Instant>,
+    /// The transfers that run or wait, numbered in the order of their arrival, each with the free
+    /// space at its beginning.
+    tickets: BTreeMap<u64, u64>,
+    /// While this lasts, transfers run one at a time.
+    turns: Option<Restriction>,
     pauses: BTreeMap<GroupId, Pause>,
+}
+
+#[derive(Clone, Copy)]
+struct Restriction {
+    until: Instant,
+    /// This much was not enough.
+    free_bytes: u64,
+}
+
+impl Restriction {
+    fn lasts(self, reading: Reading) -> bool {
+        reading.now < self.until
+            && reading.free_bytes < self.free_bytes.saturating_add(FREED_BYTES_MIN)
+    }
 }
 
 struct Pause {
     first_failed_at: Instant,
-    until: Instant,
+    restriction: Restriction,
     error: Error,
 }
 
-/// Counts as a running transfer until it is dropped.
+/// A place among the transfers, until it is dropped.
 pub(super) struct Admitted<'a> {
     scarcity: &'a Scarcity,
+    ticket: u64,
     group_id: GroupId,
-    at: Instant,
+    /// When its turn came.
+    began: Reading,
 }
 
 impl Scarcity {
-    /// **Errors**: `NoSpace` during the group's pause; `Busy` if it must wait for another transfer.
-    pub(super) fn admit(&self, group_id: GroupId, now: Instant) -> Result<Admitted<'_>> {
-        let mut state = self.0.lock();
-        state.pauses.retain(|_, pause| now < pause.until + REMEMBERED_FOR);
-        if let Some(pause) = state.pauses.get(&group_id).filter(|pause| now < pause.until) {
-            let seconds = (pause.until - now).as_secs() + 1;
-            let message = format!("{}. It is accepted again in {seconds} s", pause.error.message);
+    /// **Errors**: `NoSpace` during the group's pause.
+    pub(super) fn admit(&self, group_id: GroupId, reading: Reading) -> Result<Admitted<'_>> {
+        let (mut state, now) = (self.0.lock(), reading.now);
+        state.pauses.retain(|_, pause| now < pause.restriction.until + REMEMBERED_FOR);
+        if let Some(pause) = state.pauses.get(&group_id).filter(|it| it.restriction.lasts(reading))
+        {
+            let seconds = (pause.restriction.until - now).as_secs() + 1;
+            let message =
+                format!("{}. It is accepted again within {seconds} s", pause.error.message);
             return Err(Error::rejected(Code::NoSpace, message));
         }
-        if state.running > 0 && state.scarce_until.is_some_and(|until| now < until) {
-            state.scarce_until = Some(now + REMEMBERED_FOR);
-            let message = "the receiver is short of space, and takes one snapshot at a time";
-            return Err(Error::rejected(Code::Busy, message));
-        }
-        state.running += 1;
-        Ok(Admitted { scarcity: self, group_id, at: now })
+        let ticket = state.tickets.last_key_value().map_or(0, |(last, _)| last + 1);
+        state.tickets.insert(ticket, reading.free_bytes);
+        Ok(Admitted { scarcity: self, ticket, group_id, began: reading })
     }
 }
 
 impl Admitted<'_> {
+    /// Whether the transfer may begin. Ask until it may.
+    pub(super) fn has_turn(&mut self, reading: Reading) -> bool {
+        let mut state = self.scarcity.0.lock();
+        self.began = reading;
+        state.tickets.insert(self.ticket, reading.free_bytes);
+        state.turns.take_if(|turns| !turns.lasts(reading));
+        state.turns.is_none() || state.tickets.keys().next() == Some(&self.ticket)
+    }
+
     /// The transfer has ended after `bytes` of its stream.
     pub(super) fn end(self, failure: Option<&Error>, bytes: u64, now: Instant) {
         let mut state = self.scarcity.0.lock();
@@ -72,17 +109,24 @@ impl Admitted<'_> {
             return;
         }
         let first_failed_at = state.pauses.get(&self.group_id).map_or(now, |it| it.first_failed_at);
-        let cost = Duration::from_secs(bytes / WASTED_BYTES_PER_SECOND)
-            .max((now - self.at) * PAUSE_PER_ATTEMPT);
+        let time_cost = (now - self.began.now) * PAUSE_PER_ATTEMPT;
+        let cost = Duration::from_secs(bytes / WASTED_BYTES_PER_SECOND).max(time_cost);
         let until = now + cost.min(now - first_failed_at).min(PAUSE_MAX);
-        state.pauses.insert(self.group_id, Pause { first_failed_at, until, error: error.clone() });
-        state.scarce_until = Some(now + REMEMBERED_FOR);
+        let restriction = Restriction { until, free_bytes: self.began.free_bytes };
+        let pause = Pause { first_failed_at, restriction, error: error.clone() };
+        state.pauses.insert(self.group_id, pause);
+        // A snapshot that fits takes no longer alone, so several arrive before the next collision.
+        let until = now + time_cost.max(TURNS_MIN);
+        let free_bytes = state.tickets.values().copied().max().unwrap_or(0);
+        let earlier = state.turns.unwrap_or(Restriction { until, free_bytes });
+        let (until, free_bytes) = (until.max(earlier.until), free_bytes.max(earlier.free_bytes));
+        state.turns = Some(Restriction { until, free_bytes });
     }
 }
 
 impl Drop for Admitted<'_> {
     fn drop(&mut self) {
-        self.scarcity.0.lock().running -= 1;
+        self.scarcity.0.lock().tickets.remove(&self.ticket);
     }
 }
 
@@ -94,32 +138,40 @@ mod tests {
         Error::rejected(Code::NoSpace, "full")
     }
 
+    fn reading(start: Instant, seconds: u64, free_mib: u64) -> Reading {
+        Reading { now: start + Duration::from_secs(seconds), free_bytes: free_mib << 20 }
+    }
+
     #[test]
-    fn a_snapshot_that_does_not_fit_is_sent_ever_less_often_until_it_has_arrived() {
+    fn a_snapshot_that_does_not_fit_is_sent_ever_less_often_until_space_is_freed() {
         let (scarcity, start) = (Scarcity::default(), Instant::now());
-        let at = |seconds| start + Duration::from_secs(seconds);
+        let at = |seconds| reading(start, seconds, 50);
         let attempt = |seconds: &u64| {
             let admitted = scarcity.admit(1, at(*seconds));
-            admitted.map(|it| it.end(Some(&full()), 50 << 20, at(seconds + 1))).is_ok()
+            admitted.map(|it| it.end(Some(&full()), 50 << 20, at(seconds + 1).now)).is_ok()
         };
         let attempts: Vec<u64> = (0..200).step_by(5).filter(attempt).collect();
         assert_eq!(attempts, [0, 5, 15, 35, 75, 130, 185]);
         assert!(scarcity.admit(2, at(200)).is_ok(), "other groups are not paused");
 
-        scarcity.admit(1, at(240)).unwrap().end(None, 60 << 20, at(241));
-        assert!([245, 250].iter().all(attempt));
+        scarcity.admit(1, reading(start, 200, 70)).unwrap().end(None, 60 << 20, at(201).now);
+        assert!([205, 210].iter().all(attempt));
     }
 
     #[test]
-    fn transfers_run_one_at_a_time_from_a_lack_of_space_until_none_has_waited() {
-        let (scarcity, start) = (Scarcity::default(), Instant::now());
-        let admit =
-            |group_id, seconds| scarcity.admit(group_id, start + Duration::from_secs(seconds));
-        let (first, _second) = (admit(1, 0).unwrap(), admit(2, 0).unwrap());
-        first.end(Some(&full()), 0, start);
-        for seconds in [1, 50, 100] {
-            assert_eq!(admit(1, seconds).err().map(|error| error.code), Some(Code::Busy));
+    fn transfers_take_turns_after_a_lack_of_space_for_a_while_or_until_space_is_freed() {
+        let start = Instant::now();
+        let scarce = reading(start, 0, 50);
+        for relieved in [reading(start, 5, 50), reading(start, 1, 70)] {
+            let scarcity = Scarcity::default();
+            let [failing, mut first, mut second, mut third] =
+                [1, 2, 3, 4].map(|group_id| scarcity.admit(group_id, scarce).unwrap());
+            assert!(first.has_turn(scarce));
+            failing.end(Some(&full()), 0, start);
+            assert!(!second.has_turn(scarce));
+            drop(first);
+            assert!(second.has_turn(scarce) && !third.has_turn(scarce));
+            assert!(third.has_turn(relieved));
         }
-        assert!(admit(1, 161).is_ok());
     }
 }

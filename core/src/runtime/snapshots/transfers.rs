@@ -11,7 +11,8 @@ use super::super::connections::BlockingConnections;
 use super::super::system::System;
 use super::progress::{Direction, Progress};
 use super::rate_limit::RateLimit;
-use super::scarcity::Scarcity;
+use super::scarcity::{Reading, Scarcity};
+use crate::disk::Disk;
 use crate::os::lock::Mutex;
 use crate::snapshot::{Begin, SnapshotStore};
 use crate::types::error::{Code, Error};
@@ -31,6 +32,8 @@ pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) shortage: Mutex<Option<Error>>,
     pub(in crate::runtime) incoming: IncomingTransfers,
     pub(in crate::runtime) scarcity: Scarcity,
+    /// The disk of the store, unless that is a storage of the program.
+    pub(in crate::runtime) snapshot_disk: Option<Arc<dyn Disk>>,
 }
 
 /// The incoming transfers by group, sending node and receiving member. A sender runs one at a time,
@@ -55,6 +58,12 @@ impl IncomingTransfers {
 }
 
 impl Transfers {
+    /// May block on the disk.
+    pub(super) fn reading(&self) -> Reading {
+        let free_bytes = self.snapshot_disk.as_ref().and_then(|disk| disk.available_bytes().ok());
+        Reading { now: self.system.now(), free_bytes: free_bytes.unwrap_or(0) }
+    }
+
     pub(super) fn note_failure(&self, direction: Direction, error: &Error) {
         if error.code == Code::ResourceExhausted {
             let verb = if direction == Direction::Out { "sent" } else { "received" };
