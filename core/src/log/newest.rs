@@ -11,7 +11,7 @@ use super::Lsn;
 use crate::disk::{is_replaced, Disk, File, OpenMode};
 use crate::types::error::{Code, Error, Result};
 
-pub(super) const FILE: &str = "newest";
+const FILE: &str = "newest";
 const NEW_FILE: &str = "newest.new";
 const MAGIC: &[u8; 8] = b"LRNEWEST";
 const FORMAT: u32 = 1;

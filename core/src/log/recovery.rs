@@ -165,7 +165,7 @@ impl Recovered {
 
     /// Fails if the journal ends before its last seal. `number` is the file of the newest segment.
     fn check_sealed(&self, number: u64, has_header: bool) -> Result<()> {
-        if self.last_lsn >= self.sealed_lsn {
+        if self.last_lsn >= self.sealed_lsn || is_on(Bug::TakeDamageForATornEnd) {
             return Ok(());
         }
         let live = self.live.back().filter(|live| live.segment.file.number == number);

@@ -293,18 +293,18 @@ impl SegmentFiles {
 
 /// Fails if a log that has been opened before has lost its whole journal. It would pass for a new
 /// one, and the node would forget its votes.
-pub fn check_journal_exists(disk: &dyn Disk) -> Result<()> {
-    let folder = Path::new(JOURNAL_FOLDER);
-    let fail = |error| Error::from_io("list", disk.display(folder), &error);
-    let names = match disk.exists(folder).map_err(fail)? {
-        true => disk.list(folder).map_err(fail)?,
-        false => Vec::new(),
-    };
-    if names.iter().any(|name| name.ends_with(SUFFIX) || name == super::newest::FILE) {
+pub fn check_journal_exists(disk: Arc<dyn Disk>) -> Result<()> {
+    if NewestFile::read(&*disk)?.is_some() {
         return Ok(());
     }
-    let folder = disk.display(folder);
-    Err(Error::damaged(format!("{folder} is missing or empty, although this node has run before")))
+    let folder = disk.display(Path::new(JOURNAL_FOLDER));
+    for file in SegmentFiles::open(disk)?.1 {
+        // Recovery names one that is damaged.
+        if !matches!(file.identify()?, Found::Fresh) {
+            return Ok(());
+        }
+    }
+    Err(Error::damaged(format!("{folder} has no used segment, although this node has run before")))
 }
 
 fn segment_path(number: u64) -> PathBuf {

@@ -76,7 +76,7 @@ impl Storage {
         };
         let presence = Presence::of(&data, &disks.log)?;
         if !identity.openings.is_empty() {
-            check_journal_exists(&*disks.log)?;
+            check_journal_exists(disks.log.clone())?;
         }
         let (mut log, mut recovered) = Log::open(disks.log, log_options)?;
         log.keep_oldest(&mut recovered);

@@ -87,7 +87,7 @@ impl StoppedNode {
     pub(super) fn load(directory: Directory, checkpoint: CheckpointPlace) -> Result<StoppedNode> {
         let disk = directory.disk(&directory.log_directory());
         if !directory.identity().openings.is_empty() {
-            check_journal_exists(&*disk)?;
+            check_journal_exists(disk.clone())?;
         }
         let options = LogOptions { checkpoint, ..LogOptions::default() };
         // sled starts threads of its own, which must not receive the program's signals.

@@ -333,14 +333,19 @@ fn a_node_that_has_lost_its_journal_and_its_checkpoint_does_not_start_with_an_em
     let member = crate::support::cluster_with(&folder, 1, behaviour, |it| it).remove(0);
     propose(&member.group, "acknowledged").unwrap();
     member.node.close().wait().unwrap();
-    for name in ["log/journal", "log/sled"] {
-        fs::remove_dir_all(folder.node(1).join(name)).unwrap();
-    }
-    let options = node_options(&folder, 1);
-    for refused in [StoppedNode::open(&options).err(), Node::open(options).err()] {
-        let refused = refused.expect("the directory is accepted");
-        assert!(refused.message.contains("log/journal is missing or empty"), "{refused}");
-    }
+    let (journal, options) = (folder.node(1).join("log/journal"), node_options(&folder, 1));
+    let assert_refused = || {
+        for refused in [StoppedNode::open(&options).err(), Node::open(options.clone()).err()] {
+            let refused = refused.expect("the directory is accepted");
+            assert!(refused.message.contains("log/journal has no used segment"), "{refused}");
+        }
+    };
+    fs::remove_dir_all(folder.node(1).join("log/sled")).unwrap();
+    fs::remove_dir_all(&journal).unwrap();
+    assert_refused();
+    fs::create_dir_all(&journal).unwrap();
+    fs::write(journal.join("newest"), "").unwrap();
+    assert_refused();
 }
 
 #[test]
