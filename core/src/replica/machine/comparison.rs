@@ -296,8 +296,13 @@ impl Comparisons {
             return Vec::new();
         }
         // A tie does not clear a member that a majority has outvoted, nor blame the others.
+        // Nor does the silence of its rival clear a member that is tied.
         let mut trusted = reported.iter().filter(|(member, _)| !self.is_outvoted(*member));
-        let first = trusted.next().map(|(_, hash)| *hash);
+        let is_undisputed = trusted.clone().all(|(member, _)| self.different_at(*member) == 0)
+            || members
+                .iter()
+                .all(|member| hashes.contains_key(member) || self.is_outvoted(*member));
+        let first = trusted.next().map(|(_, hash)| *hash).filter(|_| is_undisputed);
         let usual = usual.or(first.filter(|first| trusted.all(|(_, hash)| hash == first)));
         let mut found = Vec::new();
         for (member, hash) in reported {
@@ -382,6 +387,14 @@ mod tests {
             [1, 2, 3].map(|id| comparisons.is_outvoted(RaftId::new(id))),
             [false, false, true]
         );
+    }
+
+    #[test]
+    fn a_tied_member_is_not_cleared_while_its_rival_is_silent() {
+        let tie = [(5, 1, 7), (5, 2, 7), (5, 3, 8), (9, 1, 4), (9, 2, 5), (9, 3, 6)];
+        let without_first = [(13, 2, 1), (13, 3, 2), (17, 2, 3)];
+        let (comparisons, _) = reported(&[&tie[..], &without_first].concat(), &[1, 2, 3]);
+        assert_ne!(comparisons.different_at(RaftId::new(2)), 0);
     }
 
     #[test]

@@ -160,7 +160,13 @@ impl Machine {
     ) -> Result<()> {
         self.restore_delay = None;
         if membership.raft_ids().all(|raft_id| raft_id == cx.raft_id()) {
-            let message = format!("{}; no other member has the state", error.message);
+            let hint = match cx.meta.distrusted.allows_last_resort() {
+                true => {
+                    ". If a snapshot with the skipped entry is left, a restart continues from it"
+                }
+                false => "",
+            };
+            let message = format!("{}; no other member has the state{hint}", error.message);
             return Err(Error { message, ..error });
         }
         tracing::error!(

@@ -268,8 +268,10 @@ impl<C> Snapshots<C> {
     }
 
     pub fn on_not_stored(&mut self, index: Index, error: &Error) {
-        let message =
-            format!("this node cannot receive the snapshot that it needs: {}", error.message);
+        let message = format!(
+            "this node needs a snapshot, and an attempt to receive it has failed: {}",
+            error.message
+        );
         self.refused = Some((index, Error::rejected(error.code, message)));
     }
 
