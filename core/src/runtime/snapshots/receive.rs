@@ -59,7 +59,8 @@ fn receive_over(
         let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;
         // The sender waits meanwhile.
-        await_turn(transfers, admitted.insert(place), progress, stall_max / 4)?;
+        let check = || accept(transfers, peer, begin).map(drop);
+        await_turn(transfers, admitted.insert(place), progress, stall_max / 4, check)?;
         save_old_state(transfers, &group, stall_max / 2);
         progress.begin(group, begin);
         Ok(())
@@ -75,7 +76,7 @@ fn receive_over(
         error.message += " (with `snapshot_reuse_state`, the old state needs room there too)";
     }
     if let Some(admitted) = admitted {
-        admitted.end(result.as_ref().err(), received_bytes, transfers.system.now());
+        admitted.end(result.as_ref().err(), received_bytes, transfers.reading());
     }
     let (begin, manifest) = result?;
     let Some(group) = transfers.groups.get(begin.point.group_id) else {
@@ -85,22 +86,27 @@ fn receive_over(
     transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
 }
 
-/// Blocks while space is scarce and an earlier transfer runs. It counts as waiting meanwhile.
+/// Blocks while space is scarce and an earlier transfer runs, unless `check` fails meanwhile.
 fn await_turn(
     transfers: &Transfers,
     place: &mut Admitted<'_>,
     progress: &Progress,
     wait_max: Duration,
+    check: impl Fn() -> Result<()>,
 ) -> Result<()> {
     let (system, (wait, _)) = (&transfers.system, progress.wait());
     let end = system.now() + wait_max;
     while !place.has_turn(transfers.reading()) {
+        let message = "the receiver has run out of space, and takes one snapshot at a time";
         if system.now() >= end || progress.check_not_aborted().is_err() {
-            let message = "the receiver has run out of space, and takes one snapshot at a time";
             return Err(Error::rejected(Code::Busy, message));
+        }
+        if progress.wait().0 != Wait::Thread {
+            tracing::info!(peer = progress.peer(), "a snapshot waits for its turn: {message}");
         }
         progress.set_wait(Wait::Thread, system.now());
         system.sleep(LOOK_EVERY);
+        check()?;
     }
     progress.set_wait(wait, system.now());
     Ok(())

@@ -102,17 +102,27 @@ impl Admitted<'_> {
     }
 
     /// The transfer has ended after `bytes` of its stream.
-    pub(super) fn end(self, failure: Option<&Error>, bytes: u64, now: Instant) {
-        let mut state = self.scarcity.0.lock();
+    pub(super) fn end(self, failure: Option<&Error>, bytes: u64, reading: Reading) {
+        let (mut state, now) = (self.scarcity.0.lock(), reading.now);
         let Some(error) = failure else { return drop(state.pauses.remove(&self.group_id)) };
         if error.code != Code::NoSpace {
             return;
         }
-        let first_failed_at = state.pauses.get(&self.group_id).map_or(now, |it| it.first_failed_at);
+        // Other files may have taken a part of the room that it began with.
+        let room_bytes = match state.tickets.len() {
+            1 => self.began.free_bytes.min(reading.free_bytes.saturating_add(bytes)),
+            _ => self.began.free_bytes,
+        };
+        state.tickets.insert(self.ticket, room_bytes);
+        let earlier = state.pauses.get(&self.group_id);
+        let first_failed_at = earlier.map_or(now, |it| it.first_failed_at);
+        // The first attempt may have begun before the disk filled up.
+        let repeated = earlier.filter(|it| it.restriction.until > it.first_failed_at);
+        let free_bytes = repeated.map_or(0, |it| it.restriction.free_bytes).max(room_bytes);
         let time_cost = (now - self.began.now) * PAUSE_PER_ATTEMPT;
         let cost = Duration::from_secs(bytes / WASTED_BYTES_PER_SECOND).max(time_cost);
         let until = now + cost.min(now - first_failed_at).min(PAUSE_MAX);
-        let restriction = Restriction { until, free_bytes: self.began.free_bytes };
+        let restriction = Restriction { until, free_bytes };
         let pause = Pause { first_failed_at, restriction, error: error.clone() };
         state.pauses.insert(self.group_id, pause);
         // A snapshot that fits takes no longer alone, so several arrive before the next collision.
@@ -148,14 +158,24 @@ mod tests {
         let at = |seconds| reading(start, seconds, 50);
         let attempt = |seconds: &u64| {
             let admitted = scarcity.admit(1, at(*seconds));
-            admitted.map(|it| it.end(Some(&full()), 50 << 20, at(seconds + 1).now)).is_ok()
+            admitted.map(|it| it.end(Some(&full()), 50 << 20, at(seconds + 1))).is_ok()
         };
         let attempts: Vec<u64> = (0..200).step_by(5).filter(attempt).collect();
         assert_eq!(attempts, [0, 5, 15, 35, 75, 130, 185]);
         assert!(scarcity.admit(2, at(200)).is_ok(), "other groups are not paused");
 
-        scarcity.admit(1, reading(start, 200, 70)).unwrap().end(None, 60 << 20, at(201).now);
+        scarcity.admit(1, reading(start, 200, 70)).unwrap().end(None, 60 << 20, at(201));
         assert!([205, 210].iter().all(attempt));
+    }
+
+    #[test]
+    fn turns_end_when_a_file_that_filled_the_disk_during_the_transfer_is_gone() {
+        let (scarcity, start) = (Scarcity::default(), Instant::now());
+        let failing = scarcity.admit(1, reading(start, 0, 400)).unwrap();
+        failing.end(Some(&full()), 40 << 20, reading(start, 100, 20));
+        let later = reading(start, 101, 400);
+        let [_first, mut second] = [1, 2].map(|group_id| scarcity.admit(group_id, later).unwrap());
+        assert!(second.has_turn(later));
     }
 
     #[test]
@@ -167,7 +187,7 @@ mod tests {
             let [failing, mut first, mut second, mut third] =
                 [1, 2, 3, 4].map(|group_id| scarcity.admit(group_id, scarce).unwrap());
             assert!(first.has_turn(scarce));
-            failing.end(Some(&full()), 0, start);
+            failing.end(Some(&full()), 0, scarce);
             assert!(!second.has_turn(scarce));
             drop(first);
             assert!(second.has_turn(scarce) && !third.has_turn(scarce));
