@@ -297,14 +297,19 @@ pub fn check_journal_exists(disk: Arc<dyn Disk>) -> Result<()> {
     if NewestFile::read(&*disk)?.is_some() {
         return Ok(());
     }
-    let folder = disk.display(Path::new(JOURNAL_FOLDER));
+    let (path, folder) = (Path::new(JOURNAL_FOLDER), disk.display(Path::new(JOURNAL_FOLDER)));
+    let lost = |what| Error::damaged(format!("{folder} {what}, although this node has run before"));
+    // An empty folder must not be created in the place of one that is to be moved back.
+    if !disk.exists(path).map_err(|error| Error::from_io("list", &folder, &error))? {
+        return Err(lost("is missing"));
+    }
     for file in SegmentFiles::open(disk)?.1 {
         // Recovery names one that is damaged.
         if !matches!(file.identify()?, Found::Fresh) {
             return Ok(());
         }
     }
-    Err(Error::damaged(format!("{folder} has no used segment, although this node has run before")))
+    Err(lost("has neither a used segment nor an intact file `newest`"))
 }
 
 fn segment_path(number: u64) -> PathBuf {

@@ -334,18 +334,18 @@ fn a_node_that_has_lost_its_journal_and_its_checkpoint_does_not_start_with_an_em
     propose(&member.group, "acknowledged").unwrap();
     member.node.close().wait().unwrap();
     let (journal, options) = (folder.node(1).join("log/journal"), node_options(&folder, 1));
-    let assert_refused = || {
+    let assert_refused = |cause| {
         for refused in [StoppedNode::open(&options).err(), Node::open(options.clone()).err()] {
             let refused = refused.expect("the directory is accepted");
-            assert!(refused.message.contains("log/journal has no used segment"), "{refused}");
+            assert!(refused.message.contains(cause), "{refused}");
         }
     };
     fs::remove_dir_all(folder.node(1).join("log/sled")).unwrap();
     fs::remove_dir_all(&journal).unwrap();
-    assert_refused();
-    fs::create_dir_all(&journal).unwrap();
+    assert_refused("log/journal is missing");
+    fs::create_dir(&journal).expect("a refusal has created it");
     fs::write(journal.join("newest"), "").unwrap();
-    assert_refused();
+    assert_refused("log/journal has neither a used segment");
 }
 
 #[test]
