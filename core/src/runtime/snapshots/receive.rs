@@ -76,6 +76,10 @@ fn receive_over(
         error.message += " (with `snapshot_reuse_state`, the old state needs room there too)";
     }
     if let Some(admitted) = admitted {
+        if result.as_ref().is_err_and(|error| error.code == Code::NoSpace) {
+            // A failure only makes the room seem smaller, so that the next attempt comes sooner.
+            let _ = transfers.store.collect();
+        }
         admitted.end(result.as_ref().err(), received_bytes, transfers.reading());
     }
     let (begin, manifest) = result?;

@@ -60,6 +60,8 @@ impl Restriction {
 
 struct Pause {
     first_failed_at: Instant,
+    /// The free space that the last attempt had.
+    room_bytes: u64,
     restriction: Restriction,
     error: Error,
 }
@@ -101,7 +103,8 @@ impl Admitted<'_> {
         state.turns.is_none() || state.tickets.keys().next() == Some(&self.ticket)
     }
 
-    /// The transfer has ended after `bytes` of its stream.
+    /// The transfer has ended after `bytes` of its stream. `reading` is from after the blocks of a
+    /// failed one were deleted.
     pub(super) fn end(self, failure: Option<&Error>, bytes: u64, reading: Reading) {
         let (mut state, now) = (self.scarcity.0.lock(), reading.now);
         let Some(error) = failure else { return drop(state.pauses.remove(&self.group_id)) };
@@ -110,20 +113,21 @@ impl Admitted<'_> {
         }
         // Other files may have taken a part of the room that it began with.
         let room_bytes = match state.tickets.len() {
-            1 => self.began.free_bytes.min(reading.free_bytes.saturating_add(bytes)),
+            1 => self.began.free_bytes.min(reading.free_bytes),
             _ => self.began.free_bytes,
         };
         state.tickets.insert(self.ticket, room_bytes);
         let earlier = state.pauses.get(&self.group_id);
         let first_failed_at = earlier.map_or(now, |it| it.first_failed_at);
-        // The first attempt may have begun before the disk filled up.
+        // Space that comes and goes must not end each pause. But the first attempt may have begun
+        // before the disk filled up.
         let repeated = earlier.filter(|it| it.restriction.until > it.first_failed_at);
-        let free_bytes = repeated.map_or(0, |it| it.restriction.free_bytes).max(room_bytes);
+        let free_bytes = repeated.map_or(0, |it| it.room_bytes).max(room_bytes);
         let time_cost = (now - self.began.now) * PAUSE_PER_ATTEMPT;
         let cost = Duration::from_secs(bytes / WASTED_BYTES_PER_SECOND).max(time_cost);
         let until = now + cost.min(now - first_failed_at).min(PAUSE_MAX);
         let restriction = Restriction { until, free_bytes };
-        let pause = Pause { first_failed_at, restriction, error: error.clone() };
+        let pause = Pause { first_failed_at, room_bytes, restriction, error: error.clone() };
         state.pauses.insert(self.group_id, pause);
         // A snapshot that fits takes no longer alone, so several arrive before the next collision.
         let until = now + time_cost.max(TURNS_MIN);
@@ -172,8 +176,8 @@ mod tests {
     fn turns_end_when_a_file_that_filled_the_disk_during_the_transfer_is_gone() {
         let (scarcity, start) = (Scarcity::default(), Instant::now());
         let failing = scarcity.admit(1, reading(start, 0, 400)).unwrap();
-        failing.end(Some(&full()), 40 << 20, reading(start, 100, 20));
-        let later = reading(start, 101, 400);
+        failing.end(Some(&full()), 64 << 20, reading(start, 100, 99));
+        let later = reading(start, 101, 120);
         let [_first, mut second] = [1, 2].map(|group_id| scarcity.admit(group_id, later).unwrap());
         assert!(second.has_turn(later));
     }
