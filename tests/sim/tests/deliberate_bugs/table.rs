@@ -172,7 +172,7 @@ pub const TABLE: &[Row] = &[
             suite: Suite::Nodes,
             module: "directories",
             name: "a_node_that_was_notified_of_its_rollback_stops_and_starts_again_only_by_force",
-        }, worlds(570)],
+        }, worlds(1000)],
     ),
     row(
         Bug::ObeyAnyNode,
