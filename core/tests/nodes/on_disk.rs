@@ -317,6 +317,11 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
         take_snapshot(&leader.group).unwrap();
         (status(&leader.group).first_index > index).then_some(())
     });
+    // It also retains the log for a member whose last report says that it restores its state.
+    eventually("a report after the restore", || {
+        let members = leader.group.members().unwrap();
+        members.iter().all(|member| member.problem.is_empty()).then_some(())
+    });
     joiner.node.close().wait().unwrap();
     propose(&leader.group, "missed").unwrap();
     take_snapshot(&leader.group).unwrap();
