@@ -154,7 +154,7 @@ fn require_file(
 impl Recovered {
     /// The segment that holds the end of the journal.
     pub fn newest(&self) -> Newest {
-        let replayed_seal = self.last_lsn.saturating_sub(1) * u64::from(self.is_sealed);
+        let replayed_seal = if self.is_sealed { self.last_lsn.saturating_sub(1) } else { 0 };
         self.live.back().map_or(Newest::default(), |live| Newest {
             sequence: live.segment.header.sequence,
             number: live.segment.file.number,

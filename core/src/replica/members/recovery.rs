@@ -89,7 +89,7 @@ pub fn recover_alone(
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
     let mut membership = Membership::from_bytes(&group.membership)?;
-    let newest = commit_whole_log(group, reader, &membership, &mut meta)?;
+    let newest = scan_configurations(group, reader, &membership, &mut meta)?;
     if let Some(newest) = newest.filter(|_| !is_on(Bug::RecoverWithAnOldMembership)) {
         // Its versions and skipped entries may already have taken effect. This node continues even
         // if it was about to be removed.
@@ -137,7 +137,7 @@ pub fn may_keep_skipped(group: &RecoveredGroup, reader: &dyn EntryReader) -> Res
         return Ok(false);
     }
     let mut meta = Meta::from_bytes(&group.meta)?;
-    commit_whole_log(group, reader, &Membership::from_bytes(&group.membership)?, &mut meta)?;
+    scan_configurations(group, reader, &Membership::from_bytes(&group.membership)?, &mut meta)?;
     // No in-memory state machine starts from a snapshot that the log does not continue.
     let index_min = if meta.last_user_index.is_some() { 0 } else { group.compacted_index };
     Ok(meta.distrusted.end() > index_min)
@@ -145,7 +145,7 @@ pub fn may_keep_skipped(group: &RecoveredGroup, reader: &dyn EntryReader) -> Res
 
 /// Notes in `meta` the skips of the configuration entries after the `recorded` membership. Returns
 /// the membership of the last one.
-fn commit_whole_log(
+fn scan_configurations(
     group: &RecoveredGroup,
     reader: &dyn EntryReader,
     recorded: &Membership,

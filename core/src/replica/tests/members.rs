@@ -20,7 +20,7 @@ fn roles(world: &World, node_id: NodeId) -> Vec<(u64, NodeId, MemberRole)> {
 }
 
 /// Three members that require an operator to replace an emptied node.
-fn without_returns() -> World {
+pub(super) fn without_returns() -> World {
     let mut world = World::default();
     for node_id in 1..=3 {
         let off = |group: &mut crate::GroupOptions| group.refuse_emptied_nodes = true;

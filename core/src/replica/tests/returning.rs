@@ -1,5 +1,6 @@
 //! Tests of nodes that return with an empty data directory, and of standby learners.
 
+use super::members::without_returns;
 use super::world::{learner, options, options_with, World};
 use crate::replica::{Event, ReplicaOptions};
 use crate::types::change::{Change, ChangeKind};
@@ -97,13 +98,7 @@ fn a_second_node_with_the_same_id_takes_nothing_over() {
 
 #[test]
 fn a_node_waits_for_a_person_if_the_option_says_so() {
-    let mut world = World::default();
-    for node_id in 1..=3 {
-        let off = |group: &mut crate::GroupOptions| group.refuse_emptied_nodes = true;
-        world.add(options_with(node_id, &[1, 2, 3], off)).unwrap();
-    }
-    world.settle();
-    world.elect(1);
+    let mut world = without_returns();
     let peer = empty(&mut world, 33);
     for _ in 0..30 {
         returned(&mut world, peer);
@@ -114,13 +109,7 @@ fn a_node_waits_for_a_person_if_the_option_says_so() {
 
 #[test]
 fn a_learner_is_not_healthy_while_a_later_directory_of_its_node_has_the_vote() {
-    let mut world = World::default();
-    for node_id in 1..=3 {
-        let off = |group: &mut crate::GroupOptions| group.refuse_emptied_nodes = true;
-        world.add(options_with(node_id, &[1, 2, 3], off)).unwrap();
-    }
-    world.settle();
-    world.elect(1);
+    let mut world = without_returns();
     let demoted = world.change(1, vec![Change::demote(3)]);
     world.run_until(|world| world.has_succeeded(demoted));
     world.crash(3);
