@@ -1,6 +1,7 @@
 //! Recovers a log when it is opened: loads the checkpoint, then replays the later journal records.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::assembly::{Assembled, Assembly, RawRecord};
@@ -15,7 +16,7 @@ use super::newest::Newest;
 use super::reclaim::Deletion;
 use super::record::{LogId, RecoveredGroup};
 use super::segment::{
-    CheckpointMark, Found, Scanner, Segment, SegmentFile, SegmentFiles, Unreadable,
+    CheckpointMark, Found, Scanner, Segment, SegmentFile, SegmentFiles, Unreadable, JOURNAL_FOLDER,
 };
 use super::summary::Summary;
 use super::Lsn;
@@ -71,7 +72,9 @@ pub(super) fn recover(
         }
     }
     segments.sort_by_key(|segment| segment.header.sequence);
-    let named = match (files.read_newest()?, unreadable.first()) {
+    let named = files.read_newest()?;
+    let is_end_known = named.is_some();
+    let named = match (named, unreadable.first()) {
         // Nothing shows that it was free.
         (None, Some(damaged)) => return Err(damaged.error()),
         (named, _) => named.unwrap_or_default(),
@@ -102,7 +105,7 @@ pub(super) fn recover(
     };
     recovered.load_groups()?;
     let has_header = segments.last().is_some_and(|last| last.file.number == named.number);
-    recovered.replay(segments, &unreadable).map_err(|error| name_unreadable(error, &unreadable))?;
+    recovered.replay(segments, &unreadable)?;
     if recovered.newest().sequence < named.sequence {
         for number in [named.number, named.previous].into_iter().filter(|number| *number != 0) {
             require_file(&recovered.files, number, &unreadable, &recovered.numbers)?;
@@ -110,7 +113,15 @@ pub(super) fn recover(
     }
     let verified = recovered.check_sealed(named.number, has_header);
     let verified = verified.and_then(|()| recovered.verify_checkpoint());
-    verified.map_err(|error| name_unreadable(error, &unreadable))?;
+    verified.map_err(|error| match is_end_known {
+        true => name_unreadable(error, &unreadable),
+        false => {
+            let folder = recovered.files.disk().display(Path::new(JOURNAL_FOLDER));
+            let cause =
+                format!("{folder} has no intact file `newest`, and may lack its last segment");
+            with_likely_cause(error, &cause)
+        }
+    })?;
     recovered.store.confirm()?;
     // These are free. But a power cut at their next use could keep the first batch without the new
     // header, which could not be told from lost data.
@@ -127,12 +138,18 @@ pub(super) fn recover(
 /// A segment that is zeroed cannot be told from a free one, so its loss shows only as a gap.
 fn name_unreadable(error: Error, unreadable: &[Unreadable]) -> Error {
     let is_named = unreadable.iter().any(|it| error.message.contains(&*it.file.display));
-    match unreadable.first().filter(|_| error.code == Code::Corrupted && !is_named) {
-        Some(damaged) => {
-            let message = format!("{}. That may be why {}", damaged.describe(), error.message);
-            Error { message, ..error }
-        }
+    match unreadable.first().filter(|_| !is_named) {
+        Some(damaged) => with_likely_cause(error, &damaged.describe()),
         None => error,
+    }
+}
+
+fn with_likely_cause(error: Error, cause: &str) -> Error {
+    match error.code {
+        Code::Corrupted => {
+            Error { message: format!("{cause}. That may be why {}", error.message), ..error }
+        }
+        _ => error,
     }
 }
 
@@ -226,7 +243,7 @@ impl Recovered {
         if self.live.is_empty() && self.state.checkpointed_lsn > 0 {
             let folder = self.files.display();
             let message = format!("the segments of the journal in {folder} are missing or damaged");
-            return Err(Error::damaged(message));
+            return Err(name_unreadable(Error::damaged(message), unreadable));
         }
         if let Some(lsn) = replay.assembly.partial_lsn() {
             self.has_partial_end = true;
@@ -261,7 +278,8 @@ impl Recovered {
             before == Some(file.number)
                 || matches!(found, Ok(Some((_, sequence))) if sequence == self.next_batch)
         };
-        unreadable.iter().find(holds_next).map_or(gap, Unreadable::error)
+        let holder = unreadable.iter().find(holds_next);
+        holder.map_or_else(|| name_unreadable(gap, unreadable), Unreadable::error)
     }
 
     /// Whether the file that was active before this segment is missing. That alone is not damage:

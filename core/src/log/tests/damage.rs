@@ -208,6 +208,19 @@ fn a_segment_that_was_cut_off_anywhere_is_named_with_the_place_unless_it_is_free
 }
 
 #[test]
+fn a_free_segment_that_was_cut_off_is_not_blamed_for_damage_in_the_last_one() {
+    let disk = written(true);
+    let (log, _) = open(&disk.crash(1), 2).unwrap();
+    let last = &log.live.back().unwrap().segment.file;
+    let (files, _) = SegmentFiles::open(Arc::new(disk.clone())).unwrap();
+    let free = files.create(last.bytes, 0).unwrap();
+    disk.open(&free.path, OpenMode::ReadWrite).unwrap().set_len(4096).unwrap();
+    disk.open(&last.path, OpenMode::ReadWrite).unwrap().write_at(&[0; 4096], 4096).unwrap();
+    let error = open(&disk, 2).err().expect("its records are lost");
+    assert!(error.message.starts_with(&*last.display), "{error}");
+}
+
+#[test]
 fn damage_to_all_files_of_the_journal_does_not_pass_for_a_new_log() {
     type Damage = fn(&dyn crate::disk::File, u64) -> std::io::Result<()>;
     let damages: [Damage; 2] =
