@@ -31,7 +31,7 @@ pub struct Arguments {
 }
 
 /// A running node.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub struct Target {
     /// The data directory of the node
     #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
@@ -42,7 +42,7 @@ pub struct Target {
 }
 
 /// A group on a running node.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub struct GroupTarget {
     #[command(flatten)]
     pub target: Target,

@@ -5,11 +5,16 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
 
-use crate::arguments::Command;
+use crate::arguments::{Command, GroupTarget};
 use crate::bench::Outcome;
+use crate::members::of_group;
+use crate::text::text;
 
 /// For commands that only query a node.
 pub const OF_QUESTIONS: Duration = Duration::from_secs(10);
+
+/// How much later a command ends while it asks the node why it has timed out.
+const CAUSE_WAIT: Duration = Duration::from_millis(250);
 
 /// Runs until it is dropped.
 pub struct Timeout {
@@ -19,9 +24,17 @@ pub struct Timeout {
 impl Timeout {
     /// `consequence` is appended to the error message.
     pub fn start(length: Duration, consequence: &'static str) -> Outcome<Timeout> {
+        Timeout::start_with(length, move || consequence.to_string())
+    }
+
+    fn start_with(
+        length: Duration,
+        consequence: impl FnOnce() -> String + Send + 'static,
+    ) -> Outcome<Timeout> {
         let (_running, ended) = mpsc::channel();
         thread::Builder::new().spawn(move || {
             if ended.recv_timeout(length) == Err(RecvTimeoutError::Timeout) {
+                let consequence = consequence();
                 eprintln!("raftctl: timed out after {} s{consequence}", length.as_secs_f64());
                 std::process::exit(1);
             }
@@ -39,15 +52,15 @@ impl Timeout {
             | Command::Members(_)
             | Command::Metrics(_)
             | Command::Events { follow: false, .. } => (Some(OF_QUESTIONS), NO_ANSWER),
-            Command::Add { .. }
-            | Command::Promote { .. }
-            | Command::Remove { .. }
-            | Command::Replace { .. }
-            | Command::SetAddress { .. } => (
-                None,
-                ": the change is abandoned, unless the leader had begun it. `raftctl members` \
-                 shows which",
-            ),
+            Command::Add { group, .. }
+            | Command::Promote { group, .. }
+            | Command::Remove { group, .. }
+            | Command::Replace { group, .. }
+            | Command::SetAddress { group, .. } => {
+                let group = group.clone();
+                let start = |length| Timeout::start_with(length, || describe_change(group));
+                return given.map(start).transpose();
+            }
             Command::Transfer { .. }
             | Command::Skip { .. }
             | Command::Snapshot { command: None, .. }
@@ -59,3 +72,21 @@ impl Timeout {
 }
 
 pub const NO_ANSWER: &str = ": the node has not answered";
+
+/// What a membership change has waited for, and what becomes of it.
+fn describe_change(group: GroupTarget) -> String {
+    let (sender, answer) = mpsc::channel();
+    let ask = move || {
+        let found = of_group(&group).unwrap_or_default();
+        // The process may have stopped waiting.
+        let _ = sender.send(text(&found["status"]["pending_change"]).to_string());
+    };
+    let asking = thread::Builder::new().spawn(ask).ok();
+    let pending = asking.and_then(|_| answer.recv_timeout(CAUSE_WAIT).ok());
+    let cause = pending.filter(|it| !it.is_empty()).map(|it| format!(" (pending: {it})"));
+    format!(
+        "{}. The leader abandons the change, unless it has begun it by the time it notices: \
+         `raftctl members` shows the outcome once nothing is pending",
+        cause.unwrap_or_default()
+    )
+}

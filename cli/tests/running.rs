@@ -318,6 +318,10 @@ fn a_change_is_shown_while_it_waits_and_ends_with_the_raftctl_that_asked_for_it(
             &["status"],
             &format!("* group 7: pending: remove node {follower}: "),
         );
+        // A second one times out, and says what the removals wait for.
+        let said =
+            cluster.refused(follower, &["remove", &follower.to_string(), "--timeout", "0.5"]);
+        assert!(said.contains("timed out after 0.5 s (pending: remove node "), "{said}");
         removal.kill().and_then(|()| removal.wait()).expect("it is interrupted");
         wait_for_its_end();
     }
