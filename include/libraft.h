@@ -1491,7 +1491,8 @@ typedef struct {
 } libraft_state_machine;
 
 /**
- * The status of a group's replica on this node. Begin with libraft_group_status_init.
+ * The status of a group's replica on this node. The term and the indexes are 0 until the group has
+ * read its log, shortly after its start. Begin with libraft_group_status_init.
  */
 typedef struct {
   /**

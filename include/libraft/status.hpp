@@ -89,7 +89,8 @@ struct NodeStatus {
   std::uint64_t waiting_snapshots = 0;
 };
 
-/// The status of a group's replica on this node.
+/// The status of a group's replica on this node. The term and the indexes are 0 until the group has
+/// read its log, shortly after its start.
 struct GroupStatus {
   /// The group's id.
   std::uint64_t group_id = 0;

@@ -73,7 +73,8 @@ pub struct NodeStatus {
     pub waiting_snapshots: u64,
 }
 
-/// The status of a group's replica on this node.
+/// The status of a group's replica on this node. The term and the indexes are 0 until the group has
+/// read its log, shortly after its start.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct GroupStatus {

@@ -120,7 +120,8 @@ impl From<&NodeStatus> for libraft_node_status {
     }
 }
 
-/// The status of a group's replica on this node. Begin with libraft_group_status_init.
+/// The status of a group's replica on this node. The term and the indexes are 0 until the group has
+/// read its log, shortly after its start. Begin with libraft_group_status_init.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_group_status {

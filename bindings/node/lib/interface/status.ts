@@ -62,7 +62,10 @@ export interface NodeStatus {
   waitingSnapshots: number;
 }
 
-/** The status of a group's replica on this node. */
+/**
+ * The status of a group's replica on this node. The term and the indexes are 0 until the group has
+ * read its log, shortly after its start.
+ */
 export interface GroupStatus {
   /** The group's id. */
   groupId: bigint;

@@ -108,7 +108,10 @@ class NodeStatus:
 
 @dataclass(frozen=True)
 class GroupStatus:
-    """The status of a group's replica on this node."""
+    """The status of a group's replica on this node.
+
+    The term and the indexes are 0 until the group has read its log, shortly after its start.
+    """
 
     group_id: int
     """The group's id."""

@@ -6,7 +6,8 @@ import java.util.Optional;
 import java.util.UUID;
 
 /**
- * The status of a group's replica on this node.
+ * The status of a group's replica on this node. The term and the indexes are 0 until the group has
+ * read its log, shortly after its start.
  *
  * @param groupId The group's id.
  * @param raftId This replica's number within the group, which is never reused. 0 while the node
