@@ -57,7 +57,6 @@ fn run(arguments: Vec<String>) -> Result<ExitCode> {
     let interface = interface.without(model::Kind::CheckpointStore);
     files.extend(python::files(&interface));
     files.push(python::stub(&root, &interface)?);
-    let interface = interface.without(model::Kind::Connector);
     for language in [node::files, java::files] {
         files.extend(language(&interface));
     }

@@ -69,7 +69,7 @@ pub enum Kind {
     Storage,
     /// A checkpoint store that the program implements. Only C and C++ have it.
     CheckpointStore,
-    /// A connector that the program implements. Node.js and Java do not have it.
+    /// A connector that the program implements.
     Connector,
 }
 
@@ -159,8 +159,8 @@ impl EventKind {
 
 impl Struct {
     /// Whether the program may give a storage of its own.
-    pub fn takes_storages(&self) -> bool {
-        self.fields.iter().any(|field| field.kind == Kind::Storage)
+    pub fn takes(&self, kind: Kind) -> bool {
+        self.fields.iter().any(|field| field.kind == kind)
     }
 }
 

@@ -108,7 +108,7 @@ fn type_name(kind: Kind) -> &'static str {
         Kind::InitialMembers => "readonly InitialMember[]",
         Kind::Storage => "Storage",
         Kind::CheckpointStore => unreachable!("only C and C++ have a checkpoint store"),
-        Kind::Connector => unreachable!("Node.js has no connector"),
+        Kind::Connector => "Connector",
     }
 }
 
@@ -149,7 +149,8 @@ fn error_types(interface: &Interface) -> String {
 
 fn option_types(interface: &Interface) -> String {
     let mut out =
-        "import type { Id, Shape } from '../options';\nimport type { Storage } from '../storage';\n\n"
+        "import type { Connector } from '../connector';\n\
+        import type { Id, Shape } from '../options';\nimport type { Storage } from '../storage';\n\n"
             .to_string();
     for structure in &interface.options {
         out += &option_type(structure);
@@ -192,6 +193,7 @@ fn shape(structure: &Struct) -> String {
             Kind::Texts => "texts",
             Kind::InitialMembers => "members",
             Kind::Storage => "storage",
+            Kind::Connector => "function",
             other => unreachable!("no option is a {other:?}: {}", field.name),
         };
         out += &format!("    {}: '{ty}',\n", camel_case(&field.name));

@@ -6,6 +6,7 @@
  */
 
 import { Columns, Completion } from './columns';
+import type { ConnectorHost } from './connector';
 import { fromNative, type LibraftError } from './error';
 import type { MachineHost } from './host';
 import {
@@ -39,6 +40,8 @@ const hosts = new Map<number, MachineHost>();
 let lastHost = 0;
 const storages = new Map<number, StorageHost>();
 let lastStorage = 0;
+const connectors = new Map<number, ConnectorHost>();
+let lastConnector = 0;
 
 let onRecord: (record: NativeRecord) => void = () => undefined;
 
@@ -93,6 +96,13 @@ export function addStorage(storage: StorageHost): number {
   lastStorage = (lastStorage % 0xffffffff) + 1;
   storages.set(lastStorage, storage);
   return lastStorage;
+}
+
+/** Registers a connector until the native half drops it, and returns its number. */
+export function addConnector(connector: ConnectorHost): number {
+  lastConnector = (lastConnector % 0xffffffff) + 1;
+  connectors.set(lastConnector, connector);
+  return lastConnector;
 }
 
 export function setRecordListener(listener: (record: NativeRecord) => void): void {
@@ -171,6 +181,10 @@ function deliver(delivery: Delivery): void {
       return storages.get(delivery.storage)?.cancel(delivery.number);
     case Kind.StorageDropped:
       return void storages.delete(delivery.storage);
+    case Kind.Connect:
+      return void connectors.get(delivery.connector)!.answer(delivery);
+    case Kind.ConnectorDropped:
+      return void connectors.delete(delivery.connector);
     case Kind.SnapshotReleased:
       return hosts.get(delivery.host)?.release(delivery.prepared);
     case Kind.MachineDropped:

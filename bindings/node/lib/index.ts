@@ -22,6 +22,7 @@ export {
   type FindBackupOptions,
 } from './backup';
 export { Completion, Entry, type EntryBatch } from './columns';
+export type { Connector } from './connector';
 export { generateClusterKey, type Credentials } from './credentials';
 export { DirectoryStorage } from './directory';
 export { LibraftError } from './error';

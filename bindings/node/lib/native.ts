@@ -40,6 +40,8 @@ export const enum Kind {
   StorageSync = 34,
   StorageDropped = 35,
   StorageCallCancelled = 36,
+  Connect = 40,
+  ConnectorDropped = 41,
 }
 
 export interface NativeError {
@@ -86,6 +88,14 @@ export interface StorageRequest {
   data?: ArrayBuffer;
 }
 
+export interface ConnectRequest {
+  kind: Kind.Connect;
+  connector: number;
+  request: number;
+  nodeId: bigint;
+  address: string;
+}
+
 export interface NativeRecord {
   level: number;
   target: string;
@@ -96,6 +106,8 @@ export interface NativeRecord {
 export type Delivery =
   | Request
   | StorageRequest
+  | ConnectRequest
+  | { kind: Kind.ConnectorDropped; connector: number }
   | ({ kind: Kind.Completed } & Rows)
   | { kind: Kind.Failed; call: number; error: NativeError }
   | ({
@@ -135,6 +147,8 @@ export interface NativeBridge {
   found(request: number, bytes: Uint8Array): void;
   listed(request: number, names: string[]): void;
   full(request: number, message: string): void;
+  connector(id: number): NativeConnector;
+  connected(request: number, descriptor: number): void;
   abandon(request: number): void;
   write(request: number, call: number, bytes: Uint8Array): void;
   writeFolder(request: number, call: number, path: string): void;
@@ -155,8 +169,11 @@ export interface NativeNode {
     privateKey: string,
     authorities: string,
   ): NativeError | null;
+  accept(descriptor: number, alreadyRead: Uint8Array): NativeError | null;
   close(call: number): void;
 }
+
+export type NativeConnector = object;
 
 export interface NativeStorage {
   put(call: number, name: string, bytes: Uint8Array): void;

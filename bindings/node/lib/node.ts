@@ -1,6 +1,8 @@
 /** A node: this process's membership in a cluster. */
 
+import type { Socket } from 'node:net';
 import { ask, bridge, keepAlive, letEnd } from './bridge';
+import { accept, ConnectorHost } from './connector';
 import type { Credentials } from './credentials';
 import { fromNative, invalidArgument, isNativeError } from './error';
 import { Group } from './group';
@@ -34,19 +36,26 @@ export class Node implements AsyncDisposable {
   readonly #groups = new Set<Group>();
   /** The storage that the program supplied for snapshots. */
   readonly #storage: StorageHost | undefined;
+  readonly #connector: ConnectorHost | undefined;
   #limits: Record<keyof SnapshotLimits, number>;
   /** The first failure of a group that no call has reported yet. */
   #failure: Failure | undefined;
   #referenced = false;
   #closing = false;
 
-  private constructor(native: NativeNode, options: NodeOptions, storage?: StorageHost) {
+  private constructor(
+    native: NativeNode,
+    options: NodeOptions,
+    storage?: StorageHost,
+    connector?: ConnectorHost,
+  ) {
     // In JavaScript, programs can call private constructors.
     if (typeof native?.startGroup !== 'function') {
       throw invalidArgument('a node is not made by `new`, but by `await Node.open(options)`');
     }
     this.#native = native;
     this.#storage = storage;
+    this.#connector = connector;
     this.#limits = {
       sendBytesPerSecond: options.snapshotSendBytesPerSecond ?? 0,
       receiveBytesPerSecond: options.snapshotReceiveBytesPerSecond ?? 0,
@@ -65,8 +74,11 @@ export class Node implements AsyncDisposable {
     const checked = checkNodeOptions(options);
     const { snapshotStorage } = checked;
     const storage = snapshotStorage && new StorageHost(snapshotStorage);
-    const given = { ...checked, snapshotStorage: storage?.native() };
-    return new Node(await ask((call) => bridge.openNode(call, given)), checked, storage);
+    const connector = checked.connector && new ConnectorHost(checked.connector);
+    const natives = { snapshotStorage: storage?.native(), connector: connector?.native() };
+    const given = { ...checked, ...natives };
+    const native = await ask<NativeNode>((call) => bridge.openNode(call, given));
+    return new Node(native, checked, storage, connector);
   }
 
   /**
@@ -158,6 +170,24 @@ export class Node implements AsyncDisposable {
     if (error !== null) throw fromNative(error);
   }
 
+  /**
+   * Takes over a connection from another node that the program has accepted, for example in the
+   * `'upgrade'` event of its HTTP server. See the option `connector` for the other end. The peer is
+   * authenticated later, like one that connects to `listenAddress`.
+   *
+   * The object is destroyed, also if this fails. Bytes in its read buffer follow `alreadyRead`.
+   * Nothing that the other end does makes this throw: the connection is dropped if it is closed
+   * already, if writes to it are still pending, or if more than 64 KiB have been read from it.
+   *
+   * Throws `INVALID_ARGUMENT` if the node has neither a key nor a certificate, or for a TLS socket;
+   * and `CLOSED`.
+   *
+   * @param alreadyRead The bytes of the other node that the program has read from the socket.
+   */
+  accept(socket: Socket, alreadyRead: Uint8Array = new Uint8Array()): void {
+    accept(this.#native, socket, alreadyRead);
+  }
+
   /** The current status of the node. */
   status(): NodeStatus {
     return toStatus(this.#native.status());
@@ -177,6 +207,7 @@ export class Node implements AsyncDisposable {
     await Group.stopAll(this.#groups, (call) => {
       this.#native.close(call);
       this.#storage?.stop();
+      this.#connector?.stop();
     });
     const failure = this.#failure;
     this.#failure = undefined;

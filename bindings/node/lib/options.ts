@@ -53,7 +53,7 @@ export interface ChangeOptions {
   force?: boolean;
 }
 
-type Type = 'flag' | 'id' | 'members' | 'number' | 'storage' | 'text' | 'texts';
+type Type = 'flag' | 'function' | 'id' | 'members' | 'number' | 'storage' | 'text' | 'texts';
 
 /** @internal The properties that an object may have, and those that it must have. */
 export interface Shape<T> {
@@ -75,6 +75,7 @@ const KINDS = [...WITH_ADDRESS, 'promote', 'demote', 'remove'];
 
 const CHECKS: Record<Type, (name: string, value: unknown) => unknown> = {
   flag: toBoolean,
+  function: toFunction,
   id: toId,
   members: (name, value) =>
     toArray(name, value).map((member, i) => checked(`member ${i} of ${name}`, member, MEMBER)),
@@ -228,6 +229,13 @@ function toTexts(name: string, value: unknown): string[] {
 function toBoolean(name: string, value: unknown): boolean {
   if (typeof value !== 'boolean') {
     throw invalidArgument(`${name} must be true or false, not ${kindOf(value)}`);
+  }
+  return value;
+}
+
+function toFunction(name: string, value: unknown): unknown {
+  if (typeof value !== 'function') {
+    throw invalidArgument(`${name} must be a function, not ${kindOf(value)}`);
   }
   return value;
 }

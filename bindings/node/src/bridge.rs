@@ -13,6 +13,7 @@ use napi::bindgen_prelude::{BigInt, Function, Object};
 use napi::{Env, Result};
 use napi_derive::napi;
 
+use crate::connector::{duplicate, JsConnector, NativeConnector};
 use crate::delivery::deliver;
 use crate::directory::LazyDirectory;
 use crate::error::NativeError;
@@ -163,7 +164,27 @@ impl Bridge {
         self.0.answer(request, Ok(Answer::Names(names)));
     }
 
-    /// Fails a call of a storage whose node is closing.
+    /// A connector in JavaScript, which has the number `id` there. `ConnectorDropped` follows once
+    /// the library does not use it any more.
+    #[napi(catch_unwind)]
+    pub fn connector(&self, id: u32) -> NativeConnector {
+        NativeConnector { connector: Arc::new(JsConnector { mailbox: self.0.mailbox.clone(), id }) }
+    }
+
+    /// Answers a call of a connector with the descriptor of a socket, which stays JavaScript's.
+    #[napi(catch_unwind)]
+    pub fn connected(&self, request: RequestId, descriptor: i32) {
+        match self.0.take_request(request) {
+            Some(Unanswered::Connector(reply)) => {
+                // SAFETY: `lib/connector.ts` has just read it from an open socket.
+                drop(reply.send(unsafe { duplicate(descriptor) }));
+            }
+            Some(other) => other.fail("this is the answer of a connector"),
+            None => (),
+        }
+    }
+
+    /// Fails a call of a storage or a connector whose node is closing.
     #[napi(catch_unwind)]
     pub fn abandon(&self, request: RequestId) {
         drop(self.0.take_request(request));

@@ -41,6 +41,8 @@ const STORAGE_LIST: u32 = 33;
 const STORAGE_SYNC: u32 = 34;
 const STORAGE_DROPPED: u32 = 35;
 const STORAGE_CALL_CANCELLED: u32 = 36;
+const CONNECT: u32 = 40;
+const CONNECTOR_DROPPED: u32 = 41;
 
 pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Object<'env>> {
     match item {
@@ -78,6 +80,12 @@ pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Obje
             with(numbered(env, STORAGE_CALL_CANCELLED, "storage", storage)?, "number", number)
         }
         Item::StorageDropped(storage) => numbered(env, STORAGE_DROPPED, "storage", storage),
+        Item::ConnectorCalled { connector, node_id, address, reply } => {
+            let object = with(numbered(env, CONNECT, "connector", connector)?, "nodeId", node_id)?;
+            let request = shared.keep_request(Unanswered::Connector(reply));
+            with(with(object, "address", address)?, "request", request)
+        }
+        Item::ConnectorDropped(id) => numbered(env, CONNECTOR_DROPPED, "connector", id),
         Item::GroupEvent(host, event) => {
             with(numbered(env, GROUP_EVENT, "host", host)?, "event", NativeEvent::from(event))
         }

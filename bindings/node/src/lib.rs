@@ -3,8 +3,8 @@
 //! Programs use the half that is written in TypeScript (`lib/`), which calls this one. JavaScript
 //! runs only on its own thread, and the library's threads put items for it into a [`mailbox`],
 //! which wakes the event loop once for many items. JavaScript takes the items one by one, and
-//! answers by calling methods here. Only the threads that save, send and restore snapshots wait for
-//! it: when they use a storage that is written in JavaScript.
+//! answers by calling methods here. Only the threads that call a storage or a connector that is
+//! written in JavaScript wait for it.
 //!
 //! | file | noun |
 //! |---|---|
@@ -13,11 +13,13 @@
 //! | `delivery.rs`, `columns.rs` | the conversion of items to JavaScript objects |
 //! | `machine.rs`, `request.rs`, `stream.rs` | a state machine, its requests and its snapshots |
 //! | `storage.rs`, `directory.rs` | snapshot storages: custom ones, and the built-in one |
+//! | `connector.rs` | connections that the program supplies |
 //! | `node.rs`, `group.rs`, `options.rs`, `error.rs` | the library's nouns |
 //! | `interface/` | options, statuses and events, generated from the core |
 
 mod bridge;
 mod columns;
+mod connector;
 mod delivery;
 mod directory;
 mod error;

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use libraft::backup::ArchivedBackup;
 use libraft::lock::Mutex;
-use libraft::{Backup, Completion, Error, GroupEvent, Node, Result};
+use libraft::{Backup, Completion, Error, GroupEvent, Node, NodeId, Result};
 use libraft_delivery::{Queue, Wake};
 use napi::Env;
 
+use crate::connector::{ConnectorId, ConnectorReply};
 use crate::machine::HostId;
 use crate::request::MachineRequest;
 use crate::storage::{CallNumber, StorageCall, StorageId, StorageReply};
@@ -41,6 +42,13 @@ pub enum Item {
     StorageCalled(StorageId, CallNumber, StorageCall, StorageReply),
     StorageCallCancelled(StorageId, CallNumber),
     StorageDropped(StorageId),
+    ConnectorCalled {
+        connector: ConnectorId,
+        node_id: NodeId,
+        address: String,
+        reply: ConnectorReply,
+    },
+    ConnectorDropped(ConnectorId),
     GroupEvent(HostId, GroupEvent),
     /// The listener with this number gets no more events.
     GroupEventsEnded(HostId, u32),
@@ -50,7 +58,7 @@ pub enum Item {
 
 /// How many events may wait for JavaScript. Further ones are dropped. The limits of the groups
 /// bound all other items: they are answers to calls, or requests, of which each state machine gets
-/// one at a time, and storages one for each thread of the library.
+/// one at a time, and storages and connectors one for each thread of the library.
 const EVENTS_MAX: usize = 1024;
 
 /// The items of one environment, oldest first.

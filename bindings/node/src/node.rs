@@ -10,6 +10,7 @@ use libraft::{Code, Credentials, Error, Health, Node, NodeOptions, Result};
 use napi::bindgen_prelude::{BigInt, Either, Object};
 use napi_derive::napi;
 
+use crate::connector::{accept, duplicate};
 use crate::error::{caught, NativeError};
 use crate::group::NativeGroup;
 use crate::interface::options::group_options;
@@ -123,6 +124,13 @@ impl NativeNode {
     ) -> Option<NativeError> {
         let made = Credentials::new(cluster_key, certificate, private_key, authorities);
         made.and_then(|made| self.node.set_credentials(&made)).err().map(Into::into)
+    }
+
+    /// The socket with this descriptor stays JavaScript's.
+    #[napi(catch_unwind)]
+    pub fn accept(&self, descriptor: i32, already_read: &[u8]) -> Option<NativeError> {
+        // SAFETY: `lib/connector.ts` has just read it from an open socket.
+        accept(&self.node, unsafe { duplicate(descriptor) }, already_read).err().map(Into::into)
     }
 
     #[napi(catch_unwind)]

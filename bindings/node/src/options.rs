@@ -4,10 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use libraft::ids::Uuid;
-use libraft::{Change, ChangeKind, Code, Error, InitialMember, Result, Storage};
+use libraft::{Change, ChangeKind, Code, Connector, Error, InitialMember, Result, Storage};
 use napi::bindgen_prelude::{BigInt, ClassInstance, Either, FromNapiValue, Object};
 use napi_derive::napi;
 
+use crate::connector::NativeConnector;
 use crate::storage::NativeStorage;
 
 /// Sets an option to the property with this name. Without such a property, the option keeps its
@@ -57,6 +58,13 @@ impl Property for Option<Arc<dyn Storage>> {
     fn get(given: &Object<'_>, name: &str) -> Result<Option<Option<Arc<dyn Storage>>>> {
         let storage: Option<ClassInstance<'_, NativeStorage>> = property(given, name)?;
         Ok(storage.map(|storage| Some(storage.storage.clone())))
+    }
+}
+
+impl Property for Option<Arc<dyn Connector>> {
+    fn get(given: &Object<'_>, name: &str) -> Result<Option<Option<Arc<dyn Connector>>>> {
+        let native: Option<ClassInstance<'_, NativeConnector>> = property(given, name)?;
+        Ok(native.map(|native| Some(native.connector.clone())))
     }
 }
 

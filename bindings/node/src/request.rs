@@ -1,8 +1,11 @@
 //! Requests to a state machine, and those that JavaScript has not answered yet.
 
+use std::io;
+
 use libraft::machine::{AnyReply, MachineError, MachineResult, Request, SnapshotInfo};
 use libraft::{Code, Error, Result};
 
+use crate::connector::ConnectorReply;
 use crate::storage::{Answer, StorageReply};
 use crate::stream::{Command, Commands};
 
@@ -25,12 +28,13 @@ pub enum MachineRequest {
 /// The number of an unanswered request. A number of JavaScript represents it exactly.
 pub type RequestId = i64;
 
-/// A request to a state machine or a storage that JavaScript has not answered yet. Dropping it
-/// reports a failure.
+/// A request to a state machine, a storage or a connector that JavaScript has not answered yet.
+/// Dropping it reports a failure.
 pub enum Unanswered {
     Reply(AnyReply),
     Stream(Commands),
     Storage(StorageReply),
+    Connector(ConnectorReply),
 }
 
 impl Unanswered {
@@ -50,6 +54,7 @@ impl Unanswered {
             Unanswered::Reply(reply) => reply.fail(error),
             Unanswered::Stream(commands) => finish(&commands, Err(error)),
             Unanswered::Storage(reply) => answer(&reply, Err(Error::rejected(Code::Io, message))),
+            Unanswered::Connector(reply) => drop(reply.send(Err(io::Error::other(message)))),
         }
     }
 }

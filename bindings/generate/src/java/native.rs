@@ -25,16 +25,20 @@ pub fn files(interface: &Interface) -> Vec<Written> {
 
 fn options(interface: &Interface) -> String {
     let mut out = "use std::sync::Arc;\n\n\
-        use libraft::{GroupOptions, InitialMember, NodeOptions, Result, Storage};\n\n\
+        use libraft::{Connector, GroupOptions, InitialMember, NodeOptions, Result, Storage};\n\n\
         use crate::flat::{unknown, Reader};\n\n"
         .to_string();
     for structure in &interface.options {
         let name = &structure.name;
         let storages =
-            if structure.takes_storages() { ", storages: &[Arc<dyn Storage>]" } else { "" };
+            if structure.takes(Kind::Storage) { ", storages: &[Arc<dyn Storage>]" } else { "" };
+        let connector = match structure.takes(Kind::Connector) {
+            true => ", connector: Option<Arc<dyn Connector>>",
+            false => "",
+        };
         out += &format!(
             "/// Reads the options that the program set. The others keep their defaults.\n\
-             pub fn {}(reader: &mut Reader{storages}) -> Result<{name}> {{\n\
+             pub fn {}(reader: &mut Reader{storages}{connector}) -> Result<{name}> {{\n\
              let mut options = {name}::default();\n\
              while !reader.is_empty() {{\nmatch reader.byte()? {{\n",
             snake_case(name)
@@ -52,6 +56,7 @@ fn options(interface: &Interface) -> String {
                 Kind::Storage => {
                     format!("{number} => options.{name} = Some(reader.one_of(storages)?),\n")
                 }
+                Kind::Connector => format!("{number} => options.{name} = connector.clone(),\n"),
                 kind => format!("{number} => options.{name} = {},\n", read(kind)),
             };
         }

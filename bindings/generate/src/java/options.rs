@@ -52,8 +52,11 @@ pub fn class(structure: &Struct, initial_member: &Struct) -> String {
         out += &format!("\n    long {0}() {{\n        return {0};\n    }}\n", name(id));
     }
     out += "\n    byte[] write() {\n        return options.finish();\n    }\n";
-    if structure.takes_storages() {
+    if structure.takes(Kind::Storage) {
         out += "\n    StorageBridge[] storages() {\n        return options.storages();\n    }\n";
+    }
+    if structure.takes(Kind::Connector) {
+        out += "\n    ConnectorBridge connector() {\n        return options.connector();\n    }\n";
     }
     out + "}\n"
 }
@@ -67,6 +70,7 @@ fn option_type(field: &Field) -> &'static str {
         Kind::Texts => "List<String>",
         Kind::Path | Kind::OptionalPath => "Path",
         Kind::Storage => "Storage",
+        Kind::Connector => "Connector",
         other => unreachable!("no option is a {other:?}: {}", field.name),
     }
 }
@@ -81,6 +85,7 @@ fn set(position: usize, field: &Field) -> String {
         Kind::Text => "text",
         Kind::Texts => "texts",
         Kind::Storage => "storage",
+        Kind::Connector => "connector",
         _ => "path",
     };
     format!("        options.{write}({}, \"{1}\", {1});\n", position + 1, name(field))

@@ -1,5 +1,5 @@
-//! Calls the objects of Java that the library holds: `MachineBridge.java` and `StorageBridge.java`.
-//! Both have one method for all calls, `call`, which returns a `byte[]`.
+//! Calls the objects of Java that the library holds: the bridges to state machines, storages and
+//! connectors. Each has one method for all calls, `call`, which returns a `byte[]`.
 
 use jni::ids::JMethodID;
 use jni::objects::{JByteArray, JObject};

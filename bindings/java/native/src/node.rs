@@ -9,6 +9,7 @@ use libraft::{Code, Credentials, Error, Node};
 use libraft_delivery::LogQueue;
 
 use crate::boundary::{self, answer};
+use crate::connector::JavaConnector;
 use crate::deliveries::Deliveries;
 use crate::flat::options::node_options;
 use crate::flat::{status, Reader};
@@ -19,6 +20,7 @@ pub struct JavaNode {
     pub node: Node,
     pub deliveries: Arc<Deliveries>,
     storages: Arc<OptionStorages>,
+    connector: Option<Arc<JavaConnector>>,
 }
 
 /// Answers with the pointers of the node and of its deliveries. The node's log records go to `log`.
@@ -28,18 +30,21 @@ pub extern "system" fn Java_io_libraft_NativeNode_open<'local>(
     _class: JClass<'local>,
     options: JByteArray<'local>,
     storages: JObjectArray<'local>,
+    connector: JObject<'local>,
     log: i64,
 ) -> JByteArray<'local> {
     answer(env, |env| {
         let options = boundary::read_array(env, &options)?;
         let storages = Arc::new(OptionStorages::new(env, &storages)?);
-        let options = node_options(&mut Reader::new(&options), &storages.shared())?;
+        let connector = JavaConnector::new(env, &connector)?;
+        let shared = connector.clone().map(|it| it as _);
+        let options = node_options(&mut Reader::new(&options), &storages.shared(), shared)?;
         // SAFETY: the log thread keeps the queue until all nodes of its class loader are closed.
         let records: &Arc<LogQueue> = unsafe { boundary::borrow(log) };
         let node = with_log_origin(records.origin(), || Node::open(options))?;
         let deliveries = Arc::new(Deliveries::default());
         let mut data = boundary::data();
-        let java = JavaNode { node, deliveries: deliveries.clone(), storages };
+        let java = JavaNode { node, deliveries: deliveries.clone(), storages, connector };
         data.long(boundary::into_pointer(java));
         data.long(boundary::into_pointer(deliveries));
         Ok(Some(data))
@@ -111,9 +116,11 @@ impl Drop for JavaNode {
 
 fn end_deliveries_when_closed(java: &JavaNode) {
     let (deliveries, storages) = (java.deliveries.clone(), java.storages.clone());
+    let connector = java.connector.clone();
     // Only a forked child is refused, and it has no thread that delivers.
     let _ = java.node.close().on_complete(move |_| {
         storages.release();
+        connector.inspect(|it| it.release());
         deliveries.end();
     });
 }

@@ -1,5 +1,6 @@
 // Generated from core/src/options/mod.rs by `make generate`: edit that file.
 
+import type { Connector } from '../connector';
 import type { Id, Shape } from '../options';
 import type { Storage } from '../storage';
 
@@ -133,6 +134,12 @@ export interface NodeOptions {
    * default 8; from 1 to 256.
    */
   snapshotTransfersMax?: number | undefined;
+  /**
+   * Opens all connections to other nodes, for example through a proxy or the port of an HTTP
+   * server. It gets a node's id and address, and returns a connected socket. It requires
+   * `clusterKey` or `certificate`. See `docs/connections.md`.
+   */
+  connector?: Connector | undefined;
 }
 
 /**
@@ -334,6 +341,7 @@ export const NODE_OPTIONS: Shape<NodeOptions> = {
     certificateName: 'text',
     clusterKeys: 'texts',
     snapshotTransfersMax: 'number',
+    connector: 'function',
   },
   required: ['cluster', 'nodeId', 'directory'],
 };

@@ -32,6 +32,7 @@ pub fn node_options(given: &Object<'_>) -> Result<NodeOptions> {
     read(given, "certificateName", &mut options.certificate_name)?;
     read(given, "clusterKeys", &mut options.cluster_keys)?;
     read(given, "snapshotTransfersMax", &mut options.snapshot_transfers_max)?;
+    read(given, "connector", &mut options.connector)?;
     Ok(options)
 }
 

@@ -2,12 +2,16 @@
 
 use std::sync::Arc;
 
-use libraft::{GroupOptions, InitialMember, NodeOptions, Result, Storage};
+use libraft::{Connector, GroupOptions, InitialMember, NodeOptions, Result, Storage};
 
 use crate::flat::{unknown, Reader};
 
 /// Reads the options that the program set. The others keep their defaults.
-pub fn node_options(reader: &mut Reader, storages: &[Arc<dyn Storage>]) -> Result<NodeOptions> {
+pub fn node_options(
+    reader: &mut Reader,
+    storages: &[Arc<dyn Storage>],
+    connector: Option<Arc<dyn Connector>>,
+) -> Result<NodeOptions> {
     let mut options = NodeOptions::default();
     while !reader.is_empty() {
         match reader.byte()? {
@@ -36,6 +40,7 @@ pub fn node_options(reader: &mut Reader, storages: &[Arc<dyn Storage>]) -> Resul
             23 => options.certificate_name = reader.text()?,
             24 => options.cluster_keys = reader.texts()?,
             25 => options.snapshot_transfers_max = reader.long()?,
+            26 => options.connector = connector.clone(),
             other => return Err(unknown("option of NodeOptions", other)),
         }
     }

@@ -1,6 +1,7 @@
 package io.libraft;
 
 import java.lang.ref.Cleaner;
+import java.nio.channels.SocketChannel;
 
 /**
  * A node of the native half, which this object owns. When the object is garbage-collected, the node
@@ -59,6 +60,11 @@ final class NativeNode {
         return setCredentials(pointer, parts);
     }
 
+    /** Takes the ownership of the descriptor. */
+    byte[] accept(int descriptor, byte[] alreadyRead) {
+        return accept(pointer, descriptor, alreadyRead);
+    }
+
     byte[] status() {
         return status(pointer);
     }
@@ -67,7 +73,10 @@ final class NativeNode {
         return startGroup(pointer, options, storages, bridge, bridge.kind(), bridge.quick());
     }
 
-    static native byte[] open(byte[] options, StorageBridge[] storages, long log);
+    static native byte[] open(
+            byte[] options, StorageBridge[] storages, ConnectorBridge connector, long log);
+
+    static native byte[] duplicate(SocketChannel channel);
 
     static native byte[] version();
 
@@ -93,6 +102,8 @@ final class NativeNode {
     private native byte[] metrics(long pointer);
 
     private native byte[] setCredentials(long pointer, byte[] parts);
+
+    private native byte[] accept(long pointer, int descriptor, byte[] alreadyRead);
 
     private native byte[] status(long pointer);
 

@@ -1,5 +1,6 @@
 package io.libraft;
 
+import java.nio.channels.SocketChannel;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -65,7 +66,12 @@ public final class Node implements AutoCloseable {
         NativeNode handle;
         Deliveries deliveries;
         try {
-            byte[] answer = NativeNode.open(options.write(), options.storages(), log.pointer());
+            byte[] answer =
+                    NativeNode.open(
+                            options.write(),
+                            options.storages(),
+                            options.connector(),
+                            log.pointer());
             FlatReader opened = FlatReader.answer(answer);
             handle = new NativeNode(opened.readLong());
             deliveries =
@@ -183,6 +189,22 @@ public final class Node implements AutoCloseable {
     public void setCredentials(Credentials credentials) {
         byte[] parts = LibraftException.required(credentials, "credentials").parts();
         FlatReader.answer(handle.setCredentials(parts));
+    }
+
+    /**
+     * Takes over a connection from another node that the program has accepted, for example on the
+     * port of its own server. See {@link Connector} for the other end. The peer is authenticated
+     * later, like one that connects to {@link NodeOptions#listenAddress}.
+     *
+     * @param channel a connected TCP or Unix channel that no selector has. The object is closed,
+     *     also if this fails.
+     * @param alreadyRead the bytes of that node that the program has read from it, at most 64 KiB
+     * @throws UsageException if the node has neither a key nor a certificate, for any other kind of
+     *     channel, or if the peer has already reset the connection
+     * @throws ClosedException if the node is closed
+     */
+    public void accept(SocketChannel channel, byte[] alreadyRead) {
+        FlatReader.answer(handle.accept(ConnectorBridge.detach(channel, "channel"), alreadyRead));
     }
 
     /**

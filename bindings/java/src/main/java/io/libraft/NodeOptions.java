@@ -303,6 +303,19 @@ public final class NodeOptions {
         return this;
     }
 
+    /**
+     * Opens all connections to other nodes, for example through a proxy or the port of an HTTP
+     * server. It gets a node's id and address, and returns a connected socket. It requires {@code
+     * clusterKey} or {@code certificate}. See {@code docs/connections.md}.
+     *
+     * @param connector The connector.
+     * @return this
+     */
+    public NodeOptions connector(Connector connector) {
+        options.connector(26, "connector", connector);
+        return this;
+    }
+
     long nodeId() {
         return nodeId;
     }
@@ -313,5 +326,9 @@ public final class NodeOptions {
 
     StorageBridge[] storages() {
         return options.storages();
+    }
+
+    ConnectorBridge connector() {
+        return options.connector();
     }
 }

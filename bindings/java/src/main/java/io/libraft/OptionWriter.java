@@ -12,6 +12,7 @@ import java.util.List;
 final class OptionWriter {
     private final FlatWriter options = new FlatWriter(256);
     private final List<Storage> storages = new ArrayList<>();
+    private Connector connector;
 
     void text(int number, String name, String value) {
         options.writeByte(number).writeText(LibraftException.required(value, name), name);
@@ -63,6 +64,16 @@ final class OptionWriter {
     /** The storages in the options. Each node needs bridges of its own. */
     StorageBridge[] storages() {
         return storages.stream().map(StorageBridge::new).toArray(StorageBridge[]::new);
+    }
+
+    void connector(int number, String name, Connector value) {
+        connector = LibraftException.required(value, name);
+        options.writeByte(number);
+    }
+
+    /** A bridge to the connector in the options, or null. */
+    ConnectorBridge connector() {
+        return connector == null ? null : new ConnectorBridge(connector);
     }
 
     byte[] finish() {

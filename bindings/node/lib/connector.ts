@@ -1,0 +1,132 @@
+/** Connections that the program supplies. */
+
+import { once } from 'node:events';
+import { Socket } from 'node:net';
+import { addConnector, bridge } from './bridge';
+import { fromNative, invalidArgument } from './error';
+import { textOf } from './host';
+import type { Awaitable } from './machine';
+import type { ConnectRequest, NativeConnector, NativeNode } from './native';
+import { kindOf } from './results';
+
+/**
+ * Opens a connection to another node: see the option `connector`, and `docs/connections.md`.
+ *
+ * Returns a TCP or Unix socket, which may still be connecting. libraft takes the connection over,
+ * and destroys the object. Everything that you have written must be flushed by then, and everything
+ * that the other end has sent must be read. Give the function a timeout: a node for which four
+ * calls hang is not dialed.
+ *
+ * @param address As the node is listed, or advertises itself. It is not resolved.
+ */
+export type Connector = (nodeId: bigint, address: string) => Awaitable<Socket>;
+
+/** As in the core. */
+const ALREADY_READ_BYTES_MAX = 64 << 10;
+
+/** @internal Calls the program's connector when the native half requests it. */
+export class ConnectorHost {
+  #connector: Connector | undefined;
+  readonly #pending = new Set<number>();
+
+  constructor(connector: Connector) {
+    this.#connector = connector;
+  }
+
+  /** What the native half gets. Nothing here may refer to it, as with a storage. */
+  native(): NativeConnector {
+    return bridge.connector(addConnector(this));
+  }
+
+  async answer({ request, nodeId, address }: ConnectRequest): Promise<void> {
+    const connector = this.#connector;
+    if (connector === undefined) return bridge.abandon(request);
+    this.#pending.add(request);
+    let socket: Socket | undefined;
+    try {
+      socket = toSocket('what it returns', await connector(nodeId, address));
+      if (socket.connecting && !socket.destroyed) await connection(socket);
+      if (socket.destroyed) throw socket.errored ?? new Error('its socket is closed');
+      const descriptor = descriptorOf('its socket', socket);
+      if (socket.writableLength > 0) throw new Error('its socket has writes that are not flushed');
+      if (socket.readableLength > 0) throw new Error('its socket has bytes that are not read');
+      bridge.connected(request, descriptor);
+    } catch (error) {
+      // Without the stack: a peer that is down is no defect of the program.
+      bridge.fail(request, messageOf(error));
+    }
+    socket?.destroy();
+    this.#pending.delete(request);
+  }
+
+  /**
+   * Called when the node has begun to close, which would otherwise wait for the calls. The
+   * connector may refer to the node, and would keep it from being garbage-collected.
+   */
+  stop(): void {
+    this.#connector = undefined;
+    this.#pending.forEach((request) => bridge.abandon(request));
+  }
+}
+
+/** @internal See `Node.accept`. */
+export function accept(node: NativeNode, given: unknown, alreadyRead: unknown): void {
+  const socket = toSocket('`socket`', given);
+  try {
+    if (!(alreadyRead instanceof Uint8Array)) {
+      throw invalidArgument(`\`alreadyRead\` must be a Uint8Array, not ${kindOf(alreadyRead)}`);
+    }
+    if (socket.destroyed) return;
+    const descriptor = descriptorOf('`socket`', socket);
+    const parts = [alreadyRead];
+    for (socket.pause(); socket.readableLength > 0; ) parts.push(socket.read() as Buffer);
+    const bytes = Buffer.concat(parts);
+    // A node reads what it is sent, and waits for an answer after its first few bytes.
+    if (socket.destroyed || socket.writableLength > 0) return;
+    if (bytes.length > ALREADY_READ_BYTES_MAX) return;
+    const error = node.accept(descriptor, bytes);
+    if (error !== null) throw fromNative(error);
+  } finally {
+    socket.destroy();
+  }
+}
+
+/** From here on, an error of the socket does not end the process. */
+function toSocket(name: string, value: unknown): Socket {
+  if (!(value instanceof Socket)) {
+    throw invalidArgument(`${name} must be a net.Socket, not ${kindOf(value)}`);
+  }
+  return value.on('error', () => undefined);
+}
+
+/** Waits until a socket has connected, or is closed. */
+async function connection(socket: Socket): Promise<void> {
+  await Promise.race([once(socket, 'connect'), once(socket, 'close')]);
+}
+
+/**
+ * The descriptor of a connected socket, which is also uncorked. Node.js has no documented way to
+ * get it.
+ */
+function descriptorOf(name: string, socket: Socket): number {
+  if ('encrypted' in socket) {
+    throw invalidArgument(`${name} has a TLS session, which cannot be handed over with it`);
+  }
+  if (socket.readableEncoding !== null) {
+    throw invalidArgument(`${name} decodes what it reads: do not call \`setEncoding\``);
+  }
+  while (socket.writableCorked > 0) socket.uncork();
+  const { _handle: handle } = socket as { _handle?: { fd?: unknown } | null };
+  if (socket.connecting || typeof handle?.fd !== 'number' || handle.fd < 0) {
+    throw invalidArgument(`${name} is not connected, or this runtime hides its descriptor`);
+  }
+  return handle.fd;
+}
+
+/** A failure to connect to all addresses of a name has no message of its own. */
+function messageOf(error: unknown): string {
+  if (error instanceof AggregateError && error.message === '') {
+    return error.errors.map(messageOf).join('; ');
+  }
+  return error instanceof Error ? String(error.message) : textOf(error);
+}
