@@ -200,7 +200,10 @@ pub fn events(target: &Target, follow: bool) -> Outcome<()> {
         let (what, at) = (&event["what"], utc(number(&event["at_seconds"])));
         println!("{at}  group {}: {}", event["group_id"], describe_event(what));
     }
-    Ok(())
+    match follow {
+        true => Err("the node has closed the connection, so no more events follow".into()),
+        false => Ok(()),
+    }
 }
 
 /// A human-readable description of an event. An event that this version does not know

@@ -318,10 +318,17 @@ fn a_change_is_shown_while_it_waits_and_ends_with_the_raftctl_that_asked_for_it(
             &["status"],
             &format!("* group 7: pending: remove node {follower}: "),
         );
+        // New credentials do not end it.
+        let keys = format!("{} {}", cluster.key, libraft::generate_cluster_key().expect("a key"));
+        for id in [leader, follower] {
+            let credentials = libraft::Credentials::ClusterKey(keys.clone());
+            cluster.members[id as usize - 1].0.set_credentials(&credentials).expect("it is valid");
+        }
         // A second one times out, and says what the removals wait for.
         let said =
             cluster.refused(follower, &["remove", &follower.to_string(), "--timeout", "0.5"]);
         assert!(said.contains("timed out after 0.5 s (pending: remove node "), "{said}");
+        assert!(removal.try_wait().expect("it is a child").is_none(), "it has ended");
         removal.kill().and_then(|()| removal.wait()).expect("it is interrupted");
         wait_for_its_end();
     }
@@ -500,7 +507,7 @@ fn events_are_followed_as_they_happen() {
     cluster.raftctl(1, &["snapshot"]);
     assert!(lines.any(|line| line.contains("group 7: took the snapshot at index")));
     drop(cluster);
-    assert_ne!(events.wait().expect("it ends").code(), Some(124), "it ends with the node");
+    assert_eq!(events.wait().expect("it ends").code(), Some(1), "it ends with the node");
 }
 
 #[test]

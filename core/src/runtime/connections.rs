@@ -84,13 +84,10 @@ impl BlockingConnections {
 
     /// Shuts down every connection, and refuses new ones.
     pub(crate) fn cut(&self) {
-        self.state.lock().cut = true;
-        self.shut_down_current();
-    }
-
-    /// Shuts down the current connections: reads and writes on them fail immediately.
-    pub(crate) fn shut_down_current(&self) {
-        let streams = std::mem::take(&mut self.state.lock().streams);
+        let mut state = self.state.lock();
+        state.cut = true;
+        let streams = std::mem::take(&mut state.streams);
+        drop(state);
         for stream in streams.into_values() {
             // The peer may have closed it already.
             let _ = stream.shut_down(Shutdown::Both);

@@ -534,8 +534,6 @@ impl NodeHandle {
                 tracing::info!(node, expires_seconds, "the certificate of this node was replaced");
             }
         }
-        // Snapshot transfers resume where they stopped, if both nodes still trust each other.
-        self.connections.shut_down_current();
         Ok(())
     }
 }
