@@ -66,7 +66,11 @@ impl Background {
             scheduled_backups: Jobs::new(system, "libraft-backup", SCHEDULED_JOBS_MAX),
             identify: Jobs::new(system, "libraft-peer-id", 2),
             control: Jobs::new(system, "libraft-control", request_slots::THREADS_MAX),
-            control_of_peers: Jobs::new(system, "libraft-remote", 16),
+            control_of_peers: Jobs::new(
+                system,
+                "libraft-remote",
+                request_slots::THREADS_OF_PEERS_MAX,
+            ),
         }
     }
 

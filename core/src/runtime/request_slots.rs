@@ -3,6 +3,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use super::control::Origin;
 use crate::types::error::{Code, Error, Result};
 
 /// How many requests of one kind may run at a time.
@@ -10,12 +11,15 @@ const SLOTS: usize = 16;
 /// The threads that serve the socket: enough for both kinds of long requests, plus some for short
 /// ones.
 pub(super) const THREADS_MAX: usize = 2 * SLOTS + 8;
+/// The threads for forwarded requests. One that waited for a thread would show in no status.
+pub(super) const THREADS_OF_PEERS_MAX: usize = SLOTS + 8;
 
 /// The number of running long requests, by kind.
 #[derive(Default)]
 pub(crate) struct RequestSlots {
     followers: AtomicUsize,
     calls: AtomicUsize,
+    forwarded_calls: AtomicUsize,
 }
 
 /// Frees its slot when it is dropped.
@@ -23,8 +27,12 @@ pub(crate) struct Slot<'a>(&'a AtomicUsize);
 
 impl RequestSlots {
     /// Takes a slot for a request; `None` if it is a short one. **Errors**: `Busy` if none is free.
-    pub(crate) fn take(&self, words: &[&str]) -> Result<Option<Slot<'_>>> {
+    pub(crate) fn take(&self, words: &[&str], origin: Origin) -> Result<Option<Slot<'_>>> {
         let (taken, what) = match words {
+            ["change" | "transfer" | "skip", ..] if origin.is_peer() => {
+                (&self.forwarded_calls, "of other nodes wait for a change on the leader")
+            }
+            _ if origin.is_peer() => return Ok(None),
             ["events", .., "follow"] => (&self.followers, "follow the events of this node"),
             ["change" | "transfer" | "skip" | "snapshot" | "backup", ..] => {
                 (&self.calls, "wait for a change, a snapshot or a backup on this node")

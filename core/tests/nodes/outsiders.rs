@@ -12,7 +12,8 @@ use libraft::{Code, Credentials, Error, GroupOptions, Node};
 
 use crate::support::membership::roles;
 use crate::support::{
-    cluster, group_options, leader, members_of, node_options, start, Behaviour, Folder, TIMEOUT,
+    cluster, group_options, leader, members_of, node_options, propose, start, Behaviour, Folder,
+    TIMEOUT,
 };
 
 /// Dials node `to` as `own`, with a valid certificate.
@@ -90,6 +91,10 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     assert_eq!(roles(&leading.group), before);
     let answer = ask(dial(&folder, follower, to, Intent::Control).unwrap(), &["group", "1"]);
     assert!(answer.contains("\"members\""), "{answer}");
+    // Only the leader answers for the group.
+    let stream = dial(&folder, identity_of(&leading.node), follower.node_id, Intent::Control);
+    let answer = ask(stream.unwrap(), &["group", "1"]);
+    assert!(answer.contains("does not lead the group"), "{answer}");
 }
 
 #[test]
@@ -101,6 +106,26 @@ fn a_node_that_is_no_member_cannot_occupy_the_threads_that_receive_snapshots() {
     assert_eq!(stream.read(&mut [0], TIMEOUT).ok(), Some(0), "the node waits for its snapshot");
     let refused = dial(&folder, outsider, 1, Intent::Control).unwrap_err();
     assert_eq!(refused.code, Code::UnknownMember);
+}
+
+#[test]
+fn a_request_whose_sender_has_gone_before_it_was_read_has_no_effect() {
+    let folder = Folder::with_key();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    let at = leader(&members);
+    let follower = identity_of(&members[(at + 1) % 3].node);
+    let connect = || dial(&folder, follower, at as u64 + 1, Intent::Control).unwrap();
+    // These occupy all threads for forwarded requests.
+    let slow: Vec<_> = (0..24).map(|_| connect()).collect();
+    let (mut abandoned, before) = (connect(), roles(&members[at].group));
+    let words = ["change", "1", "remove", &follower.node_id.to_string(), "", "", "force"];
+    abandoned.write(format!("{}\0\0", words.join("\0")).as_bytes(), TIMEOUT).unwrap();
+    abandoned.shut_down(std::net::Shutdown::Write).unwrap();
+    // The connections queue in order, so this one's end has arrived when the next has been made.
+    drop((connect(), slow));
+    while let Ok(1..) = abandoned.read(&mut [0; 4096], TIMEOUT) {}
+    propose(&members[at].group, "after it").unwrap();
+    assert_eq!(roles(&members[at].group), before);
 }
 
 #[test]

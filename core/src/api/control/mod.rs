@@ -24,9 +24,11 @@
 //!
 //! A node that does not lead the group forwards `group`, `change`, `transfer` and `skip` to the
 //! leader. The leader accepts them only from members of the group, and accepts no other request
-//! from another node. Both log who requested a change.
+//! from another node. Both log who requested a change. A node that no longer leads declines a
+//! forwarded request, and its sender waits for the next leader.
 //!
-//! A pending `change` is cancelled when its client disconnects.
+//! A request for the leader is dropped if its client has disconnected before it begins, and a
+//! pending `change` is cancelled.
 
 use std::io;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -45,10 +47,10 @@ use crate::snapshot::DirectoryStorage;
 use crate::transport::DialRequest;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::{Change, ChangeKind};
-use crate::types::error::{Code, Error, Leader, Result};
-use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::error::{Code, Error, Leader, Outcome, Result};
+use crate::types::ids::{GroupId, NodeId, Term, Uuid};
 use crate::types::message::{Completion, PeerIdentity};
-use crate::types::status::{Member, Role};
+use crate::types::status::{GroupStatus, Member, Role};
 use crate::wire::Intent;
 
 mod client;
@@ -77,18 +79,27 @@ const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Origin) {
     // A closing node shuts down the connection.
     let Ok(_guard) = node.connections.hold(&*stream) else { return };
-    let mut client = Client { stream, has_answer: false };
+    let mut client = Client { stream, origin };
     let answered = client.request().and_then(|words| {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        let _slot = if origin.is_peer() { None } else { node.request_slots.take(&words)? };
+        let _slot = node.request_slots.take(&words, origin)?;
         Request { node, origin, words: &words }.answer(&mut client)
     });
     if let Err(error) = answered {
-        let mut line = String::new();
-        object(&mut line, &[("error", &error)]);
         // A client that has disconnected does not need the line.
-        let _ = client.line(&line);
+        let _ = client.line(&error_line(&error));
     }
+}
+
+fn error_line(error: &Error) -> String {
+    let mut line = String::new();
+    object(&mut line, &[("error", error)]);
+    line
+}
+
+/// The answer to a request that was forwarded to a former leader. The sender recognizes its line.
+fn declined() -> Error {
+    Error::rejected(Code::NotLeader, "the node that was asked does not lead the group: try again")
 }
 
 /// Writes a request.
@@ -105,8 +116,7 @@ fn encode(words: &[&str]) -> Vec<u8> {
 /// The client that waits for the answer.
 struct Client {
     stream: Box<dyn Stream>,
-    /// Whether a part of the answer was sent.
-    has_answer: bool,
+    origin: Origin,
 }
 
 impl Client {
@@ -138,14 +148,15 @@ impl Client {
     }
 
     fn send(&mut self, bytes: &[u8]) -> Result<()> {
-        self.has_answer |= bytes.iter().any(|byte| *byte != b'\n');
         send(&mut *self.stream, bytes).map_err(|error| lost(&error))
     }
 
-    /// Fails if the client has disconnected. One that has only half-closed the connection, as
-    /// `nc -N` does, still accepts a line.
+    /// Fails if the client has disconnected. A local one that has only half-closed the connection,
+    /// as `nc -N` does, still accepts a line. A node never does that, and the first write to a
+    /// closed TCP connection succeeds.
     fn check_present(&mut self) -> Result<()> {
-        match self.stream.has_input() && !self.has_answer {
+        match self.stream.has_input() {
+            true if self.origin.is_peer() => Err(lost(&io::ErrorKind::UnexpectedEof.into())),
             true => self.line(""),
             false => Ok(()),
         }
@@ -225,16 +236,16 @@ struct Forwarding<'a> {
 impl Request<'_> {
     fn answer(&self, client: &mut Client) -> Result<()> {
         if let ["group" | "change" | "transfer" | "skip", group_id, ..] = self.words {
-            let group = self.group(group_id)?;
-            self.await_start(number_in(group_id)?)?;
+            let group = match self.origin.is_peer() {
+                true => self.led_group(group_id)?,
+                false => self.started_group(group_id)?,
+            };
             self.authorize(&group)?;
-            if let Some(leader) = self.reach_leader(&group, client)? {
-                let passed = self.pass_on(leader, client);
-                // Fall back to this node's own view.
-                if passed.is_ok() || self.words[0] != "group" || client.has_answer {
-                    return passed;
-                }
+            if !self.origin.is_peer() && self.forward(&group, client)? {
+                return Ok(());
             }
+            // The request may have waited for a thread, an election or a frozen process.
+            client.check_present()?;
             let answer = self.of_group(&group, client)?;
             return client.line(&answer);
         }
@@ -278,18 +289,30 @@ impl Request<'_> {
     }
 
     /// A group knows neither its members nor its leader until its replica has opened.
-    fn await_start(&self, group_id: GroupId) -> Result<()> {
-        let system = &self.node.system;
-        let deadline = system.now() + VIEW_TIMEOUT;
+    fn started_group(&self, group_id: &str) -> Result<Group> {
+        let (group, system) = (self.group(group_id)?, &self.node.system);
+        let (group_id, deadline) = (number_in(group_id)?, system.now() + VIEW_TIMEOUT);
         while self.node.group(group_id).is_some_and(|group| group.is_starting()) {
-            // Another node is not known to be a member yet, so it must not hold a thread.
-            if self.origin.is_peer() || system.now() >= deadline {
+            if system.now() >= deadline {
                 let message = format!("group {group_id} is still starting on this node: try again");
                 return Err(Error::rejected(Code::Forming, message));
             }
             system.sleep(LOOK_EVERY);
         }
-        Ok(())
+        Ok(group)
+    }
+
+    /// Only a leader answers a forwarded request. Any other node may have been restarted or emptied
+    /// a moment ago, and would report its own ignorance as the state of the group.
+    fn led_group(&self, group_id: &str) -> Result<Group> {
+        let leads = |group: &Group| group.status().is_ok_and(|status| self.leads(&status));
+        self.group(group_id).ok().filter(leads).ok_or_else(declined)
+    }
+
+    /// A leader whose state machine has failed has the role `Stopped`.
+    fn leads(&self, status: &GroupStatus) -> bool {
+        let is_own = |leader: &Leader| leader.node_id == self.node.identity.node_id;
+        status.role == Role::Leader || status.leader.as_ref().is_some_and(is_own)
     }
 
     /// Refuses a node that is not a member of the group, and logs who requests a change.
@@ -314,39 +337,37 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// The leader of the group, if it is known and is another node. A forwarded request is not
-    /// forwarded again.
-    fn leader_elsewhere(&self, group: &Group) -> Result<Option<Leader>> {
-        let status = group.status()?;
-        let is_final = status.role == Role::Leader || self.origin.is_peer();
-        Ok(status.leader.filter(|leader| !is_final && leader.node_id != self.node.identity.node_id))
-    }
-
-    /// Connects to the leader, unless this node is to answer itself. A leader that cannot be
-    /// reached may just have died, so a change waits for an election.
-    fn reach_leader(&self, group: &Group, client: &mut Client) -> Result<Option<Forwarding<'_>>> {
-        let Some(leader) = self.leader_elsewhere(group)? else { return Ok(None) };
-        let mut failure = match self.dial(&leader) {
-            Ok(forwarding) => return Ok(Some(forwarding)),
-            Err(_) if self.words[0] == "group" => return Ok(None),
-            Err(error) => error,
-        };
+    /// Has the leader answer. Returns false if this node is to answer itself. A leader that cannot
+    /// be asked may just have died, so a change then waits for an election.
+    fn forward(&self, group: &Group, client: &mut Client) -> Result<bool> {
         let (system, election) = (&self.node.system, self.node.options.election_timeout());
-        let deadline = system.now() + (3 * election).min(ELECTION_WAIT_MAX);
-        while system.now() < deadline {
+        let (mut deadline, mut failed) = (None, None::<((NodeId, Term), Error)>);
+        loop {
+            let status = group.status()?;
+            if self.leads(&status) || status.leader.is_none() && failed.is_none() {
+                return Ok(false);
+            }
+            let leader = status.leader;
+            let is_new = |leader: &&Leader| {
+                failed.as_ref().is_none_or(|(asked, _)| *asked != (leader.node_id, status.term))
+            };
+            if let Some(leader) = leader.as_ref().filter(is_new) {
+                match self.dial(leader).and_then(|it| self.pass_on(it, client)) {
+                    Ok(answer) => return client.send(&answer).map(|()| true),
+                    // Fall back to this node's own view.
+                    Err(_) if self.words[0] == "group" => return Ok(false),
+                    Err(error) if error.outcome == Outcome::Unknown => return Err(error),
+                    Err(error) => failed = Some(((leader.node_id, status.term), error)),
+                }
+            }
+            let wait = (3 * election).min(ELECTION_WAIT_MAX);
+            if system.now() >= *deadline.get_or_insert(system.now() + wait) {
+                // Without a leader, the call itself says why there is none.
+                return leader.and(failed).map_or(Ok(false), |(_, error)| Err(error));
+            }
             system.sleep(LOOK_EVERY);
             client.line("")?;
-            match self.leader_elsewhere(group)?.filter(|next| next.node_id != leader.node_id) {
-                Some(next) => match self.dial(&next) {
-                    Ok(forwarding) => return Ok(Some(forwarding)),
-                    Err(error) => failure = error,
-                },
-                None if group.status()?.role == Role::Leader => return Ok(None),
-                None => {}
-            }
         }
-        // Without a leader, the call itself says why there is none.
-        self.leader_elsewhere(group)?.map_or(Ok(None), |_| Err(failure))
     }
 
     fn dial(&self, Leader { node_id, address }: &Leader) -> Result<Forwarding<'_>> {
@@ -361,8 +382,10 @@ impl Request<'_> {
         Ok(Forwarding { node_id: *node_id, stream, timeout, _guard: guard })
     }
 
-    /// Forwards the request to the leader.
-    fn pass_on(&self, leader: Forwarding<'_>, client: &mut Client) -> Result<()> {
+    /// Forwards the request to the leader, and returns the line of its answer.
+    ///
+    /// **Errors**: `NotLeader` if it has declined. The outcome of any other is unknown.
+    fn pass_on(&self, leader: Forwarding<'_>, client: &mut Client) -> Result<Vec<u8>> {
         let Forwarding { node_id, mut stream, timeout, _guard } = leader;
         let gone = |what: &dyn std::fmt::Display| {
             let message = format!(
@@ -371,27 +394,29 @@ impl Request<'_> {
             );
             Error::unknown(Code::Unreachable, message)
         };
+        client.check_present()?;
         send(&mut *stream, &encode(self.words)).map_err(|error| gone(&error))?;
-        let (mut last, mut passed_bytes, mut has_answer) = (None, 0, false);
-        let mut buffer = [0; 4096];
-        loop {
+        let (mut answer, mut buffer) = (Vec::new(), [0; 4096]);
+        while !answer.ends_with(b"\n") {
             let count = client
                 .read_for(&mut *stream, &mut buffer, timeout)
                 .map_err(|error| gone(&error))?;
-            match (count, last) {
-                (0, Some(b'\n')) if has_answer => return Ok(()),
-                (0, _) => return Err(gone(&"it has closed the connection")),
-                _ => {}
+            if count == 0 {
+                return Err(gone(&"it has closed the connection"));
             }
-            last = Some(buffer[count - 1]);
             // Empty lines only show that the leader is alive.
-            has_answer |= buffer[..count].iter().any(|byte| *byte != b'\n');
-            passed_bytes += count;
-            if passed_bytes > PASSED_BYTES_MAX {
+            let is_first = answer.is_empty();
+            answer.extend(buffer[..count].iter().skip_while(|byte| is_first && **byte == b'\n'));
+            if answer.len() > PASSED_BYTES_MAX {
                 return Err(gone(&"its answer is too long"));
             }
-            client.send(&buffer[..count])?;
+            client.line("")?;
         }
+        if answer.trim_ascii_end() == error_line(&declined()).as_bytes() {
+            let message = format!("node {node_id} no longer leads the group: try again");
+            return Err(Error::rejected(Code::NotLeader, message));
+        }
+        Ok(answer)
     }
 
     fn of_group(&self, group: &Group, client: &mut Client) -> Result<String> {

@@ -45,6 +45,13 @@ fn process_died(nodes: &mut Deployment, operator: &mut Operator) {
     operator.sees_alert(&others, "LibraftNoFailureTolerated");
     operator.does("start it");
     nodes.start(leader);
+    // A leader that is back before the election does not answer for the group either.
+    operator.sees_all_well(&nodes.running());
+    let (leader, others) = nodes.roles();
+    nodes.kill(leader);
+    nodes.start(leader);
+    let said = operator.run(others[0], "transfer 99", "").expect_err("there is no such node");
+    assert!(!said.contains("still starting") && !said.contains("does not answer"), "{said}");
 }
 
 fn directory_emptied(nodes: &mut Deployment, operator: &mut Operator) {
