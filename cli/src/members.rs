@@ -38,10 +38,16 @@ pub fn print(group: &Value) {
                 status["group_id"]
             )
         }
-        false => println!(
-            "group {}, without its leader: only the leader knows each member's progress",
-            status["group_id"]
-        ),
+        false => {
+            let why = match &status["leader"]["node_id"] {
+                Value::Null => "this node knows no leader".to_string(),
+                _ if !status["failure"].is_null() => {
+                    "it is out of service on this node".to_string()
+                }
+                leader => format!("its leader, node {leader}, has not answered"),
+            };
+            println!("group {}, without each member's progress: {why}", status["group_id"])
+        }
     }
     let last_index = number(&status["last_index"]);
     let members = members.map_or(&[][..], |members| members);

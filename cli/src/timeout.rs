@@ -83,10 +83,13 @@ fn describe_change(group: GroupTarget) -> String {
     };
     let asking = thread::Builder::new().spawn(ask).ok();
     let pending = asking.and_then(|_| answer.recv_timeout(CAUSE_WAIT).ok());
-    let cause = pending.filter(|it| !it.is_empty()).map(|it| format!(" (pending: {it})"));
+    let cause = match pending.as_deref() {
+        None => " (the node has not said why)".to_string(),
+        Some("") => String::new(),
+        Some(pending) => format!(" (pending: {pending})"),
+    };
     format!(
-        "{}. The leader abandons the change, unless it has begun it by the time it notices: \
-         `raftctl members` shows the outcome once nothing is pending",
-        cause.unwrap_or_default()
+        "{cause}. The leader abandons the change, unless it has begun it by the time it notices: \
+         `raftctl members` shows the outcome once nothing is pending"
     )
 }

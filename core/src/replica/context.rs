@@ -111,7 +111,12 @@ impl<C> Context<C> {
         self.refusals_sent += 1;
         if self.refusals_sent.is_power_of_two() {
             let (group, node, count) = (self.group_id(), peer.node_id, self.refusals_sent);
-            tracing::warn!(group, node, count, "a message is refused: {reason}");
+            tracing::warn!(
+                group,
+                node,
+                count,
+                "a node's message is refused with the answer: {reason}"
+            );
         }
         PeerMessage::Refused { code, message: reason.to_string() }
     }

@@ -420,20 +420,21 @@ impl<C> Diagnosis<'_, C> {
         // Only a replica that asks for votes expects to hear from every voter.
         let is_asking = roster.consensus.is_voter() && roster.consensus.leader() == RaftId::NONE;
         let is_missed = |member: &&Member| {
-            let is_expected = is_asking
-                || Some(member.node_id) == self.health.announced.leader
-                || roster.peers().dial_failure(member.node_id).is_some();
-            member.role() != ConfiguredRole::Learner
-                && !roster.answers(member.raft_id())
-                && is_expected
+            let (peers, raft_id) = (roster.peers(), member.raft_id());
+            let has_led = Some(member.node_id) == self.health.announced.leader;
+            let has_stepped_down = is_asking && roster.was_heard_after_leader(raft_id);
+            let is_expected = is_asking && roster.is_missed(raft_id)
+                || has_led && !has_stepped_down
+                || peers.dial_failure(member.node_id).is_some();
+            member.role() != ConfiguredRole::Learner && !roster.answers(raft_id) && is_expected
         };
         let missed = roster.membership().members.iter().filter(is_missed);
-        // A leader that has stepped down sends nothing to a learner.
+        // A leader that has stepped down sends nothing to a replica that does not ask.
         let describe = |member: &Member| {
             let (node_id, peers) = (member.node_id, roster.peers());
             let is_up =
                 peers.is_connected(member.raft_id()) && peers.dial_failure(node_id).is_none();
-            match is_up && !roster.consensus.is_voter() {
+            match is_up && !is_asking {
                 true => format!(
                     "node {node_id} at {} is connected, but sends no heartbeats",
                     member.address

@@ -162,7 +162,8 @@ impl Machine {
         if membership.raft_ids().all(|raft_id| raft_id == cx.raft_id()) {
             let hint = match cx.meta.distrusted.allows_last_resort() {
                 true => {
-                    ". If a snapshot with the skipped entry is left, a restart continues from it"
+                    ". A restart continues from a snapshot with the skipped entry only if that is \
+                     intact: put back any object that was moved out of the snapshot storage"
                 }
                 false => "",
             };

@@ -388,9 +388,12 @@ pub fn answer_when_formed<C>(
          bring one back, or see `raftctl recover`"
     } else if roster.membership().of_node(peer.node_id).next().is_none() {
         "This node is not a member of it: use `raftctl add`"
+    } else if is_learner && cx.options.group.refuse_emptied_nodes {
+        "It has `refuse_emptied_nodes`: use `raftctl remove` for each member of this node, and \
+         then `raftctl add --learner`, or repeat the change that was to give it a vote"
     } else if is_learner {
-        "It takes a learner back by itself if connections are protected (`cluster_key`) and \
-         `refuse_emptied_nodes` is off. Otherwise use `raftctl remove` for each member of this \
+        "It takes a learner back by itself if connections are protected (`cluster_key`). \
+         Otherwise use `raftctl remove` for each member of this \
          node, and then `raftctl add --learner`, or repeat the change that was to give it a vote"
     } else if cx.options.group.refuse_emptied_nodes {
         "It has `refuse_emptied_nodes`: let the node take its own place with `raftctl replace`"

@@ -177,6 +177,24 @@ fn a_forming_group_names_only_the_node_that_is_missing() {
 }
 
 #[test]
+fn survivors_without_a_majority_name_the_dead_and_never_each_other() {
+    for survivors in [[1, 2], [4, 5]] {
+        let mut world = running(5);
+        let dead = Vec::from_iter((1..=5).filter(|id| !survivors.contains(id)));
+        dead.iter().for_each(|id| world.crash(*id));
+        for tick in 0..200 {
+            world.run(&[&survivors], 1);
+            for (own, other) in [(survivors[0], survivors[1]), (survivors[1], survivors[0])] {
+                let said = problems(&world, own);
+                let names = |id: &u64| said.contains(&format!("host{id}:1 does not answer"));
+                assert!(!names(&other), "{tick}: {said}");
+                assert!(tick < 100 || dead.iter().all(names), "{tick}: {said}");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_failed_machine_is_not_said_to_be_opening() {
     let mut world = running(3);
     machine_fails(&mut world, 3);

@@ -382,7 +382,7 @@ impl EventLoop {
         self.step(key, self.space_event());
         self.tell_log_limit(key);
         self.tell_of_shortages(key);
-        self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
+        self.tell_of_dial_failures(key);
         self.resume_waiting(key);
         if awaits_backup {
             self.fetch_initial_state(key);

@@ -18,6 +18,7 @@ use crate::directory::Mark;
 use crate::log::Admission;
 use crate::replica::{DialFailures, Event, HeldGroup};
 use crate::transport::Inbound;
+use crate::types::error::Error;
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::wire::handshake::wrong_incarnation;
@@ -167,8 +168,31 @@ impl EventLoop {
         }
         self.peers.dial_failures = failures.into();
         for key in self.keys_of_running_groups() {
-            self.step(key, Event::DialFailures { failures: self.peers.dial_failures.clone() });
+            self.tell_of_dial_failures(key);
         }
+    }
+
+    /// The transport can only list the conditions for an emptied node's return. Here it is known
+    /// which one applies.
+    pub(super) fn tell_of_dial_failures(&mut self, key: GroupKey) {
+        let Some(hosted) = self.groups.get(&key) else { return };
+        let by_hand = "so run `raftctl replace`";
+        let advice = || match () {
+            () if hosted.group.options.refuse_emptied_nodes => {
+                format!("The group has `refuse_emptied_nodes`, {by_hand}")
+            }
+            () if self.node.security.is_none() => {
+                format!("It proves nothing without `cluster_key` or `certificate`, {by_hand}")
+            }
+            () => "A leader of the group takes it back by itself".to_string(),
+        };
+        let mut failures = self.peers.dial_failures.clone();
+        if failures.iter().any(|(_, why)| why.contains(Error::TAKEN_BACK)) {
+            let advised =
+                |(id, why): &(_, String)| (*id, why.replace(Error::TAKEN_BACK, &advice()));
+            failures = failures.iter().map(advised).collect();
+        }
+        self.step(key, Event::DialFailures { failures });
     }
 
     /// Whether this incarnation of a node is a member of some group that runs here.
