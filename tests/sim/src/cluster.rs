@@ -15,7 +15,7 @@ use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::NodeRun;
 use crate::large_state::SparseStore;
 use crate::machine::lock;
-use crate::network::{address, SimulatedSockets};
+use crate::network::SimulatedSockets;
 use crate::node::{Running, RunningBarrier, Spawned, Stage, Work};
 use crate::object_store::CalledStore;
 use crate::observation::{Held, Observation, Violation};
@@ -75,6 +75,7 @@ impl World {
         let identity: Identity = claim(&data, None, &snapshots, &claimed)?;
         let spawned = Spawned::default();
         self.hub.core().net.hosts[run.node].node_id = node.options.node_id;
+        let address = self.address(run.node);
         let around = Environment {
             identity,
             log_disk: Arc::new(log),
@@ -82,7 +83,7 @@ impl World {
             block_sizes: if self.has_large_state() { BlockSizes::default() } else { BLOCK_SIZES },
             data_disk: Arc::new(data),
             sockets: Box::new(SimulatedSockets::new(run)),
-            address: address(run.node),
+            address,
             waker: Box::new(Alarm(run.clone())),
             system: Arc::new(SimulatedSystem::new(run, &spawned)),
             seed: self.hub.core().random.next(),

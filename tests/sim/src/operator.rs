@@ -7,6 +7,7 @@
 
 mod calls;
 mod directories;
+mod moves;
 mod programs;
 mod repairs;
 
@@ -76,6 +77,9 @@ impl World {
         }
         let node = self.any_node();
         self.require_honest_health(node);
+        if self.swarm.has(Fault::Move) && !self.is_healed() && self.random.once_in(3) {
+            self.move_node(node);
+        }
         let action = self.swarm.pick(Family::Action, &mut self.random);
         if let Some(action) = action.filter(|_| !self.is_healed()) {
             self.act(action, group, node);

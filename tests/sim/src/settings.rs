@@ -14,6 +14,8 @@ pub enum Family {
     Action,
     /// Faults are aimed at short-lived states: see `moments.rs`.
     Aim,
+    /// The operator moves nodes beside the other actions: see `operator/moves.rs`.
+    Move,
     /// Only on nodes with an application storage: see `storages.rs`.
     Storage,
 }
@@ -46,6 +48,7 @@ faults! {
     Action: Membership ForcedChange Transfer Snapshot Query StopGroup Wipe LostMajority MissingVolume
         OldImage OldList LostState Forget Recover Backup Restore Upgrade Skip;
     Aim: Aim;
+    Move: Move;
     Storage: FailingStorage SlowStorage LostObject DamagedObject;
 }
 

@@ -48,6 +48,9 @@ impl Swarm {
             drawn.extend([Fault::Membership; 3]);
         }
         drawn.extend([Fault::Aim].iter().filter(|_| style > 0));
+        if Random::new(random.clone().next()).once_in(6) && style > 0 {
+            drawn.push(Fault::Move);
+        }
         Swarm {
             drawn,
             without: without.clone(),

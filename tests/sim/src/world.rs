@@ -14,7 +14,7 @@ use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::Hub;
 use crate::machine::RegisterMachine;
 use crate::moments::{Aim, Moment};
-use crate::network::address;
+use crate::network::Net;
 use crate::node::{HostedGroup, Node, Seen};
 use crate::object_store::{CalledStore, ObjectStore};
 use crate::observation::{Judge, Observation, Place, Violation};
@@ -317,7 +317,7 @@ impl World {
 
     fn start_group(&mut self, node: usize, run: RunId, group: usize) {
         let (plan, known) = (&self.groups[group], &mut self.nodes[node]);
-        let mut options = plan.options_on(node);
+        let mut options = plan.options_on(node, &self.hub.core().net);
         options.machine_version = options.machine_version.max(known.machine_version);
         let group_id = options.group_id;
         let (timeout, is_set_back) = (options.proposal_timeout_ms * MS, known.set_back);
@@ -600,13 +600,16 @@ impl Plan {
         }
     }
 
-    /// A program passes the same options at every start, whatever its directory holds.
-    fn options_on(&self, node: usize) -> GroupOptions {
+    /// A program passes the same options at every start, whatever its directory holds. Only the
+    /// addresses follow the nodes.
+    fn options_on(&self, node: usize, net: &Net) -> GroupOptions {
         let mut options = self.options.clone();
         options.priority = self.priorities.get(node).copied().unwrap_or(0);
         if self.initial.contains(&node) && !self.without_list.contains(&node) {
-            let member =
-                |node: &usize| InitialMember { node_id: *node as u64 + 1, address: address(*node) };
+            let member = |node: &usize| InitialMember {
+                node_id: *node as u64 + 1,
+                address: net.address(*node),
+            };
             options.initial_members = self.initial.iter().map(member).collect();
         }
         options

@@ -24,6 +24,7 @@ const COMPARED: u64 = 20;
 /// The minimum count of each event in the fixed set: less than half the count when this was
 /// written. This detects a simulator that does nothing, or that has lost a kind of fault.
 const MINIMUMS: &[(&str, u64)] = &[
+    ("addresses of moved nodes set", 250),
     ("addresses set", 330),
     ("backups", 1_200),
     ("barriers", 790_000),
@@ -76,6 +77,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("names with a dead address", 15_000),
     ("nodes restarted while they were asked for state", 48),
     ("nodes that learn of commits late", 2_600),
+    ("nodes that move", 400),
     ("nodes that stay cut off", 53),
     ("nodes that stay dead", 180),
     ("nodes told of their rollback", 3_300),

@@ -315,7 +315,7 @@ impl Core {
     pub fn sever(&mut self, node: usize, moves: bool) {
         let mut severed = self.transfers_to(node);
         if moves {
-            *self.net.moves.entry(node).or_default() += 1;
+            self.net.move_host(node);
             severed =
                 (0..self.nodes.len()).flat_map(|it| self.connections_between(node, it)).collect();
         }

@@ -72,6 +72,8 @@ pub struct Net {
     pub hosts: Vec<Host>,
     /// How often the name of a node has moved to another host.
     moves: BTreeMap<usize, u8>,
+    /// How often a node has got another name.
+    renamings: BTreeMap<usize, u64>,
     connections: BTreeMap<ConnectionId, Connection>,
     /// The byte counts after which the next snapshot connections break, last first.
     pub transfer_breaks: Vec<u64>,
@@ -92,6 +94,7 @@ impl Net {
             links: vec![vec![Link::default(); nodes]; nodes],
             hosts: (0..nodes).map(|_| Host::default()).collect(),
             moves: BTreeMap::new(),
+            renamings: BTreeMap::new(),
             connections: BTreeMap::new(),
             transfer_breaks: Vec::new(),
             positions: BTreeMap::new(),
@@ -105,6 +108,29 @@ impl Net {
         self.links.iter_mut().for_each(|links| links.push(Link::default()));
         self.links.push(vec![Link::default(); self.links.len() + 1]);
         self.hosts.push(Host::default());
+    }
+
+    /// The address that a node advertises. Its earlier ones no longer resolve.
+    pub fn address(&self, node: usize) -> String {
+        match self.renamings.get(&node) {
+            None => format!("node{}:1", node + 1),
+            Some(count) => format!("node{}-{count}:1", node + 1),
+        }
+    }
+
+    fn node_at(&self, address: &str) -> Option<usize> {
+        (0..self.hosts.len()).find(|node| address == self.address(*node))
+    }
+
+    /// Gives a node that is down another name and another socket address.
+    pub fn rename(&mut self, node: usize) {
+        *self.renamings.entry(node).or_default() += 1;
+        self.move_host(node);
+    }
+
+    fn move_host(&mut self, node: usize) {
+        let moves = self.moves.entry(node).or_default();
+        *moves = moves.wrapping_add(1);
     }
 
     fn socket_address(&self, node: usize) -> SocketAddr {
@@ -145,15 +171,6 @@ impl Net {
         links.for_each(|link| *link = Link::default());
         self.late_commits.retain(|_, end| *end > until);
     }
-}
-
-/// The address of a node. `node_at` finds the node of an address.
-pub fn address(node: usize) -> String {
-    format!("node{}:1", node + 1)
-}
-
-pub fn node_at(address: &str, nodes: usize) -> Option<usize> {
-    (0..nodes).find(|node| address == self::address(*node))
 }
 
 impl Core {

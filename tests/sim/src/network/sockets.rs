@@ -13,7 +13,7 @@ use libraft::transport::{Ready, Resolved, Socket, Sockets};
 
 use super::arrivals::Arrivals;
 use super::connection::{Arrival, ConnectionId, Holder, ACCEPTOR, DIALER};
-use super::{node_at, DEAD_ADDRESS};
+use super::DEAD_ADDRESS;
 use crate::event::SECOND;
 use crate::hub::{instant, Core, NodeRun};
 use crate::moments::Moment;
@@ -63,9 +63,8 @@ impl Sockets for SimulatedSockets {
 
     fn resolve(&mut self, name: &str) {
         let mut core = self.run.hub.core();
-        let mut found = Vec::from_iter(
-            node_at(name, core.nodes.len()).map(|node| core.net.socket_address(node)),
-        );
+        let mut found =
+            Vec::from_iter(core.net.node_at(name).map(|node| core.net.socket_address(node)));
         let dead_once_in = core.net.fault_rates.dead_address_once_in;
         if core.random.once_in(dead_once_in) {
             core.counters.count("names with a dead address");

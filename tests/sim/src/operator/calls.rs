@@ -9,7 +9,6 @@ use libraft::{Change, Completion, Group, Member, MemberRole};
 use super::ReplicaStatus;
 use crate::client::{Call, Done, Finish};
 use crate::event::{Time, MS};
-use crate::network::address;
 use crate::object_store::CalledStore;
 use crate::observation::{Observation, Violation};
 use crate::world::World;
@@ -43,10 +42,11 @@ impl World {
         let (voters, learners) = (of_role(MemberRole::Voter), of_role(MemberRole::Learner));
         let is_member = |node: &u64| members.iter().any(|member| member.node_id == *node);
         let others: Vec<u64> = (1..=self.nodes.len() as u64).filter(|id| !is_member(id)).collect();
+        let addresses = Vec::from_iter((0..self.nodes.len()).map(|node| self.address(node)));
         let random = &mut self.random;
         let (voter, learner) = (random.pick(&voters).copied(), random.pick(&learners).copied());
         let other = random.pick(&others).copied();
-        let at = |node_id: u64| address(node_id as usize - 1);
+        let at = |node_id: u64| addresses[node_id as usize - 1].clone();
         let names_directory = random.once_in(2);
         let step = |make: fn(u64) -> Change, member: &Member| match names_directory {
             true => make(member.node_id).of(member.incarnation),
@@ -85,7 +85,7 @@ impl World {
         let node = self.any_node();
         let node_id = node as u64 + 1;
         match members.iter().find(|member| member.node_id == node_id).map(|found| found.role) {
-            None => ("learners added", vec![Change::add_learner(node_id, address(node))]),
+            None => ("learners added", vec![Change::add_learner(node_id, self.address(node))]),
             Some(MemberRole::Learner) if self.random.once_in(4) => {
                 ("members removed", vec![Change::remove(node_id)])
             }

@@ -6,7 +6,6 @@ use libraft::{Change, Code, Member, MemberRole};
 
 use super::ReplicaStatus;
 use crate::event::{Time, MS, SECOND};
-use crate::network::address;
 use crate::truth::place_of;
 use crate::world::World;
 
@@ -17,6 +16,7 @@ impl World {
     /// Takes the next step towards one group that has all its members.
     pub(super) fn repair(&mut self, group: usize) {
         self.skip_poison(group);
+        self.set_address(group);
         if let Some(node) = self.in_other_formation(group) {
             match self.groups.len() == 1 && self.random.once_in(2) {
                 true => self.empty(node),
@@ -106,7 +106,7 @@ impl World {
             let others = (0..self.nodes.len()).filter(|node| *node as u64 + 1 != only.node_id);
             let add = if plan.one_voter { Change::add_learner } else { Change::add_voter };
             let others = self.random.sample(others.collect(), 2);
-            let steps = others.into_iter().map(|node| add(node as u64 + 1, address(node)));
+            let steps = others.into_iter().map(|node| add(node as u64 + 1, self.address(node)));
             self.change(group, led, "groups of one that grew", steps.collect());
         } else if plan.options.refuse_emptied_nodes {
             self.change(group, led, "steps of replacements", self.replacement(led));
@@ -129,7 +129,7 @@ impl World {
         let mut others = led.members.iter().filter(|member| member.raft_id != lost.raft_id);
         match others.find(|member| member.node_id == node_id) {
             _ if lost.role == MemberRole::Learner || place_of(lost) == node.place() => vec![remove],
-            None => vec![Change::add_voter(node_id, address(node.index)), remove],
+            None => vec![Change::add_voter(node_id, self.address(node.index)), remove],
             Some(new) if new.role == MemberRole::Learner => {
                 vec![Change::promote(node_id).of(new.incarnation), remove]
             }
@@ -155,6 +155,9 @@ impl World {
         let Some(led) = self.led(group) else { return Some("has no leader".to_string()) };
         if let Some(gone) = self.gone(&led).next() {
             return Some(format!("still has the member {} on {}", gone.raft_id, place_of(gone)));
+        }
+        if let Some(moved) = self.moved_member(&led.members) {
+            return Some(format!("still lists node {} at {}", moved.node_id, moved.address));
         }
         if led.members.len() == 1 || self.is_changing(group) {
             return Some("does not get its members".to_string());
