@@ -4,6 +4,7 @@
 //! peer's certificate before passing on data: whenever the credentials have changed, and
 //! periodically, because certificates expire.
 
+use std::cell::Cell;
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::Shutdown;
 use std::sync::Arc;
@@ -20,22 +21,28 @@ pub struct TlsStream {
     session: Session,
     trust: Arc<Trust>,
     /// The credentials generation and the time of the peer's last successful verification.
-    accepted: Option<(u64, Instant)>,
+    accepted: Cell<Option<(u64, Instant)>>,
 }
 
 impl TlsStream {
     pub fn new(stream: Box<dyn Stream>, session: Session, security: &Security) -> TlsStream {
-        TlsStream { stream, session, trust: security.trust.clone(), accepted: None }
+        TlsStream { stream, session, trust: security.trust.clone(), accepted: Cell::default() }
     }
 
     /// Fails if the peer's certificate is no longer valid.
-    fn check_again(&mut self) -> io::Result<()> {
+    fn check_again(&self) -> io::Result<()> {
         let generation = self.trust.generation();
         let is_fresh =
             |(of, at): (u64, Instant)| of == generation && at.elapsed() < CHECK_AGAIN_AFTER;
-        if !self.accepted.is_some_and(is_fresh) {
-            self.trust.accepts(&self.session).map_err(|why| failed(SessionError(why)))?;
-            self.accepted = Some((generation, Instant::now()));
+        if !self.accepted.get().is_some_and(is_fresh) {
+            self.trust.accepts(&self.session).map_err(|why| {
+                let message = format!(
+                    "this connection began with credentials that are no longer accepted (then, \
+                     {why})"
+                );
+                failed(SessionError(message))
+            })?;
+            self.accepted.set(Some((generation, Instant::now())));
         }
         Ok(())
     }
@@ -75,9 +82,15 @@ impl Stream for TlsStream {
     }
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
+        // One deadline, so that a peer cannot hold the thread with a record that never ends.
+        let (deadline, mut left) = (Instant::now() + timeout, timeout);
         loop {
-            if let Some(read) = self.read_or_buffer(buffer, timeout)? {
+            if let Some(read) = self.read_or_buffer(buffer, left)? {
                 return Ok(read);
+            }
+            left = deadline.saturating_duration_since(Instant::now());
+            if left.is_zero() {
+                return Err(ErrorKind::TimedOut.into());
             }
         }
     }
@@ -87,6 +100,7 @@ impl Stream for TlsStream {
         buffer: &mut [u8],
         timeout: Duration,
     ) -> io::Result<Option<usize>> {
+        self.check_again()?;
         self.flush(timeout)?;
         let (wanted, mut room) = (buffer.len(), buffer);
         let mut read = self.session.read(&mut room).map_err(failed)?;
@@ -112,7 +126,7 @@ impl Stream for TlsStream {
     }
 
     fn has_input(&self) -> bool {
-        self.session.has_unread() || self.stream.has_input()
+        self.session.has_unread() || self.stream.has_input() || self.check_again().is_err()
     }
 
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {

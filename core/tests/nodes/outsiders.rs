@@ -8,12 +8,12 @@ use libraft::message::PeerIdentity;
 use libraft::security::Security;
 use libraft::stream::Stream;
 use libraft::transport::{DialRequest, Intent, TcpSockets, Transport, TransportOptions};
-use libraft::{Code, Credentials, Error, GroupOptions, Node};
+use libraft::{Change, Code, Credentials, Error, GroupOptions, Node};
 
 use crate::support::membership::roles;
 use crate::support::{
-    cluster, group_options, leader, members_of, node_options, propose, start, Behaviour, Folder,
-    TIMEOUT,
+    change, cluster, eventually, group_options, leader, members_of, node_options, propose, start,
+    status, Behaviour, Folder, TIMEOUT,
 };
 
 /// Dials node `to` as `own`, with a valid certificate.
@@ -126,6 +126,23 @@ fn a_request_whose_sender_has_gone_before_it_was_read_has_no_effect() {
     while let Ok(1..) = abandoned.read(&mut [0; 4096], TIMEOUT) {}
     propose(&members[at].group, "after it").unwrap();
     assert_eq!(roles(&members[at].group), before);
+}
+
+#[test]
+fn a_change_that_waits_ends_when_the_node_that_asked_for_it_is_removed() {
+    let folder = Folder::with_key();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    let at = leader(&members);
+    let (group, follower) = (&members[at].group, identity_of(&members[(at + 1) % 3].node));
+    // No group runs there, so it never gets the state.
+    let idle = Node::open(node_options(&folder, 4)).unwrap();
+    change(group, vec![Change::add_learner(4, idle.status().unwrap().address)]).unwrap();
+    let stream = dial(&folder, follower, at as u64 + 1, Intent::Control).unwrap();
+    let asking = std::thread::spawn(|| ask(stream, &["change", "1", "promote", "4", "", "", ""]));
+    eventually("it waits", || (!status(group).pending_change.is_empty()).then_some(()));
+    change(group, vec![Change::remove(follower.node_id)]).unwrap();
+    let answer = asking.join().unwrap();
+    assert!(answer.contains("is not a member of group 1"), "{answer}");
 }
 
 #[test]

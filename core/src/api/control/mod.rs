@@ -28,10 +28,10 @@
 //! forwarded request, and its sender waits for the next leader.
 //!
 //! A request for the leader is dropped if its client has disconnected before it begins, and a
-//! pending `change` is cancelled.
+//! pending `change` is cancelled. So is one whose sender is removed from the group.
 
 use std::io;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -162,10 +162,18 @@ impl Client {
         }
     }
 
-    /// Waits for the result of a call. Gives up if the client disconnects; the call continues.
-    fn wait_for<T>(&mut self, result: &Receiver<Result<T>>) -> Result<T> {
+    /// Waits for the result of a call, and runs `meanwhile` at intervals. Gives up if the client
+    /// disconnects; the call continues.
+    fn wait_for<T>(&mut self, call: Pending<'_, T>, mut meanwhile: impl FnMut()) -> Result<T>
+    where
+        T: Send + 'static,
+    {
+        let (sender, result) = mpsc::sync_channel(1);
+        // The client may be gone by then.
+        call.on_complete_quick(move |result| drop(sender.try_send(result)))?;
         let mut said_at = self.stream.now();
         loop {
+            meanwhile();
             match result.recv_timeout(LOOK_EVERY) {
                 Ok(result) => return result,
                 Err(RecvTimeoutError::Timeout) if self.stream.now() < said_at + SIGN_OF_LIFE => {
@@ -319,22 +327,27 @@ impl Request<'_> {
     fn authorize(&self, group: &Group) -> Result<()> {
         let (group_id, asked_by) = (group.status()?.group_id, self.origin);
         let request = printable(&self.words.join(" "), SHOWN_BYTES_MAX);
-        if let Origin::Peer(peer) = asked_by {
-            let is_peer = |member: &Member| {
-                member.node_id == peer.node_id && member.incarnation == peer.incarnation
-            };
-            if !group.members()?.iter().any(is_peer) && !is_on(Bug::ObeyAnyNode) {
-                tracing::warn!(group = group_id, %asked_by, request, "refused a request of a node that is not a member");
-                let message = format!(
-                    "{asked_by} is not a member of group {group_id}: run raftctl on a member"
-                );
-                return Err(Error::rejected(Code::UnknownMember, message));
-            }
-        }
+        self.check_member(group).inspect_err(|_| {
+            let message = "refused a request of a node that is not a member";
+            tracing::warn!(group = group_id, %asked_by, request, "{message}");
+        })?;
         if self.words[0] != "group" {
             tracing::info!(group = group_id, %asked_by, request, "raftctl asks for a change");
         }
         Ok(())
+    }
+
+    fn check_member(&self, group: &Group) -> Result<()> {
+        let Origin::Peer(peer) = self.origin else { return Ok(()) };
+        let is_peer =
+            |it: &Member| it.node_id == peer.node_id && it.incarnation == peer.incarnation;
+        if group.members()?.iter().any(is_peer) || is_on(Bug::ObeyAnyNode) {
+            return Ok(());
+        }
+        let (asked_by, group_id) = (self.origin, group.status()?.group_id);
+        let message =
+            format!("{asked_by} is not a member of group {group_id}: run raftctl on a member");
+        Err(Error::rejected(Code::UnknownMember, message))
     }
 
     /// Has the leader answer. Returns false if this node is to answer itself. A leader that cannot
@@ -434,12 +447,27 @@ impl Request<'_> {
             }
             ["change", _, steps @ ..] => {
                 let steps = steps.chunks(5).map(change).collect::<Result<Vec<Change>>>()?;
-                let cancellation = Cancellation::default();
-                let done = call(client, group.change_membership_until(steps, cancellation.clone()));
-                Ok(place(&done.inspect_err(|_| group.cancel_change(&cancellation))?))
+                Ok(place(&self.change(group, steps, client)?))
             }
             _ => Err(refuse("the request has too many words or too few")),
         }
+    }
+
+    /// A change that waits is abandoned if its client disconnects, or if the node that has
+    /// forwarded it is removed.
+    fn change(&self, group: &Group, steps: Vec<Change>, client: &mut Client) -> Result<Completion> {
+        let (cancellation, mut refusal) = (Cancellation::default(), None);
+        let pending = group.change_membership_until(steps, cancellation.clone());
+        let done = client.wait_for(pending, || {
+            if refusal.is_none() {
+                refusal = self.check_member(group).err();
+                refusal.iter().for_each(|_| group.cancel_change(&cancellation));
+            }
+        });
+        done.map_err(|error| {
+            group.cancel_change(&cancellation);
+            refusal.filter(|_| error.message == Error::cancelled().message).unwrap_or(error)
+        })
     }
 
     fn status(&self) -> Result<String> {
@@ -508,10 +536,7 @@ fn place(completion: &Completion) -> String {
 
 /// Makes a call, and waits for its result.
 fn call<T: Send + 'static>(client: &mut Client, call: Pending<'_, T>) -> Result<T> {
-    let (sender, receiver) = mpsc::sync_channel(1);
-    // The client may be gone by then.
-    call.on_complete_quick(move |result| drop(sender.try_send(result)))?;
-    client.wait_for(&receiver)
+    client.wait_for(call, || ())
 }
 
 /// Reads one step of a change: kind, node, address, incarnation, and `force` or nothing.

@@ -383,24 +383,39 @@ fn a_handshake_that_spans_the_revocation_of_its_key_is_refused() {
     assert_eq!(thief.join().unwrap(), FrameKind::Refuse as u8);
 }
 
-#[test]
-fn a_snapshot_connection_neither_reads_nor_writes_once_its_key_is_revoked() {
-    let (old, new) = (generate_cluster_key().unwrap(), generate_cluster_key().unwrap());
-    let mut two = node(&old, 2);
+/// A snapshot connection as node 2 has it, that node, and the other end.
+fn handed_over_with_a_key() -> (Box<dyn Stream>, Node, Box<dyn Stream>) {
+    let key = generate_cluster_key().unwrap();
+    let mut two = node(&key, 2);
     let (own, address) = (Node::new(1).transport.peer_info(), two.address());
     let thief = std::thread::spawn(move || {
-        let (security, intent) = (security(&old, 1), Intent::Snapshot);
+        let (security, intent) = (security(&key, 1), Intent::Snapshot);
         dial_as_node(&own, Some(security), &address, intent, 2).unwrap().0
     });
     drive(&mut [&mut two], "hand over", |nodes| !nodes[0].inbound.is_empty());
-    let Some(Inbound::Snapshot { mut stream, .. }) = two.inbound.pop() else { panic!() };
-    let mut thief = thief.join().unwrap();
+    let Some(Inbound::Snapshot { stream, .. }) = two.inbound.pop() else { panic!() };
+    (stream, two, thief.join().unwrap())
+}
+
+#[test]
+fn a_snapshot_connection_neither_reads_nor_writes_once_its_key_is_revoked() {
+    let (mut stream, two, mut thief) = handed_over_with_a_key();
+    let new = generate_cluster_key().unwrap();
     thief.write(b"ab", TIMEOUT).unwrap();
     assert_eq!(stream.read(&mut [0], TIMEOUT).unwrap(), 1);
     replace_keys(&two, &new);
     for result in [stream.read(&mut [0], TIMEOUT), stream.write(b"state", TIMEOUT)] {
         assert!(result.unwrap_err().to_string().contains("another authority"));
     }
+}
+
+#[test]
+fn a_thread_that_only_polls_a_connection_notices_that_its_key_is_revoked() {
+    let (mut stream, two, _thief) = handed_over_with_a_key();
+    assert!(!stream.has_input());
+    replace_keys(&two, &generate_cluster_key().unwrap());
+    assert!(stream.has_input());
+    assert!(stream.read(&mut [0], TIMEOUT).unwrap_err().to_string().contains("another authority"));
 }
 
 #[test]
