@@ -44,7 +44,7 @@ pub fn print(group: &Value) {
                 _ if !status["failure"].is_null() => {
                     "it is out of service on this node".to_string()
                 }
-                leader => format!("its leader, node {leader}, has not answered"),
+                _ => "the node that it knew as the leader has not answered".to_string(),
             };
             println!("group {}, without each member's progress: {why}", status["group_id"])
         }

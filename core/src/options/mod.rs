@@ -499,6 +499,13 @@ impl NodeOptions {
         Credentials::new(cluster_key, certificate, private_key, authorities).map(Some)
     }
 
+    /// Whether connections are protected. The options have been checked.
+    pub(crate) fn has_credentials(&self) -> bool {
+        !(self.cluster_key.is_empty()
+            && self.cluster_keys.is_empty()
+            && self.certificate.is_empty())
+    }
+
     fn credentials_of_cluster_keys(&self) -> Result<Credentials> {
         let others = [
             ("cluster_key", !self.cluster_key.is_empty()),

@@ -91,7 +91,7 @@ fn a_node_that_proves_nothing_is_not_taken_back() {
     let at = (leader(&members) + 1) % 3;
     empty(&folder, &mut members, at);
     let warning = eventually("a warning", || members[at].group.status().unwrap().warning);
-    assert!(warning.message.contains("add the node as a new member"), "{warning}");
+    assert!(warning.message.contains("proves nothing without `cluster_key`"), "{warning}");
     assert_eq!(roles(&members[leader(&members)].group).len(), 3);
 }
 

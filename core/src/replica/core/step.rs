@@ -243,10 +243,11 @@ impl<C> Replica<C> {
             Some(reports) if reports.leads() => (self.changes.check_idle(reports.membership()))
                 .and_then(|()| skipping::check_skippable(&self.cx.meta, &reports, index)),
             reports => {
-                let leader = reports.and_then(|reports| reports.leader());
-                let message = match leader {
-                    Some(_) => "only the leader of the group can do this",
-                    None => "this node knows of no leader: a skip needs a majority of the voters",
+                let leader = reports.as_ref().and_then(|reports| reports.leader());
+                let message = match (&leader, reports) {
+                    (Some(_), _) => "only the leader of the group can do this".to_string(),
+                    (None, Some(reports)) => diagnosis.describe_missing_leader(&reports),
+                    (None, None) => "this node knows of no leader".to_string(),
                 };
                 Err(Error::rejected(Code::NotLeader, message).with_leader(leader))
             }

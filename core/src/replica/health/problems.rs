@@ -416,7 +416,7 @@ impl<C> Diagnosis<'_, C> {
         }
     }
 
-    pub(super) fn describe_missing_leader(&self, roster: &Roster<'_>) -> String {
+    pub fn describe_missing_leader(&self, roster: &Roster<'_>) -> String {
         // Only a replica that asks for votes expects to hear from every voter.
         let is_asking = roster.consensus.is_voter() && roster.consensus.leader() == RaftId::NONE;
         let is_missed = |member: &&Member| {

@@ -383,23 +383,25 @@ pub fn answer_when_formed<C>(
         return;
     }
     let is_learner = roster.membership().voters().all(|voter| voter.node_id != peer.node_id);
+    let by_hand = match is_learner {
+        true => {
+            "use `raftctl remove` for each member of this node, and then `raftctl add --learner`, \
+             or repeat the change that was to give it a vote"
+        }
+        false => "let the node take its own place with `raftctl replace`",
+    };
     let advice = if !roster.hears_leader() {
         "It has no leader, and takes no node back without one. If a majority has lost its disks, \
          bring one back, or see `raftctl recover`"
+            .to_string()
     } else if roster.membership().of_node(peer.node_id).next().is_none() {
-        "This node is not a member of it: use `raftctl add`"
-    } else if is_learner && cx.options.group.refuse_emptied_nodes {
-        "It has `refuse_emptied_nodes`: use `raftctl remove` for each member of this node, and \
-         then `raftctl add --learner`, or repeat the change that was to give it a vote"
-    } else if is_learner {
-        "It takes a learner back by itself if connections are protected (`cluster_key`). \
-         Otherwise use `raftctl remove` for each member of this \
-         node, and then `raftctl add --learner`, or repeat the change that was to give it a vote"
+        "This node is not a member of it: use `raftctl add`".to_string()
     } else if cx.options.group.refuse_emptied_nodes {
-        "It has `refuse_emptied_nodes`: let the node take its own place with `raftctl replace`"
+        format!("It has `refuse_emptied_nodes`: {by_hand}")
+    } else if !cx.options.node.has_credentials() {
+        format!("A node proves nothing without `cluster_key` or `certificate`: {by_hand}")
     } else {
-        "It takes the node back by itself if connections are protected (`cluster_key`); else add \
-         the node as a new member, and remove the old one (`raftctl replace`)"
+        "It takes the node back by itself".to_string()
     };
     let reason = format!("the group already exists, without this data directory. {advice}");
     cx.refuse(peer, from, Code::InitialMembersConflict, &reason);

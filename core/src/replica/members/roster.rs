@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use super::peers::{Peer, Peers};
+use super::peers::Peers;
 use super::removal::Removal;
 use super::Members;
 use crate::deliberate::{is_on, Bug};
@@ -83,12 +83,12 @@ impl<'a> Roster<'a> {
     /// Whether a voter is silent although this replica should have heard from it. A follower hears
     /// only its leader, and a replica without one hears the others only when somebody campaigns.
     pub fn is_missed(&self, raft_id: RaftId) -> bool {
-        let is_away = |peer: &Peer| {
-            peer.is_disconnected || self.clock.since(peer.heard_at) > self.clock.elections(3)
-        };
+        let peer = self.peers().get(raft_id);
+        let expected_since = peer.map(|peer| peer.heard_at).max(self.peers().leader_heard_at());
+        let is_away = peer.is_some_and(|peer| peer.is_disconnected)
+            || expected_since.is_none_or(|at| self.clock.since(at) > self.clock.elections(3));
         let is_leaderless = self.consensus.leader() == RaftId::NONE;
-        !self.answers(raft_id)
-            && (self.leads() || is_leaderless && self.peers().get(raft_id).is_none_or(is_away))
+        !self.answers(raft_id) && (self.leads() || is_leaderless && is_away)
     }
 
     /// Whether a member answers and has all but the newest entries.

@@ -176,7 +176,8 @@ impl EventLoop {
     /// which one applies.
     pub(super) fn tell_of_dial_failures(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get(&key) else { return };
-        let by_hand = "so run `raftctl replace`";
+        let by_hand = "so its member must be replaced by hand, which needs a leader. `raftctl \
+                       replace` does that for a voter, and names the commands for a learner";
         let advice = || match () {
             () if hosted.group.options.refuse_emptied_nodes => {
                 format!("The group has `refuse_emptied_nodes`, {by_hand}")
@@ -184,7 +185,9 @@ impl EventLoop {
             () if self.node.security.is_none() => {
                 format!("It proves nothing without `cluster_key` or `certificate`, {by_hand}")
             }
-            () => "A leader of the group takes it back by itself".to_string(),
+            () => "The group takes it back by itself, but only with a leader: `raftctl health` on \
+                   that node says what is missing"
+                .to_string(),
         };
         let mut failures = self.peers.dial_failures.clone();
         if failures.iter().any(|(_, why)| why.contains(Error::TAKEN_BACK)) {
