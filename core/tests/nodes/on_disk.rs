@@ -342,10 +342,10 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
     });
 }
 
-#[test]
-fn a_leader_that_cannot_save_its_state_for_a_member_says_so_and_lets_another_one_lead() {
-    let folder = Folder::new();
-    let mut members = cluster(&folder, 3);
+/// Two members whose logs no longer have what the third one, which is closed, has missed.
+fn with_one_left_behind(folder: &Folder) -> Vec<OnDisk> {
+    let mut members = cluster(folder, 3);
+    propose(&members[2].group, "seen by all").unwrap();
     members.pop().unwrap().node.close().wait().unwrap();
     propose_many(&members[0].group, "missed", 5);
     for member in &members {
@@ -353,11 +353,41 @@ fn a_leader_that_cannot_save_its_state_for_a_member_says_so_and_lets_another_one
         let snapshot = take_snapshot(&member.group).unwrap();
         eventually("compaction", || (status(&member.group).first_index > snapshot).then_some(()));
     }
+    members
+}
+
+#[test]
+fn the_old_state_is_saved_once_although_the_leader_changes_meanwhile() {
+    let folder = Folder::new();
+    let mut members = with_one_left_behind(&folder);
+    members.sort_by_key(|member| status(&member.group).role != Role::Leader);
+    let (machine, seen) = FileMachine::open(&state_file(&folder, 3));
+    let gate = seen.lock().unwrap().save_gate.clone();
+    let held = gate.lock().unwrap();
+    let options =
+        GroupOptions { snapshot_reuse_state: true, ..keeping_nothing(group_options(&[])) };
+    let node = Node::open(node_options(&folder, 3)).unwrap();
+    let behind = node.start_group(options, machine).unwrap();
+    eventually("the save", || (seen.lock().unwrap().streams == 1).then_some(()));
+    let next = members[1].node.status().unwrap().node_id;
+    eventually("a handover", || members[0].group.transfer_leadership(next).wait().ok());
+    let sendings = |at: usize| members[at].node.status().unwrap().sending_snapshots;
+    eventually("one transfer", || ((sendings(0), sendings(1)) == (0, 1)).then_some(()));
+    assert!(node.health().unwrap().problems.concat().contains("saves its old state"));
+    drop(held);
+    behind.wait_ready(TIMEOUT).wait().unwrap();
+    assert_eq!((records(&state_file(&folder, 3)).len(), seen.lock().unwrap().streams), (6, 1));
+}
+
+#[test]
+fn a_leader_that_cannot_save_its_state_for_a_member_says_so_and_lets_another_one_lead() {
+    let folder = Folder::new();
+    let members = with_one_left_behind(&folder);
     let leader = members.iter().find(|member| status(&member.group).role == Role::Leader).unwrap();
     leader.seen.lock().unwrap().fails_to_save = true;
     let behind = OnDisk::reopen(&folder, 3);
     let warning = eventually("a warning", || status(&leader.group).warning);
     assert!(warning.message.contains("a page is unreadable"), "{warning}");
     eventually("bad health", || (!leader.node.health().unwrap().healthy).then_some(()));
-    eventually("the state", || (behind.texts().len() == 5).then_some(()));
+    eventually("the state", || (behind.texts().len() == 6).then_some(()));
 }

@@ -37,6 +37,8 @@ pub struct Seen {
     pub streams: usize,
     /// Set by a test: every save fails.
     pub fails_to_save: bool,
+    /// Saves wait while a test holds this.
+    pub save_gate: Arc<Mutex<()>>,
 }
 
 impl FileMachine {
@@ -114,12 +116,13 @@ impl OnDiskStateMachine for FileMachine {
 
     fn prepare_snapshot(&mut self) -> MachineResult<View> {
         self.seen().streams += 1;
+        let gate = self.seen().save_gate.clone();
         if self.seen().fails_to_save {
-            return Ok(View(None));
+            return Ok(View(None, gate));
         }
         let file = File::open(&self.path)?;
         let bytes = file.metadata()?.len();
-        Ok(View(Some(file.take(bytes))))
+        Ok(View(Some(file.take(bytes)), gate))
     }
 
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
@@ -129,10 +132,11 @@ impl OnDiskStateMachine for FileMachine {
 
 /// A prefix of the file, fixed at one moment. It never changes, because the file is append-only.
 /// `None` if saving it fails.
-pub struct View(Option<std::io::Take<File>>);
+pub struct View(Option<std::io::Take<File>>, Arc<Mutex<()>>);
 
 impl PreparedSnapshot for View {
     fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        drop(self.1.lock());
         let mut file = self.0.ok_or_else(|| MachineError::new("a page is unreadable"))?;
         std::io::copy(&mut file, writer)?;
         Ok(())

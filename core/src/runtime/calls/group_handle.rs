@@ -4,6 +4,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
+use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
 use crate::diagnostics::metrics::GroupMetrics;
@@ -42,6 +43,7 @@ pub(crate) struct GroupHandle {
     group_events: AtomicUsize,
     end: Mutex<End>,
     pub(crate) metrics: Arc<GroupMetrics>,
+    pub(crate) old_state_save: OldStateSave,
 }
 
 /// Whether the state machine has been dropped, and the callbacks waiting for that.
@@ -150,6 +152,7 @@ impl GroupHandle {
             group_events: AtomicUsize::new(0),
             end: Mutex::default(),
             metrics: Arc::default(),
+            old_state_save: OldStateSave::default(),
         }
     }
 
@@ -290,8 +293,14 @@ impl GroupHandle {
 
     /// The replica's problems, and whether the group stays available without it.
     pub(crate) fn health(&self) -> (Vec<String>, bool) {
+        let saves_old_state = self.old_state_save.is_running();
         let view = self.view();
-        (view.problems(), view.can_stop())
+        let mut problems = view.problems();
+        if saves_old_state && !problems.is_empty() {
+            let why = "this node saves its old state before it receives a snapshot";
+            problems.push(format!("{why} (`snapshot_reuse_state`)"));
+        }
+        (problems, view.can_stop())
     }
 
     pub(crate) fn members(&self) -> Vec<Member> {

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use super::super::system::Signal;
+use crate::os::lock::Mutex;
 
 /// The request. Dropping it signals completion, whether it succeeded or not.
 pub(crate) struct SavingState(Arc<SavingStatus>);
@@ -16,12 +17,27 @@ pub(crate) struct SavingStatus {
     ended: Signal,
 }
 
-impl SavingState {
-    pub(crate) fn new() -> (SavingState, Arc<SavingStatus>) {
-        let status = Arc::<SavingStatus>::default();
-        (SavingState(status.clone()), status)
+/// A group's latest request. Only one runs at a time, since each holds a view and a thread.
+#[derive(Default)]
+pub(crate) struct OldStateSave(Mutex<Option<Arc<SavingStatus>>>);
+
+impl OldStateSave {
+    /// Returns a new request, unless one is running, and the status of either.
+    pub(crate) fn begin_or_join(&self) -> (Option<SavingState>, Arc<SavingStatus>) {
+        let mut latest = self.0.lock();
+        if let Some(running) = latest.clone().filter(|it| !it.is_over()) {
+            return (None, running);
+        }
+        let status = latest.insert(Arc::default());
+        (Some(SavingState(status.clone())), status.clone())
     }
 
+    pub(crate) fn is_running(&self) -> bool {
+        self.0.lock().as_ref().is_some_and(|it| !it.is_over())
+    }
+}
+
+impl SavingState {
     pub(crate) fn end_too_early(self) {
         self.0.is_too_early.store(true, Ordering::Release);
     }

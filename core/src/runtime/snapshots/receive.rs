@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::super::calls::closed;
 use super::super::calls::group_handle::{GroupHandle, Moved};
 use super::super::calls::inbox::Command;
-use super::progress::{Direction, Progress, Wait};
+use super::progress::{Direction, Progress, TransferStage, Wait};
 use super::rate_limit::LimitedStream;
 use super::reuse::save_old_state;
 use super::scarcity::Admitted;
@@ -23,6 +23,8 @@ use crate::types::status::Member;
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 50;
 /// How often a transfer that waits for its turn checks.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// An aborted transfer ends within half a second, unless it waits for its storage or a thread.
+const REPLACED_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Receives one snapshot over `stream`, on a background thread, and offers it to its replica.
 pub(in crate::runtime) fn receive(
@@ -55,13 +57,15 @@ fn receive_over(
     let (mut admitted, mut reuses_state, mut received_bytes) = (None, false, 0);
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
-        transfers.incoming.add(begin, progress);
+        await_end(transfers, transfers.incoming.add(begin, progress));
         let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;
         // The sender waits meanwhile.
         let check = || accept(transfers, peer, begin).map(drop);
         await_turn(transfers, admitted.insert(place), progress, stall_max / 4, check)?;
-        save_old_state(transfers, &group, stall_max / 2);
+        let is_wanted = || !progress.is_aborted() && begin.leader_term >= group.status().term;
+        save_old_state(transfers, &group, stall_max / 2, is_wanted);
+        progress.check_not_aborted().map_err(|why| Error::rejected(Code::Busy, why.to_string()))?;
         progress.begin(group, begin);
         Ok(())
     };
@@ -88,6 +92,14 @@ fn receive_over(
     };
     let event = received(peer, &begin, &manifest);
     transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
+}
+
+/// The blocks of a transfer become the base of the next one only when it has ended.
+fn await_end(transfers: &Transfers, replaced: Vec<Arc<Progress>>) {
+    let (system, end) = (&transfers.system, transfers.system.now() + REPLACED_WAIT_MAX);
+    while replaced.iter().any(|it| it.stage() != TransferStage::Ended) && system.now() < end {
+        system.sleep(LOOK_EVERY);
+    }
 }
 
 /// Blocks while space is scarce and an earlier transfer runs, unless `check` fails meanwhile.

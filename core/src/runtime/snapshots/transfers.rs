@@ -1,6 +1,5 @@
 //! The state that snapshot transfers to and from peers share.
 
-use std::collections::BTreeMap;
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Weak};
 
@@ -16,7 +15,7 @@ use crate::disk::Disk;
 use crate::os::lock::Mutex;
 use crate::snapshot::{Begin, SnapshotStore};
 use crate::types::error::{Code, Error};
-use crate::types::ids::{GroupId, NodeId, RaftId};
+use crate::types::ids::{GroupId, NodeId, RaftId, Term};
 
 pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) node_id: NodeId,
@@ -36,24 +35,38 @@ pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) snapshot_disk: Option<Arc<dyn Disk>>,
 }
 
-/// The incoming transfers by group, sending node and receiving member. A sender runs one at a time,
-/// so a new one proves that it has given up the last.
+/// The incoming transfers.
 #[derive(Default)]
-pub(in crate::runtime) struct IncomingTransfers(Mutex<BTreeMap<Route, Weak<Progress>>>);
+pub(in crate::runtime) struct IncomingTransfers(Mutex<Vec<Incoming>>);
 
-type Route = (GroupId, NodeId, RaftId);
+struct Incoming {
+    recipient: (GroupId, RaftId),
+    term: Term,
+    progress: Weak<Progress>,
+}
 
 impl IncomingTransfers {
-    /// Aborts the transfer that this one replaces.
-    pub(super) fn add(&self, begin: &Begin, progress: &Arc<Progress>) {
-        let route = (begin.point.group_id, progress.peer(), begin.to);
-        let mut running = self.0.lock();
-        running.retain(|_, other| other.strong_count() > 0);
-        if let Some(old) =
-            running.insert(route, Arc::downgrade(progress)).and_then(|it| it.upgrade())
-        {
-            old.abort("the peer has begun another transfer in its place");
-        }
+    /// Aborts the transfers that this one replaces, and returns them. A sender runs one at a time,
+    /// so a new one proves that it has given up the last. And Raft ignores that of an earlier term.
+    pub(super) fn add(&self, begin: &Begin, progress: &Arc<Progress>) -> Vec<Arc<Progress>> {
+        let (recipient, term) = ((begin.point.group_id, begin.to), begin.leader_term);
+        let (mut running, mut replaced) = (self.0.lock(), Vec::new());
+        running.retain(|old| {
+            let Some(other) = old.progress.upgrade() else { return false };
+            let reason = match () {
+                () if old.recipient != recipient => return true,
+                () if other.peer() == progress.peer() => {
+                    "the peer has begun another transfer in its place"
+                }
+                () if old.term < term => "a transfer of a later term has taken its place",
+                () => return true,
+            };
+            other.abort(reason);
+            replaced.push(other);
+            false
+        });
+        running.push(Incoming { recipient, term, progress: Arc::downgrade(progress) });
+        replaced
     }
 }
 
