@@ -5,6 +5,7 @@ import { Socket } from 'node:net';
 import { addConnector, bridge } from './bridge';
 import { fromNative, invalidArgument } from './error';
 import { textOf } from './host';
+import type { NodeOptions } from './interface/options';
 import type { Awaitable } from './machine';
 import type { ConnectRequest, NativeConnector, NativeNode } from './native';
 import { kindOf } from './results';
@@ -12,10 +13,12 @@ import { kindOf } from './results';
 /**
  * Opens a connection to another node: see the option `connector`, and `docs/connections.md`.
  *
- * Returns a TCP or Unix socket, which may still be connecting. libraft takes the connection over,
- * and destroys the object. Everything that you have written must be flushed by then, and everything
- * that the other end has sent must be read. Give the function a timeout: a node for which four
- * calls hang is not dialed.
+ * Returns a TCP or Unix socket. libraft takes the connection over, and destroys the object.
+ * Everything that you have written must be flushed by then, and everything that the other end has
+ * sent must be read. The socket may still be connecting: libraft then handles its errors, and gives
+ * it up when the dial is overdue. But one that you create in a callback needs an `'error'` listener
+ * at once. If the function itself waits, give it a timeout: a node for which four calls hang is not
+ * dialed.
  *
  * @param address As the node is listed, or advertises itself. It is not resolved.
  */
@@ -23,14 +26,20 @@ export type Connector = (nodeId: bigint, address: string) => Awaitable<Socket>;
 
 /** As in the core. */
 const ALREADY_READ_BYTES_MAX = 64 << 10;
+/** As in the core, a dial is overdue after the election timeout, but within these limits. */
+const [DIAL_MIN_MS, DIAL_MAX_MS] = [2_000, 30_000];
 
 /** @internal Calls the program's connector when the native half requests it. */
 export class ConnectorHost {
   #connector: Connector | undefined;
-  readonly #pending = new Set<number>();
+  readonly #timeoutMs: number;
+  /** The calls that are not answered yet, each with its socket once that is known. */
+  readonly #pending = new Map<number, Socket | undefined>();
 
-  constructor(connector: Connector) {
+  constructor(connector: Connector, { tickMs, electionTicks }: NodeOptions) {
     this.#connector = connector;
+    const electionMs = bridge.electionTimeoutMs({ tickMs, electionTicks });
+    this.#timeoutMs = Math.min(Math.max(electionMs, DIAL_MIN_MS), DIAL_MAX_MS);
   }
 
   /** What the native half gets. Nothing here may refer to it, as with a storage. */
@@ -39,13 +48,18 @@ export class ConnectorHost {
   }
 
   async answer({ request, nodeId, address }: ConnectRequest): Promise<void> {
+    // A connect that fails at once emits 'error' in the next tick. That comes after the listener is
+    // added only if the connector runs in a microtask.
+    await undefined;
     const connector = this.#connector;
     if (connector === undefined) return bridge.abandon(request);
-    this.#pending.add(request);
+    this.#pending.set(request, undefined);
     let socket: Socket | undefined;
     try {
       socket = toSocket('what it returns', await connector(nodeId, address));
-      if (socket.connecting && !socket.destroyed) await connection(socket);
+      this.#pending.set(request, socket);
+      if (this.#connector === undefined) socket.destroy();
+      if (socket.connecting && !socket.destroyed) await connection(socket, this.#timeoutMs);
       if (socket.destroyed) throw socket.errored ?? new Error('its socket is closed');
       const descriptor = descriptorOf('its socket', socket);
       if (socket.writableLength > 0) throw new Error('its socket has writes that are not flushed');
@@ -65,7 +79,10 @@ export class ConnectorHost {
    */
   stop(): void {
     this.#connector = undefined;
-    this.#pending.forEach((request) => bridge.abandon(request));
+    for (const [request, socket] of this.#pending) {
+      bridge.abandon(request);
+      socket?.destroy();
+    }
   }
 }
 
@@ -85,7 +102,7 @@ export function accept(node: NativeNode, given: unknown, alreadyRead: unknown): 
     if (socket.destroyed || socket.writableLength > 0) return;
     if (bytes.length > ALREADY_READ_BYTES_MAX) return;
     const error = node.accept(descriptor, bytes);
-    if (error !== null) throw fromNative(error);
+    if (error !== null && error.code !== 'CLOSED') throw fromNative(error);
   } finally {
     socket.destroy();
   }
@@ -99,9 +116,16 @@ function toSocket(name: string, value: unknown): Socket {
   return value.on('error', () => undefined);
 }
 
-/** Waits until a socket has connected, or is closed. */
-async function connection(socket: Socket): Promise<void> {
-  await Promise.race([once(socket, 'connect'), once(socket, 'close')]);
+/** Waits until a socket has connected, or is closed. The kernel would keep trying for minutes. */
+async function connection(socket: Socket, timeoutMs: number): Promise<void> {
+  const giveUp = () => socket.destroy(new Error('its socket did not connect in time'));
+  const timer = setTimeout(giveUp, timeoutMs);
+  socket.once('timeout', giveUp);
+  try {
+    await Promise.race([once(socket, 'connect'), once(socket, 'close')]);
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 /**

@@ -147,6 +147,7 @@ export interface NativeBridge {
   found(request: number, bytes: Uint8Array): void;
   listed(request: number, names: string[]): void;
   full(request: number, message: string): void;
+  electionTimeoutMs(options: object): number;
   connector(id: number): NativeConnector;
   connected(request: number, descriptor: number): void;
   abandon(request: number): void;

@@ -74,7 +74,7 @@ export class Node implements AsyncDisposable {
     const checked = checkNodeOptions(options);
     const { snapshotStorage } = checked;
     const storage = snapshotStorage && new StorageHost(snapshotStorage);
-    const connector = checked.connector && new ConnectorHost(checked.connector);
+    const connector = checked.connector && new ConnectorHost(checked.connector, checked);
     const natives = { snapshotStorage: storage?.native(), connector: connector?.native() };
     const given = { ...checked, ...natives };
     const native = await ask<NativeNode>((call) => bridge.openNode(call, given));
@@ -176,11 +176,10 @@ export class Node implements AsyncDisposable {
    * authenticated later, like one that connects to `listenAddress`.
    *
    * The object is destroyed, also if this fails. Bytes in its read buffer follow `alreadyRead`.
-   * Nothing that the other end does makes this throw: the connection is dropped if it is closed
-   * already, if writes to it are still pending, or if more than 64 KiB have been read from it.
+   * Nothing that the other end does makes this throw: the connection is dropped if it or the node
+   * is closed, if writes to it are still pending, or if more than 64 KiB have been read from it.
    *
-   * Throws `INVALID_ARGUMENT` if the node has neither a key nor a certificate, or for a TLS socket;
-   * and `CLOSED`.
+   * Throws `INVALID_ARGUMENT` if the node has neither a key nor a certificate, or for a TLS socket.
    *
    * @param alreadyRead The bytes of the other node that the program has read from the socket.
    */

@@ -164,6 +164,12 @@ impl Bridge {
         self.0.answer(request, Ok(Answer::Names(names)));
     }
 
+    /// 0 if the options are invalid, which opening the node reports.
+    #[napi(catch_unwind)]
+    pub fn election_timeout_ms(&self, options: Object<'_>) -> f64 {
+        node_options(&options).map_or(0.0, |it| it.tick_ms as f64 * it.election_ticks as f64)
+    }
+
     /// A connector in JavaScript, which has the number `id` there. `ConnectorDropped` follows once
     /// the library does not use it any more.
     #[napi(catch_unwind)]

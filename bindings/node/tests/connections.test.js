@@ -37,6 +37,10 @@ async function pair(t) {
   return [near, far];
 }
 
+function neverConnecting(options) {
+  return net.connect({ host: 'silent.invalid', port: 1, lookup() {}, ...options });
+}
+
 /** Forms a group of two nodes, whose addresses only the connector knows. */
 async function formGroup(t, makeServer, connect) {
   const [path, ports, nodes] = [folder(t), new Map(), []];
@@ -77,12 +81,17 @@ test('buffered bytes follow those already read, and a failed connector says why'
     if (nodeId === 3n) throw new Error(`no tunnel to ${address}`);
     if (nodeId === 4n) return 7;
     if (nodeId === 5n) return net.connect('/no/such/socket');
+    // The system call itself fails for a multicast address.
+    if (nodeId === 6n) return net.connect(1, '224.0.0.1');
+    if (nodeId === 7n) return neverConnecting({ timeout: 50 });
     return net.connect(port, '127.0.0.1');
   });
   for (const [nodeId, message] of [
     [3n, /the connector failed: no tunnel to far.invalid:1/],
     [4n, /must be a net.Socket, not the number 7/],
     [5n, /ENOENT/],
+    [6n, /ENETUNREACH/],
+    [7n, /did not connect in time/],
   ]) {
     const change = { kind: 'add-voter', nodeId, address: 'far.invalid:1' };
     await assert.rejects(leader.changeMembership([change]), { code: 'UNREACHABLE', message });
@@ -111,6 +120,19 @@ test('a stranger cannot make accept throw', async (t) => {
   node.accept(flooded, Buffer.alloc(65 << 10));
   assert.ok(reset.destroyed && flooded.destroyed);
   node.accept(reset);
+  await node.close();
+  node.accept((await pair(t))[1]);
+});
+
+test('a socket that never connects is given up, in time and when its node closes', async (t) => {
+  const sockets = [];
+  const connector = () => sockets[sockets.push(neverConnecting()) - 1];
+  const node = await openNode(folder(t), 1n, { clusterKey: STABLE.clusterKey, connector });
+  const initialMembers = [1n, 2n].map((nodeId) => ({ nodeId, address: `${nodeId}.invalid:1` }));
+  await node.startGroup({ ...GROUP, initialMembers }, new Recorder());
+  await eventually('another dial', () => sockets.length > 1 && sockets[0].destroyed);
+  await node.close();
+  assert.ok(sockets.every((socket) => socket.destroyed));
 });
 
 test('a connector that hangs leaves no thread behind its node', async (t) => {

@@ -194,13 +194,15 @@ public final class Node implements AutoCloseable {
     /**
      * Takes over a connection from another node that the program has accepted, for example on the
      * port of its own server. See {@link Connector} for the other end. The peer is authenticated
-     * later, like one that connects to {@link NodeOptions#listenAddress}.
+     * later, like one that connects to {@link NodeOptions#listenAddress}. Any client can make this
+     * fail, so a loop that accepts connections must catch {@link LibraftException}.
      *
      * @param channel a connected TCP or Unix channel that no selector has. The object is closed,
      *     also if this fails.
      * @param alreadyRead the bytes of that node that the program has read from it, at most 64 KiB
      * @throws UsageException if the node has neither a key nor a certificate, for any other kind of
      *     channel, or if the peer has already reset the connection
+     * @throws UnavailableException if file descriptors have run out
      * @throws ClosedException if the node is closed
      */
     public void accept(SocketChannel channel, byte[] alreadyRead) {
