@@ -373,7 +373,8 @@ fn the_old_state_is_saved_once_although_the_leader_changes_meanwhile() {
     eventually("a handover", || members[0].group.transfer_leadership(next).wait().ok());
     let sendings = |at: usize| members[at].node.status().unwrap().sending_snapshots;
     eventually("one transfer", || ((sendings(0), sendings(1)) == (0, 1)).then_some(()));
-    assert!(node.health().unwrap().problems.concat().contains("saves its old state"));
+    let problems = || node.health().unwrap().problems.concat();
+    eventually("the cause", || problems().contains("has saved its old state").then_some(()));
     drop(held);
     behind.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!((records(&state_file(&folder, 3)).len(), seen.lock().unwrap().streams), (6, 1));

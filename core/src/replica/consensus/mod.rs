@@ -133,6 +133,11 @@ impl Consensus {
         self.node.raft.state == StateRole::Candidate
     }
 
+    /// Whether this replica has asked for votes or pre-votes, and has no result yet.
+    pub fn is_campaigning(&self) -> bool {
+        matches!(self.node.raft.state, StateRole::PreCandidate | StateRole::Candidate)
+    }
+
     /// Whether this replica leads, or has heard from its leader within an election timeout.
     pub fn is_in_lease(&self) -> bool {
         self.node.raft.election_elapsed < self.node.raft.election_timeout()

@@ -10,7 +10,7 @@ use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::report::Impairment;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
-use crate::types::ids::{NodeId, RaftId};
+use crate::types::ids::NodeId;
 
 /// One thing that keeps a replica from serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,6 +87,8 @@ pub struct Condition {
     pub can_stop: bool,
     pub failures_tolerated: u64,
     pub pending_change: String,
+    /// The state machine waits for the state of another member, which is of use in any term.
+    pub has_lost_state: bool,
 }
 
 /// Changes when the [`Condition`] does, ignoring the numbers in its descriptions. Computing it does
@@ -116,6 +118,7 @@ impl<C> Diagnosis<'_, C> {
                 .reports()
                 .map(|all| self.changes.describe(&all))
                 .unwrap_or_default(),
+            has_lost_state: self.machine.loss().is_some(),
         }
     }
 
@@ -380,7 +383,7 @@ impl<C> Diagnosis<'_, C> {
     fn describe_stuck_machine(&self) -> Option<String> {
         let what = match () {
             () if !self.machine.is_open() => "has been opening",
-            () if self.is_restoring() => "has been restoring a snapshot",
+            () if self.is_restoring() => "has had a snapshot to restore",
             () if self.is_saving() => "has been saving a snapshot",
             () if self.snapshots.preparation().is_running() => {
                 "has been in `prepare_snapshot`, for a member that needs its state,"
@@ -418,7 +421,7 @@ impl<C> Diagnosis<'_, C> {
 
     pub fn describe_missing_leader(&self, roster: &Roster<'_>) -> String {
         // Only a replica that asks for votes expects to hear from every voter.
-        let is_asking = roster.consensus.is_voter() && roster.consensus.leader() == RaftId::NONE;
+        let is_asking = roster.consensus.is_campaigning();
         let is_missed = |member: &&Member| {
             let (peers, raft_id) = (roster.peers(), member.raft_id());
             let has_led = Some(member.node_id) == self.health.announced.leader;

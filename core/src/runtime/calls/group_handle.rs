@@ -291,13 +291,17 @@ impl GroupHandle {
         view.condition.is_none() && view.status.failure.is_none()
     }
 
+    pub(crate) fn has_lost_state(&self) -> bool {
+        self.view().condition.as_ref().is_some_and(|condition| condition.has_lost_state)
+    }
+
     /// The replica's problems, and whether the group stays available without it.
     pub(crate) fn health(&self) -> (Vec<String>, bool) {
-        let saves_old_state = self.old_state_save.is_running();
+        let saves_old_state = self.old_state_save.is_awaited();
         let view = self.view();
         let mut problems = view.problems();
         if saves_old_state && !problems.is_empty() {
-            let why = "this node saves its old state before it receives a snapshot";
+            let why = "a snapshot waits until this node has saved its old state";
             problems.push(format!("{why} (`snapshot_reuse_state`)"));
         }
         (problems, view.can_stop())

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::super::system::Signal;
 use crate::os::lock::Mutex;
@@ -17,23 +18,29 @@ pub(crate) struct SavingStatus {
     ended: Signal,
 }
 
-/// A group's latest request. Only one runs at a time, since each holds a view and a thread.
+/// A group's latest request, and until when transfers wait for it. Only one runs at a time, since
+/// each holds a view and a thread.
 #[derive(Default)]
-pub(crate) struct OldStateSave(Mutex<Option<Arc<SavingStatus>>>);
+pub(crate) struct OldStateSave(Mutex<Option<(Arc<SavingStatus>, Instant)>>);
 
 impl OldStateSave {
-    /// Returns a new request, unless one is running, and the status of either.
-    pub(crate) fn begin_or_join(&self) -> (Option<SavingState>, Arc<SavingStatus>) {
+    /// Returns a new request, unless one is running, and the status of either. Also returns until
+    /// when to wait for it: `wait_end` for a new one. So one that hangs delays transfers only once.
+    pub(crate) fn begin_or_join(
+        &self,
+        wait_end: Instant,
+    ) -> (Option<SavingState>, Arc<SavingStatus>, Instant) {
         let mut latest = self.0.lock();
-        if let Some(running) = latest.clone().filter(|it| !it.is_over()) {
-            return (None, running);
+        if let Some((running, wait_end)) = latest.clone().filter(|(it, _)| !it.is_over()) {
+            return (None, running, wait_end);
         }
-        let status = latest.insert(Arc::default());
-        (Some(SavingState(status.clone())), status.clone())
+        let (status, _) = latest.insert((Arc::default(), wait_end));
+        (Some(SavingState(status.clone())), status.clone(), wait_end)
     }
 
-    pub(crate) fn is_running(&self) -> bool {
-        self.0.lock().as_ref().is_some_and(|it| !it.is_over())
+    /// Whether a transfer waits for it, and so shares its status with this and the request.
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.0.lock().as_ref().is_some_and(|(it, _)| !it.is_over() && Arc::strong_count(it) > 2)
     }
 }
 

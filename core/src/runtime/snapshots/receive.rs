@@ -23,8 +23,6 @@ use crate::types::status::Member;
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 50;
 /// How often a transfer that waits for its turn checks.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// An aborted transfer ends within half a second, unless it waits for its storage or a thread.
-const REPLACED_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Receives one snapshot over `stream`, on a background thread, and offers it to its replica.
 pub(in crate::runtime) fn receive(
@@ -57,15 +55,16 @@ fn receive_over(
     let (mut admitted, mut reuses_state, mut received_bytes) = (None, false, 0);
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
-        await_end(transfers, transfers.incoming.add(begin, progress));
+        let replaced = transfers.incoming.add(begin, progress, group.has_lost_state());
+        await_end(transfers, replaced, progress, stall_max / 8);
         let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;
         // The sender waits meanwhile.
         let check = || accept(transfers, peer, begin).map(drop);
         await_turn(transfers, admitted.insert(place), progress, stall_max / 4, check)?;
-        let is_wanted = || !progress.is_aborted() && begin.leader_term >= group.status().term;
-        save_old_state(transfers, &group, stall_max / 2, is_wanted);
-        progress.check_not_aborted().map_err(|why| Error::rejected(Code::Busy, why.to_string()))?;
+        if reuses_state {
+            await_old_state(transfers, &group, begin, progress, stall_max / 2)?;
+        }
         progress.begin(group, begin);
         Ok(())
     };
@@ -95,11 +94,38 @@ fn receive_over(
 }
 
 /// The blocks of a transfer become the base of the next one only when it has ended.
-fn await_end(transfers: &Transfers, replaced: Vec<Arc<Progress>>) {
-    let (system, end) = (&transfers.system, transfers.system.now() + REPLACED_WAIT_MAX);
-    while replaced.iter().any(|it| it.stage() != TransferStage::Ended) && system.now() < end {
+fn await_end(
+    transfers: &Transfers,
+    replaced: Vec<Arc<Progress>>,
+    progress: &Progress,
+    wait_max: Duration,
+) {
+    let (system, end) = (&transfers.system, transfers.system.now() + wait_max);
+    let is_running = |it: &Arc<Progress>| it.stage() != TransferStage::Ended;
+    while replaced.iter().any(is_running) && !progress.is_aborted() && system.now() < end {
         system.sleep(LOOK_EVERY);
     }
+}
+
+/// Blocks while the old state is saved. Fails if the sender is gone meanwhile: it would hold this
+/// thread, or send the whole state in vain.
+fn await_old_state(
+    transfers: &Transfers,
+    group: &GroupHandle,
+    begin: &Begin,
+    progress: &Progress,
+    wait_max: Duration,
+) -> Result<()> {
+    // A replica that lags may not know its leader as a member.
+    let had_leader = group.status().leader.is_some();
+    let is_wanted = || {
+        let status = group.status();
+        let is_led = status.term <= begin.leader_term && (status.leader.is_some() || !had_leader);
+        !progress.is_aborted() && (is_led || group.has_lost_state())
+    };
+    save_old_state(transfers, group, wait_max, is_wanted);
+    let message = "the receiver no longer follows the sender, or has another transfer in its place";
+    is_wanted().then_some(()).ok_or_else(|| Error::rejected(Code::Busy, message))
 }
 
 /// Blocks while space is scarce and an earlier transfer runs, unless `check` fails meanwhile.

@@ -15,29 +15,25 @@ use crate::snapshot::SnapshotPoint;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Asks an on-disk state machine to save its state to the snapshot store, if the program has
-/// enabled that, or joins the save that is running. Blocks until it is done, but at most for
-/// `wait_max` and while the transfer `is_wanted`; the save then continues in the background, and
-/// helps the next transfer.
+/// Asks an on-disk state machine to save its state to the snapshot store, or joins the save that is
+/// running. Blocks until it is done, but at most for `wait_max` and while the transfer `is_wanted`;
+/// the save then continues in the background, and helps the next transfer.
 pub(super) fn save_old_state(
     transfers: &Transfers,
     group: &GroupHandle,
     wait_max: Duration,
     is_wanted: impl Fn() -> bool,
 ) {
-    if !group.options.snapshot_reuse_state {
-        return;
-    }
     let end = transfers.system.now() + wait_max;
     let may_wait =
-        || transfers.system.now() < end && group.check_in_service().is_ok() && is_wanted();
-    while may_wait() {
-        let (saving, saved) = group.old_state_save.begin_or_join();
+        |end| transfers.system.now() < end && group.check_in_service().is_ok() && is_wanted();
+    while may_wait(end) {
+        let (saving, saved, end) = group.old_state_save.begin_or_join(end);
         if let Some(saving) = saving {
             // This fails only after close, when the request is no longer needed.
             let _ = transfers.inbox.command(Command::SaveState { key: group.key, saving });
         }
-        while !saved.is_over() && may_wait() {
+        while !saved.is_over() && may_wait(end) {
             transfers.system.wait(saved.ended(), LOOK_EVERY);
         }
         if !saved.is_too_early() {

@@ -47,8 +47,14 @@ struct Incoming {
 
 impl IncomingTransfers {
     /// Aborts the transfers that this one replaces, and returns them. A sender runs one at a time,
-    /// so a new one proves that it has given up the last. And Raft ignores that of an earlier term.
-    pub(super) fn add(&self, begin: &Begin, progress: &Arc<Progress>) -> Vec<Arc<Progress>> {
+    /// so a new one proves that it has given up the last. And Raft ignores that of an earlier term,
+    /// unless the replica `has_lost_state`.
+    pub(super) fn add(
+        &self,
+        begin: &Begin,
+        progress: &Arc<Progress>,
+        has_lost_state: bool,
+    ) -> Vec<Arc<Progress>> {
         let (recipient, term) = ((begin.point.group_id, begin.to), begin.leader_term);
         let (mut running, mut replaced) = (self.0.lock(), Vec::new());
         running.retain(|old| {
@@ -58,7 +64,9 @@ impl IncomingTransfers {
                 () if other.peer() == progress.peer() => {
                     "the peer has begun another transfer in its place"
                 }
-                () if old.term < term => "a transfer of a later term has taken its place",
+                () if old.term < term && !has_lost_state => {
+                    "a transfer of a later term has taken its place"
+                }
                 () => return true,
             };
             other.abort(reason);
