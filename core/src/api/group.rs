@@ -15,7 +15,7 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId};
-use crate::types::message::Completion;
+use crate::types::message::{Completion, PeerIdentity};
 use crate::types::status::{GroupStatus, Member};
 use crate::types::storage::Storage;
 
@@ -173,13 +173,15 @@ impl Group {
         &self,
         changes: impl IntoIterator<Item = Change>,
     ) -> Pending<'_, Completion> {
-        self.change_membership_until(changes.into_iter().collect(), Cancellation::default())
+        self.change_membership_for(changes.into_iter().collect(), None, Cancellation::default())
     }
 
-    /// Like [`Group::change_membership`], but [`Group::cancel_change`] can cancel it.
-    pub(crate) fn change_membership_until(
+    /// Like [`Group::change_membership`], but [`Group::cancel_change`] can cancel it. `asked_by`
+    /// is the node that has forwarded it.
+    pub(crate) fn change_membership_for(
         &self,
         changes: Vec<Change>,
+        asked_by: Option<PeerIdentity>,
         cancellation: Cancellation,
     ) -> Pending<'_, Completion> {
         Pending::new(move |callback| {
@@ -193,7 +195,7 @@ impl Group {
             self.check_in_service()?;
             self.handle.reserve(1, 0)?;
             let (key, timeout_ticks) = (self.handle.key, self.handle.proposal_timeout_ticks);
-            let call = Call::Change { callback, cancellation };
+            let call = Call::Change { callback, asked_by, cancellation };
             self.command(Command::ChangeMembership { key, changes, timeout_ticks, call })
         })
     }

@@ -32,8 +32,15 @@ pub(crate) enum Origin {
 }
 
 impl Origin {
+    pub(crate) fn peer(self) -> Option<PeerIdentity> {
+        match self {
+            Origin::Socket { .. } => None,
+            Origin::Peer(peer) => Some(peer),
+        }
+    }
+
     pub(crate) fn is_peer(self) -> bool {
-        matches!(self, Origin::Peer(_))
+        self.peer().is_some()
     }
 }
 

@@ -142,7 +142,7 @@ fn a_change_that_waits_ends_when_the_node_that_asked_for_it_is_removed() {
     eventually("it waits", || (!status(group).pending_change.is_empty()).then_some(()));
     change(group, vec![Change::remove(follower.node_id)]).unwrap();
     let answer = asking.join().unwrap();
-    assert!(answer.contains("is not a member of group 1"), "{answer}");
+    assert!(answer.contains("is no longer a member"), "{answer}");
 }
 
 #[test]

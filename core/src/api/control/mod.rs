@@ -28,10 +28,10 @@
 //! forwarded request, and its sender waits for the next leader.
 //!
 //! A request for the leader is dropped if its client has disconnected before it begins, and a
-//! pending `change` is cancelled. So is one whose sender is removed from the group.
+//! pending `change` is cancelled. The replica refuses one whose sender has been removed.
 
 use std::io;
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -162,18 +162,10 @@ impl Client {
         }
     }
 
-    /// Waits for the result of a call, and runs `meanwhile` at intervals. Gives up if the client
-    /// disconnects; the call continues.
-    fn wait_for<T>(&mut self, call: Pending<'_, T>, mut meanwhile: impl FnMut()) -> Result<T>
-    where
-        T: Send + 'static,
-    {
-        let (sender, result) = mpsc::sync_channel(1);
-        // The client may be gone by then.
-        call.on_complete_quick(move |result| drop(sender.try_send(result)))?;
+    /// Waits for the result of a call. Gives up if the client disconnects; the call continues.
+    fn wait_for<T>(&mut self, result: &Receiver<Result<T>>) -> Result<T> {
         let mut said_at = self.stream.now();
         loop {
-            meanwhile();
             match result.recv_timeout(LOOK_EVERY) {
                 Ok(result) => return result,
                 Err(RecvTimeoutError::Timeout) if self.stream.now() < said_at + SIGN_OF_LIFE => {
@@ -447,27 +439,13 @@ impl Request<'_> {
             }
             ["change", _, steps @ ..] => {
                 let steps = steps.chunks(5).map(change).collect::<Result<Vec<Change>>>()?;
-                Ok(place(&self.change(group, steps, client)?))
+                let (asked_by, cancellation) = (self.origin.peer(), Cancellation::default());
+                let pending = group.change_membership_for(steps, asked_by, cancellation.clone());
+                let done = call(client, pending);
+                Ok(place(&done.inspect_err(|_| group.cancel_change(&cancellation))?))
             }
             _ => Err(refuse("the request has too many words or too few")),
         }
-    }
-
-    /// A change that waits is abandoned if its client disconnects, or if the node that has
-    /// forwarded it is removed.
-    fn change(&self, group: &Group, steps: Vec<Change>, client: &mut Client) -> Result<Completion> {
-        let (cancellation, mut refusal) = (Cancellation::default(), None);
-        let pending = group.change_membership_until(steps, cancellation.clone());
-        let done = client.wait_for(pending, || {
-            if refusal.is_none() {
-                refusal = self.check_member(group).err();
-                refusal.iter().for_each(|_| group.cancel_change(&cancellation));
-            }
-        });
-        done.map_err(|error| {
-            group.cancel_change(&cancellation);
-            refusal.filter(|_| error.message == Error::cancelled().message).unwrap_or(error)
-        })
     }
 
     fn status(&self) -> Result<String> {
@@ -536,7 +514,10 @@ fn place(completion: &Completion) -> String {
 
 /// Makes a call, and waits for its result.
 fn call<T: Send + 'static>(client: &mut Client, call: Pending<'_, T>) -> Result<T> {
-    client.wait_for(call, || ())
+    let (sender, receiver) = mpsc::sync_channel(1);
+    // The client may be gone by then.
+    call.on_complete_quick(move |result| drop(sender.try_send(result)))?;
+    client.wait_for(&receiver)
 }
 
 /// Reads one step of a change: kind, node, address, incarnation, and `force` or nothing.

@@ -58,9 +58,11 @@ impl<C> Replica<C> {
                     self.calls.wait_for_room(call, self.cx.clock.deadline(timeout_ticks), wanted);
                 }
             }
-            Event::ChangeMembership { change, completion, timeout_ticks } => {
+            Event::ChangeMembership { change, asked_by, completion, timeout_ticks } => {
                 if let Some(call) = self.admit(completion, self.diagnosis().check_leading()) {
-                    self.with_changes(|changes| changes.request(change, call, timeout_ticks));
+                    self.with_changes(|changes| {
+                        changes.request(change, asked_by, call, timeout_ticks)
+                    });
                 }
             }
             Event::CancelChanges { is_cancelled } => {
@@ -245,6 +247,7 @@ impl<C> Replica<C> {
             reports => {
                 let leader = reports.as_ref().and_then(|reports| reports.leader());
                 let message = match (&leader, reports) {
+                    _ if self.phase.is_removed() => Removal::error().message,
                     (Some(_), _) => "only the leader of the group can do this".to_string(),
                     (None, Some(reports)) => diagnosis.describe_missing_leader(&reports),
                     (None, None) => "this node knows of no leader".to_string(),

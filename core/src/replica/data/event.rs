@@ -45,6 +45,8 @@ pub enum Event<C> {
     /// caller gets by connecting to the node.
     ChangeMembership {
         change: Vec<Change>,
+        /// The node that has forwarded it. No step is proposed unless that is still a member.
+        asked_by: Option<PeerIdentity>,
         completion: C,
         timeout_ticks: u64,
     },

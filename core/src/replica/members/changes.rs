@@ -19,7 +19,7 @@ use crate::replica::data::report::MemberReport;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
-use crate::types::message::Completion;
+use crate::types::message::{Completion, PeerIdentity};
 
 /// The timeout of an automatic change, in election timeouts.
 const CHANGE_ELECTIONS: u64 = 10;
@@ -37,6 +37,8 @@ struct PendingChange<C> {
     targets: Targets,
     /// `None` for an automatic change.
     call: Option<C>,
+    /// The node that has forwarded it.
+    asked_by: Option<PeerIdentity>,
     timeout_ticks: u64,
     deadline: Tick,
     readiness: Readiness,
@@ -68,6 +70,22 @@ impl<C> PendingChange<C> {
 
     fn is_committed(&self) -> bool {
         matches!(self.stage, Stage::Unconfirmed { .. })
+    }
+
+    /// Only a member may change the group, so a change does not outlast the removal of its sender.
+    fn check_asker(&self, membership: &Membership) -> Result<()> {
+        let is_gone =
+            |peer: &PeerIdentity| membership.members.iter().all(|m| m.identity() != *peer);
+        let Some(PeerIdentity { node_id, .. }) = self.asked_by.filter(is_gone) else {
+            return Ok(());
+        };
+        let has_learners = self.stage == Stage::Waiting && self.adds_voters();
+        let rest = if has_learners { ", and new voters remain learners" } else { "" };
+        let message = format!(
+            "node {node_id}, which has asked for this change, is no longer a member. The voters did \
+             not change{rest}: run raftctl on a member"
+        );
+        Err(Error::rejected(Code::UnknownMember, message))
     }
 
     /// The joint membership that it leads to, unless new voters must be added as learners first.
@@ -327,7 +345,7 @@ impl<C> Changes<C> {
         };
         for cancelled in self.take(can_end) {
             let (group, change) = (cx.group_id(), describe_steps(&cancelled.steps));
-            let message = "a membership change is abandoned, because its caller has gone";
+            let message = "a membership change is abandoned, because its caller is disconnected";
             tracing::info!(group, change, "{message}");
             cancelled.fail(cx, Error::cancelled());
         }
@@ -364,7 +382,13 @@ impl<C> ChangeHandler<'_, C> {
     }
 
     /// Begins a change that this leader was asked for.
-    pub fn request(&mut self, mut steps: Vec<Change>, call: C, timeout_ticks: u64) {
+    pub fn request(
+        &mut self,
+        mut steps: Vec<Change>,
+        asked_by: Option<PeerIdentity>,
+        call: C,
+        timeout_ticks: u64,
+    ) {
         let membership = self.members.membership();
         let mut targets = Targets::of(&steps);
         targets.follow_directories(membership, &mut steps);
@@ -373,7 +397,10 @@ impl<C> ChangeHandler<'_, C> {
             .and_then(|()| initial_members::check_change(&self.cx.options.group, &steps))
             .and_then(|()| name_members(membership, &mut steps));
         match checked {
-            Ok(()) => self.begin(steps, Some(call), timeout_ticks, Stage::Queued).targets = targets,
+            Ok(()) => {
+                let change = self.begin(steps, Some(call), timeout_ticks, Stage::Queued);
+                (change.targets, change.asked_by) = (targets, asked_by);
+            }
             Err(error) => self.cx.outbox.fail(call, error),
         }
     }
@@ -407,8 +434,16 @@ impl<C> ChangeHandler<'_, C> {
         let (deadline, readiness) =
             (self.cx.clock.deadline(timeout_ticks), Readiness::new(&self.reports()));
         let (targets, position) = (Targets::default(), self.changes.count());
-        let change =
-            PendingChange { steps, targets, call, timeout_ticks, deadline, readiness, stage };
+        let change = PendingChange {
+            steps,
+            targets,
+            call,
+            asked_by: None,
+            timeout_ticks,
+            deadline,
+            readiness,
+            stage,
+        };
         self.changes.pending.push(change);
         &mut self.changes.pending[position]
     }
@@ -445,6 +480,11 @@ impl<C> ChangeHandler<'_, C> {
         let Some(change) = change else { return false };
         if change.call.is_none() && change.steps.iter().any(|step| self.removes_live_member(step)) {
             self.changes.pending.remove(position);
+            return false;
+        }
+        if let Err(error) = change.check_asker(self.members.membership()) {
+            tracing::info!(group = self.cx.group_id(), "a membership change is abandoned: {error}");
+            self.changes.pending.remove(position).fail(self.cx, error);
             return false;
         }
         let is_forced = change.steps.iter().any(|step| step.force);

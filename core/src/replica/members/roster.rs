@@ -86,7 +86,7 @@ impl<'a> Roster<'a> {
         let peer = self.peers().get(raft_id);
         let expected_since = peer.map(|peer| peer.heard_at).max(self.peers().leader_heard_at());
         let is_away = peer.is_some_and(|peer| peer.is_disconnected)
-            || expected_since.is_none_or(|at| self.clock.since(at) > self.clock.elections(3));
+            || self.clock.since(expected_since.unwrap_or(0)) > self.clock.elections(3);
         let is_leaderless = self.consensus.leader() == RaftId::NONE;
         !self.answers(raft_id) && (self.leads() || is_leaderless && is_away)
     }

@@ -195,6 +195,24 @@ fn survivors_without_a_majority_name_the_dead_and_never_each_other() {
 }
 
 #[test]
+fn a_change_is_not_made_if_the_removal_of_its_sender_is_what_it_has_waited_for() {
+    let mut world = running(5);
+    world.crash(4);
+    machine_fails(&mut world, 5);
+    live(&mut world, 30, &[], &[]);
+    let members = |world: &World| world.node(1).replica.as_ref().unwrap().members();
+    let asker = members(&world).into_iter().find(|member| member.node_id == 5).unwrap();
+    let asked_by = Some(PeerIdentity { node_id: 5, incarnation: asker.incarnation });
+    let (change, completion) = (vec![Change::remove(3)], world.call(1));
+    world.step(1, Event::ChangeMembership { change, asked_by, completion, timeout_ticks: 50 });
+    live(&mut world, 2, &[], &[]);
+    world.change(1, vec![Change::remove(5)]);
+    live(&mut world, 10, &[], &[]);
+    assert_eq!(Vec::from_iter(members(&world).iter().map(|member| member.node_id)), [1, 2, 3, 4]);
+    assert_eq!(world.code(completion), (Code::UnknownMember, Outcome::Rejected));
+}
+
+#[test]
 fn a_failed_machine_is_not_said_to_be_opening() {
     let mut world = running(3);
     machine_fails(&mut world, 3);

@@ -249,7 +249,8 @@ fn a_change_with_a_short_timeout_names_the_members_that_are_disconnected() {
     world.run(&[&[1, 2, 3]], 2);
     let completion = world.call(1);
     let change = vec![learner(4)];
-    world.step(1, Event::ChangeMembership { change, completion, timeout_ticks: 26 });
+    world
+        .step(1, Event::ChangeMembership { change, asked_by: None, completion, timeout_ticks: 26 });
     [2, 3].into_iter().for_each(|node_id| world.step(1, Event::ConnectionLost { node_id }));
     world.run(&[&[1]], 27);
     let message = &world.outcome(completion).as_ref().unwrap_err().message;

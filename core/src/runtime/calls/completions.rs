@@ -11,7 +11,7 @@ use crate::os::lock::{Condvar, Mutex};
 use crate::types::cancellation::Cancellation;
 use crate::types::error::Result;
 use crate::types::event::GroupEvent;
-use crate::types::message::Completion;
+use crate::types::message::{Completion, PeerIdentity};
 
 /// Receives the result of a call, once.
 pub(crate) struct Callback<T = Completion> {
@@ -57,6 +57,7 @@ pub(crate) enum Call {
     /// A membership change, which its caller may cancel.
     Change {
         callback: Callback,
+        asked_by: Option<PeerIdentity>,
         cancellation: Cancellation,
     },
     InBatch {
@@ -88,6 +89,14 @@ pub(crate) enum Delivery {
 impl Call {
     pub(crate) fn is_cancelled(&self) -> bool {
         matches!(self, Call::Change { cancellation, .. } if cancellation.is_cancelled())
+    }
+
+    /// The node that has forwarded a change.
+    pub(crate) fn asked_by(&self) -> Option<PeerIdentity> {
+        match self {
+            Call::Change { asked_by, .. } => *asked_by,
+            _ => None,
+        }
     }
 
     /// Returns the completion to call now, or `None` while other results of the batch are missing.

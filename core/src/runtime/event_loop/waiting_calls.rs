@@ -58,7 +58,7 @@ impl EventLoop {
             }
             match event {
                 // It may have been cancelled meanwhile.
-                Event::ChangeMembership { change, completion, timeout_ticks } => {
+                Event::ChangeMembership { change, completion, timeout_ticks, .. } => {
                     self.propose_change(key, Ok(change), timeout_ticks, completion);
                 }
                 event => self.step(key, event),
@@ -162,7 +162,11 @@ impl EventLoop {
                 self.complete(key, completion, Err(Error::cancelled()))
             }
             Ok(change) => {
-                self.step(key, Event::ChangeMembership { change, completion, timeout_ticks })
+                let asked_by = completion.asked_by();
+                self.step(
+                    key,
+                    Event::ChangeMembership { change, asked_by, completion, timeout_ticks },
+                )
             }
             Err(error) => self.complete(key, completion, Err(error)),
         }
