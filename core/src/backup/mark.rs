@@ -170,7 +170,8 @@ impl Mark {
             let (other, own) = (work.name(), self.work.name());
             let message = format!(
                 "a {other} is under way in the archive, as {} says: try the {own} again when it \
-                 has ended. If its process died, delete that file, or wait an hour",
+                 has ended. If its process died, delete that file, or wait until an hour after \
+                 the Unix time at the end of its name",
                 archive.display(&printable(&name, NAME_BYTES_MAX))
             );
             Rival { work, error: Error::rejected(Code::Busy, message) }
