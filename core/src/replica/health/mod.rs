@@ -173,7 +173,8 @@ impl<C> HealthHandler<'_, C> {
             // An election takes up to two election timeouts.
             let led_at = self.health.symptoms.led_at;
             let is_logged = self.health.announced.leaderless_since.is_some();
-            if clock.since(led_at) > clock.elections(2) && !is_logged {
+            let is_removed = self.diagnosis().failure().is_some_and(|it| it.code == Code::Removed);
+            if clock.since(led_at) > clock.elections(2) && !is_logged && !is_removed {
                 tracing::warn!(group, "{}", self.diagnosis().describe_missing_leader(&roster));
                 self.health.announced.leaderless_since = Some(led_at);
             }
