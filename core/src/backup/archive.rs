@@ -208,10 +208,6 @@ impl<'a> Archive<'a> {
         Err(Error::rejected(Code::InvalidArgument, message))
     }
 
-    pub(super) fn has_backups(&self) -> Result<bool> {
-        Ok(!self.all_places()?.is_empty())
-    }
-
     /// The latest backup of the formation that was backed up last, with an index below `before`
     /// unless that is 0.
     pub(super) fn newest_before(&self, group_id: GroupId, before: Index) -> Result<Option<Place>> {

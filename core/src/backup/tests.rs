@@ -190,33 +190,6 @@ fn backups_of_two_clusters_in_one_archive_are_never_taken_for_each_other() {
 }
 
 #[test]
-fn of_two_clusters_whose_first_backups_overlap_only_one_stays() {
-    /// Another cluster is backed up just before a manifest is stored.
-    struct Overtaken(Arc<dyn Storage>);
-    impl Storage for Overtaken {
-        fn put(&self, name: &str, content: &[u8]) -> Result<()> {
-            if name.starts_with("backups/") {
-                back_up_cluster("others", &self.0, 20, 0)?;
-            }
-            self.0.put(name, content)
-        }
-        fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
-            self.0.get(name, content)
-        }
-        fn remove(&self, name: &str) -> Result<()> {
-            self.0.remove(name)
-        }
-        fn list(&self, prefix: &str) -> Result<Vec<String>> {
-            self.0.list(prefix)
-        }
-    }
-    let storage = open(&MemoryDisk::new());
-    let refusal = back_up(&(Arc::new(Overtaken(storage.clone())) as _), 10, 0).unwrap_err();
-    assert!(refusal.message.contains("belongs to another cluster"), "{refusal}");
-    assert_eq!(find(&*storage, GROUP, 0, true).unwrap().map(|backup| backup.index), Some(20));
-}
-
-#[test]
 fn keeping_the_last_rows_of_the_list_keeps_that_many_states() {
     let storage = open(&MemoryDisk::new());
     for index in [10, 10, 20, 20, 30, 30, 30] {

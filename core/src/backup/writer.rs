@@ -157,11 +157,7 @@ impl BackupWriter {
         };
         let place = Place::new(&self.origin, &self.point, self.number);
         self.check_not_overtaken(&place)?;
-        let archive = Archive::new(&*self.archive);
-        let is_first = !archive.has_backups()?;
-        if !is_first {
-            archive.check_cluster(&self.origin.cluster)?;
-        }
+        Archive::new(&*self.archive).check_cluster(&self.origin.cluster)?;
         if let Some(previous) = self.previous_with_state_of(&manifest) {
             return Ok(Backup { written_bytes: self.written_bytes, ..previous.backup() });
         }
@@ -174,14 +170,6 @@ impl BackupWriter {
         let name = place.name();
         self.put_manifest(&name, &manifest.encode())?;
         self.sync()?;
-        // Of two clusters that begin at once, at least one sees the other here, and withdraws.
-        if let Some(Err(error)) = is_first.then(|| archive.check_cluster(&self.origin.cluster)) {
-            if error.code == Code::InvalidArgument {
-                self.archive.remove(&name)?;
-                self.sync()?;
-            }
-            return Err(error);
-        }
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
         // manifest, or the mark is gone. An overlapping backup may have returned the same manifest,
         // so it is removed only if a block is gone.
