@@ -1,6 +1,6 @@
 //! The members that are being sent a snapshot, and the pauses between attempts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::RETRY_ELECTIONS;
 use crate::replica::context::Context;
@@ -20,7 +20,8 @@ const WAIT_BACKOFF: u32 = 4;
 
 #[derive(Default)]
 pub struct Transfers {
-    sending: BTreeSet<RaftId>,
+    /// How many transfers to each member run. One of an earlier term may not have ended yet.
+    sending: BTreeMap<RaftId, usize>,
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
     pauses: BTreeMap<RaftId, Pause>,
     stream_failures: Option<StreamFailures>,
@@ -71,11 +72,11 @@ pub enum Failure {
 
 impl Transfers {
     pub fn recipients(&self) -> impl Iterator<Item = RaftId> + '_ {
-        self.sending.iter().copied()
+        self.sending.keys().copied()
     }
 
     pub fn is_sending_to(&self, member: RaftId) -> bool {
-        self.sending.contains(&member)
+        self.sending.contains_key(&member)
     }
 
     pub fn is_paused(&self, member: RaftId, now: Tick) -> bool {
@@ -128,7 +129,7 @@ impl Transfers {
     }
 
     pub fn begin(&mut self, member: RaftId) {
-        self.sending.insert(member);
+        *self.sending.entry(member).or_default() += 1;
     }
 
     pub fn end<C>(
@@ -138,7 +139,11 @@ impl Transfers {
         to: RaftId,
         succeeded: bool,
     ) {
-        self.sending.remove(&to);
+        self.sending.entry(to).and_modify(|count| *count -= 1);
+        self.sending.retain(|_, count| *count > 0);
+        if !succeeded && self.is_sending_to(to) {
+            return;
+        }
         self.waits.remove(&to);
         self.pauses.retain(|member, _| membership.get(*member).is_some());
         let clock = cx.clock;
