@@ -55,7 +55,8 @@ fn receive_over(
     let (mut admitted, mut reuses_state, mut received_bytes) = (None, false, 0);
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
-        let replaced = transfers.incoming.add(begin, progress, group.has_lost_state());
+        let (has_lost_state, now) = (group.has_lost_state(), transfers.system.now());
+        let replaced = transfers.incoming.add(begin, progress, has_lost_state, now);
         await_end(transfers, replaced, progress, stall_max / 8);
         let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;
@@ -89,6 +90,9 @@ fn receive_over(
     let Some(group) = transfers.groups.get(begin.point.group_id) else {
         return transfers.store.remove(begin.point.group_id, manifest.point.snapshot);
     };
+    if group.has_lost_state() {
+        transfers.incoming.abort_others(&begin, progress);
+    }
     let event = received(peer, &begin, &manifest);
     transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
 }
@@ -116,16 +120,25 @@ fn await_old_state(
     progress: &Progress,
     wait_max: Duration,
 ) -> Result<()> {
-    // A replica that lags may not know its leader as a member.
-    let had_leader = group.status().leader.is_some();
-    let is_wanted = || {
+    let obstacle = || {
         let status = group.status();
-        let is_led = status.term <= begin.leader_term && (status.leader.is_some() || !had_leader);
-        !progress.is_aborted() && (is_led || group.has_lost_state())
+        // A replica that lags may not know its leader as a member, and then names none.
+        let knows_sender = || group.members().iter().any(|it| it.node_id == progress.peer());
+        let why = match progress.check_not_aborted() {
+            Err(reason) => reason.to_string(),
+            Ok(()) if group.has_lost_state() => return None,
+            // It may still be needed to commit, and waits for no save.
+            Ok(()) if status.failure.is_some() => return None,
+            Ok(()) if status.term > begin.leader_term => "a later term has begun".to_string(),
+            Ok(()) if status.leader.is_none() && knows_sender() => {
+                "the receiver does not hear the sender as its leader".to_string()
+            }
+            Ok(()) => return None,
+        };
+        Some(Error::rejected(Code::Busy, why))
     };
-    save_old_state(transfers, group, wait_max, is_wanted);
-    let message = "the receiver no longer follows the sender, or has another transfer in its place";
-    is_wanted().then_some(()).ok_or_else(|| Error::rejected(Code::Busy, message))
+    save_old_state(transfers, group, wait_max, || obstacle().is_none());
+    obstacle().map_or(Ok(()), Err)
 }
 
 /// Blocks while space is scarce and an earlier transfer runs, unless `check` fails meanwhile.
