@@ -174,7 +174,10 @@ impl<C> HealthHandler<'_, C> {
             let led_at = self.health.symptoms.led_at;
             let is_logged = self.health.announced.leaderless_since.is_some();
             let is_removed = self.diagnosis().failure().is_some_and(|it| it.code == Code::Removed);
-            if clock.since(led_at) > clock.elections(2) && !is_logged && !is_removed {
+            // By then it is known which voters do not answer.
+            let is_repeated = clock.since(led_at) == clock.elections(6);
+            let is_due = clock.since(led_at) > clock.elections(2) && !is_logged || is_repeated;
+            if is_due && !is_removed {
                 tracing::warn!(group, "{}", self.diagnosis().describe_missing_leader(&roster));
                 self.health.announced.leaderless_since = Some(led_at);
             }

@@ -279,7 +279,7 @@ impl<C> Diagnosis<'_, C> {
                 // A member also declines after a transfer that has failed on this side.
                 let refuser = refuser.filter(|_| !self.has(Problem::SnapshotNotStored));
                 let refusal = refuser.map_or(String::new(), |node_id| {
-                    format!("; node {node_id} has declined, or its transfer has failed")
+                    format!("; node {node_id} was asked, and has not delivered its state")
                 });
                 said(loss.code, &format!("{}{refusal}", loss.message))
             }
@@ -488,11 +488,13 @@ impl<C> Diagnosis<'_, C> {
             let problem = problem.filter(|_| lacks_next || !quorum.stores_entries(raft_id));
             let problem = problem.or(lacks_next.then(|| format!("has not stored entry {next}")));
             let is_served = self.snapshots.recipients().any(|recipient| recipient == raft_id);
+            let problem = problem?;
             let waits = match is_served && roster.answers(raft_id) {
+                true if problem.ends_with("waits for a snapshot") => " from this node",
                 true => ", and waits for a snapshot from this node",
                 false => "",
             };
-            Some(format!("node {node_id} {}{waits}", problem?))
+            Some(format!("node {node_id} {problem}{waits}"))
         };
         let members = roster.membership().members.iter();
         let voters =

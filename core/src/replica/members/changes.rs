@@ -76,11 +76,17 @@ impl<C> PendingChange<C> {
     fn check_asker(&self, membership: &Membership) -> Result<()> {
         let is_gone =
             |peer: &PeerIdentity| membership.members.iter().all(|m| m.identity() != *peer);
-        let Some(PeerIdentity { node_id, .. }) = self.asked_by.filter(is_gone) else {
+        let Some(PeerIdentity { node_id, .. }) =
+            self.asked_by.filter(|it| is_gone(it) && !is_on(Bug::ObeyAnyNode))
+        else {
             return Ok(());
         };
-        let has_learners = self.stage == Stage::Waiting && self.adds_voters();
-        let rest = if has_learners { ", and new voters remain learners" } else { "" };
+        let is_left = |step: &Change| {
+            step.kind.adds_voter()
+                && membership.of_node(step.node_id).any(|m| m.role() == ConfiguredRole::Learner)
+        };
+        let rest =
+            if self.steps.iter().any(is_left) { ", and new voters remain learners" } else { "" };
         let message = format!(
             "node {node_id}, which has asked for this change, is no longer a member. The voters did \
              not change{rest}: run raftctl on a member"
