@@ -258,11 +258,6 @@ impl<C> SnapshotHandler<'_, C> {
 
     pub fn on_sent(&mut self, to: RaftId, succeeded: bool) {
         self.snapshots.transfers.end(self.cx, self.members.membership(), to, succeeded);
-        // The receiver has given up one transfer for a newer one. A retry would replace that too,
-        // and so on for ever.
-        if !succeeded && self.snapshots.transfers.is_sending_to(to) {
-            return;
-        }
         match succeeded {
             true => {
                 self.snapshots.compaction.on_transferred(to, self.cx.now());

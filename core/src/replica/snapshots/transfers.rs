@@ -1,6 +1,6 @@
 //! The members that are being sent a snapshot, and the pauses between attempts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::RETRY_ELECTIONS;
 use crate::replica::context::Context;
@@ -20,8 +20,7 @@ const WAIT_BACKOFF: u32 = 4;
 
 #[derive(Default)]
 pub struct Transfers {
-    /// How many transfers to each member run. One of an earlier term may not have ended yet.
-    sending: BTreeMap<RaftId, usize>,
+    sending: BTreeSet<RaftId>,
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
     pauses: BTreeMap<RaftId, Pause>,
     stream_failures: Option<StreamFailures>,
@@ -72,11 +71,11 @@ pub enum Failure {
 
 impl Transfers {
     pub fn recipients(&self) -> impl Iterator<Item = RaftId> + '_ {
-        self.sending.keys().copied()
+        self.sending.iter().copied()
     }
 
     pub fn is_sending_to(&self, member: RaftId) -> bool {
-        self.sending.contains_key(&member)
+        self.sending.contains(&member)
     }
 
     pub fn is_paused(&self, member: RaftId, now: Tick) -> bool {
@@ -129,7 +128,7 @@ impl Transfers {
     }
 
     pub fn begin(&mut self, member: RaftId) {
-        *self.sending.entry(member).or_default() += 1;
+        self.sending.insert(member);
     }
 
     pub fn end<C>(
@@ -139,11 +138,7 @@ impl Transfers {
         to: RaftId,
         succeeded: bool,
     ) {
-        self.sending.entry(to).and_modify(|count| *count -= 1);
-        self.sending.retain(|_, count| *count > 0);
-        if !succeeded && self.is_sending_to(to) {
-            return;
-        }
+        self.sending.remove(&to);
         self.waits.remove(&to);
         self.pauses.retain(|member, _| membership.get(*member).is_some());
         let clock = cx.clock;

@@ -503,41 +503,6 @@ fn a_member_that_cannot_take_a_snapshot_is_offered_one_ever_less_often() {
 }
 
 #[test]
-fn the_end_of_an_earlier_terms_transfer_does_not_restart_the_one_that_has_replaced_it() {
-    let mut world = lagging();
-    let mut sends = Vec::new();
-    let mut pass = |world: &mut World, ticks| {
-        for _ in 0..ticks {
-            world.tick(1);
-            loop {
-                sends.extend(std::mem::take(&mut world.node_mut(1).sends));
-                for node_id in 1..=3 {
-                    world.sync(node_id);
-                    world.work(node_id);
-                }
-                let Some(packet) = world.network.pop_front() else { break };
-                // Node 2 could supply the entries.
-                if (packet.from, packet.to) != (2, 3) {
-                    world.deliver(packet);
-                }
-            }
-        }
-        (sends.len(), sends.last().map(|send| send.to))
-    };
-    assert_eq!(pass(&mut world, 5).0, 1);
-    for (from, to) in [(1, 2), (2, 1)] {
-        let completion = world.call(from);
-        world.step(from, Event::TransferLeadership { to, completion, timeout_ticks: 50 });
-        pass(&mut world, 3);
-    }
-    let (2, Some(to)) = pass(&mut world, 3) else { panic!("there is no second transfer") };
-    world.step(1, Event::SnapshotSent { to, succeeded: false });
-    assert_eq!(pass(&mut world, 20).0, 2);
-    world.step(1, Event::SnapshotSent { to, succeeded: false });
-    assert_eq!(pass(&mut world, 20).0, 3);
-}
-
-#[test]
 fn a_transfer_that_failed_is_tried_again() {
     let mut world = lagging();
     let mut sends = 0;

@@ -248,6 +248,11 @@ impl EventLoop {
         point: Option<SnapshotPoint>,
     ) {
         let Some(sending) = self.sending(key, order) else { return };
+        self.sendings.retain(|other| {
+            let is_same = (other.key, other.to) == (key, sending.to);
+            other.progress.upgrade().filter(|_| is_same).inspect(|progress| progress.supersede());
+            !(is_same && matches!(other.turn, Turn::Awaited(_)))
+        });
         // Otherwise it could overtake a transfer whose turn has just come.
         let is_first = !self.sendings.iter().any(|other| {
             matches!(other.turn, Turn::Awaited(_)) && other.peer.node_id == sending.peer.node_id

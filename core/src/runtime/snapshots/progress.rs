@@ -1,6 +1,7 @@
 //! Reports the progress of a snapshot transfer, in events and in the group's status.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -69,6 +70,7 @@ pub(in crate::runtime) struct Progress {
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     abort_reason: OnceLock<&'static str>,
+    is_superseded: AtomicBool,
     /// The run of the peer that an outgoing transfer has reached.
     opening: OnceLock<u64>,
     stage: Mutex<TransferStage>,
@@ -105,6 +107,7 @@ impl Progress {
             alone_since: Mutex::new(None),
             sent,
             abort_reason,
+            is_superseded: AtomicBool::new(false),
             opening,
             stage,
         }
@@ -159,6 +162,17 @@ impl Progress {
     /// Ends the transfer at its next read or write.
     pub(in crate::runtime) fn abort(&self, reason: &'static str) {
         self.abort_reason.get_or_init(|| reason);
+    }
+
+    /// Ends an outgoing transfer for a newer one to the same member, without a report to the
+    /// replica. That would take the failure for the newer one's, and restart it too, for ever.
+    pub(in crate::runtime) fn supersede(&self) {
+        self.is_superseded.store(true, Ordering::Release);
+        self.abort("a newer transfer to this member has taken its place");
+    }
+
+    pub(super) fn is_superseded(&self) -> bool {
+        self.is_superseded.load(Ordering::Acquire)
     }
 
     pub(super) fn on_connected(&self, opening: u64) {

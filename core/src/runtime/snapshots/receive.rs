@@ -55,8 +55,7 @@ fn receive_over(
     let (mut admitted, mut reuses_state, mut received_bytes) = (None, false, 0);
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
-        let (has_lost_state, now) = (group.has_lost_state(), transfers.system.now());
-        let replaced = transfers.incoming.add(begin, progress, has_lost_state, now);
+        let replaced = transfers.incoming.add(begin, progress, group.has_lost_state());
         await_end(transfers, replaced, progress, stall_max / 8);
         let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;
@@ -64,7 +63,7 @@ fn receive_over(
         let check = || accept(transfers, peer, begin).map(drop);
         await_turn(transfers, admitted.insert(place), progress, stall_max / 4, check)?;
         if reuses_state {
-            await_old_state(transfers, &group, begin, progress, stall_max / 2)?;
+            await_old_state(transfers, &group, peer, begin, progress, stall_max / 2)?;
         }
         progress.begin(group, begin);
         Ok(())
@@ -116,6 +115,7 @@ fn await_end(
 fn await_old_state(
     transfers: &Transfers,
     group: &GroupHandle,
+    peer: PeerIdentity,
     begin: &Begin,
     progress: &Progress,
     wait_max: Duration,
@@ -123,14 +123,13 @@ fn await_old_state(
     let obstacle = || {
         let status = group.status();
         // A replica that lags may not know its leader as a member, and then names none.
-        let knows_sender = || group.members().iter().any(|it| it.node_id == progress.peer());
         let why = match progress.check_not_aborted() {
             Err(reason) => reason.to_string(),
             Ok(()) if group.has_lost_state() => return None,
             // It may still be needed to commit, and waits for no save.
             Ok(()) if status.failure.is_some() => return None,
             Ok(()) if status.term > begin.leader_term => "a later term has begun".to_string(),
-            Ok(()) if status.leader.is_none() && knows_sender() => {
+            Ok(()) if status.leader.is_none() && is_member(group, peer) => {
                 "the receiver does not hear the sender as its leader".to_string()
             }
             Ok(()) => return None,
@@ -205,9 +204,13 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
 /// Whether a peer may send a snapshot of a group. A replica that is new, or lags, may not know its
 /// leader as a member yet. Its status names no leader then.
 pub(in crate::runtime) fn may_send(group: &GroupHandle, peer: PeerIdentity) -> bool {
+    is_member(group, peer) || group.status().leader.is_none()
+}
+
+fn is_member(group: &GroupHandle, peer: PeerIdentity) -> bool {
     let is_peer =
         |member: &Member| member.node_id == peer.node_id && member.incarnation == peer.incarnation;
-    group.members().iter().any(is_peer) || group.status().leader.is_none()
+    group.members().iter().any(is_peer)
 }
 
 fn received<C>(peer: PeerIdentity, begin: &Begin, manifest: &Manifest) -> Event<C> {

@@ -156,6 +156,9 @@ impl SnapshotTransfer {
                 }
             }
         }
+        if self.progress.is_superseded() {
+            return;
+        }
         let answer = MachineAnswer::SnapshotSent { to, succeeded: result.is_ok() };
         // This fails only after close, when the result is no longer needed.
         let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });

@@ -2,14 +2,13 @@
 
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
 
 use super::super::calls::events::Events;
 use super::super::calls::inbox::Inbox;
 use super::super::calls::running_groups::RunningGroups;
 use super::super::connections::BlockingConnections;
 use super::super::system::System;
-use super::progress::{Direction, Progress, Wait};
+use super::progress::{Direction, Progress};
 use super::rate_limit::RateLimit;
 use super::scarcity::{Reading, Scarcity};
 use crate::disk::Disk;
@@ -17,9 +16,6 @@ use crate::os::lock::Mutex;
 use crate::snapshot::{Begin, SnapshotStore};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{GroupId, NodeId, RaftId, Term};
-
-/// After this long without data, a transfer gives way to another one of the same lost state.
-const SILENT_AFTER: Duration = Duration::from_secs(1);
 
 pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) node_id: NodeId,
@@ -51,14 +47,13 @@ struct Incoming {
 
 impl IncomingTransfers {
     /// Aborts the transfers that this one replaces, and returns them: an earlier one of the same
-    /// sender, one that is silent, and one of an earlier term. Raft ignores the last, but it is of
-    /// use if the replica `has_lost_state`.
+    /// sender, and one of an earlier term. Raft ignores the latter, but it is of use if the replica
+    /// `has_lost_state`.
     pub(super) fn add(
         &self,
         begin: &Begin,
         progress: &Arc<Progress>,
         has_lost_state: bool,
-        now: Instant,
     ) -> Vec<Arc<Progress>> {
         let (recipient, term) = ((begin.point.group_id, begin.to), begin.leader_term);
         let (mut running, mut replaced) = (self.0.lock(), Vec::new());
@@ -71,9 +66,6 @@ impl IncomingTransfers {
                 }
                 () if old.term < term && !has_lost_state => {
                     "a transfer of a later term has taken its place"
-                }
-                () if has_lost_state && is_silent(&other, now) => {
-                    "it is silent, and another member's transfer has taken its place"
                 }
                 () => return true,
             };
@@ -94,10 +86,6 @@ impl IncomingTransfers {
             other.abort("the state has arrived from another member");
         }
     }
-}
-
-fn is_silent(progress: &Progress, now: Instant) -> bool {
-    matches!(progress.wait(), (Wait::Peer, since) if now >= since + SILENT_AFTER)
 }
 
 impl Transfers {
