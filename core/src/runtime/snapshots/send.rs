@@ -138,11 +138,14 @@ impl SnapshotTransfer {
 
     fn report(self, result: Result<()>) {
         let (to, peer, group) = (self.order.to, self.order.peer.node_id, self.group_id);
+        // The receiver then closes the connection, which looks like a fault of the network.
+        let is_stale = self.progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);
+        let context = if is_stale { ", and the term in which it began is over" } else { "" };
         let Moved { bytes, total_bytes } = self.progress.ended(result.as_ref().err());
         match &result {
             Ok(()) => tracing::info!(group, peer, bytes, "a snapshot was sent"),
             Err(error) => {
-                tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent");
+                tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent{context}");
                 self.transfers.note_failure(Direction::Out, error);
                 // It may have got further since the last tick.
                 let event = self.progress.event(to);
