@@ -57,6 +57,10 @@ impl EventLoop {
         let is_crowded = sendings.iter().any(|sending| waits_for_thread(&sending.progress));
         sendings.retain_mut(|sending| {
             let Some(progress) = sending.progress.upgrade() else { return false };
+            // It is aborted, but keeps its slot until its callback returns.
+            if progress.is_superseded() {
+                return true;
+            }
             let (wait, since) = progress.wait();
             // A former leader cannot tell whether the peer is silent.
             let is_stale = || progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);

@@ -171,7 +171,7 @@ impl Progress {
         self.abort("a newer transfer to this member has taken its place");
     }
 
-    pub(super) fn is_superseded(&self) -> bool {
+    pub(in crate::runtime) fn is_superseded(&self) -> bool {
         self.is_superseded.load(Ordering::Acquire)
     }
 

@@ -63,7 +63,7 @@ fn receive_over(
         let check = || accept(transfers, peer, begin).map(drop);
         await_turn(transfers, admitted.insert(place), progress, stall_max / 4, check)?;
         if reuses_state {
-            await_old_state(transfers, &group, peer, begin, progress, stall_max / 2)?;
+            await_old_state(transfers, &group, begin, progress, stall_max / 2)?;
         }
         progress.begin(group, begin);
         Ok(())
@@ -115,7 +115,6 @@ fn await_end(
 fn await_old_state(
     transfers: &Transfers,
     group: &GroupHandle,
-    peer: PeerIdentity,
     begin: &Begin,
     progress: &Progress,
     wait_max: Duration,
@@ -123,13 +122,14 @@ fn await_old_state(
     let obstacle = || {
         let status = group.status();
         // A replica that lags may not know its leader as a member, and then names none.
+        let knows_sender = || group.members().iter().any(|it| it.raft_id == begin.from.raw());
         let why = match progress.check_not_aborted() {
             Err(reason) => reason.to_string(),
             Ok(()) if group.has_lost_state() => return None,
             // It may still be needed to commit, and waits for no save.
             Ok(()) if status.failure.is_some() => return None,
             Ok(()) if status.term > begin.leader_term => "a later term has begun".to_string(),
-            Ok(()) if status.leader.is_none() && is_member(group, peer) => {
+            Ok(()) if status.leader.is_none() && knows_sender() => {
                 "the receiver does not hear the sender as its leader".to_string()
             }
             Ok(()) => return None,
@@ -204,13 +204,9 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
 /// Whether a peer may send a snapshot of a group. A replica that is new, or lags, may not know its
 /// leader as a member yet. Its status names no leader then.
 pub(in crate::runtime) fn may_send(group: &GroupHandle, peer: PeerIdentity) -> bool {
-    is_member(group, peer) || group.status().leader.is_none()
-}
-
-fn is_member(group: &GroupHandle, peer: PeerIdentity) -> bool {
     let is_peer =
         |member: &Member| member.node_id == peer.node_id && member.incarnation == peer.incarnation;
-    group.members().iter().any(is_peer)
+    group.members().iter().any(is_peer) || group.status().leader.is_none()
 }
 
 fn received<C>(peer: PeerIdentity, begin: &Begin, manifest: &Manifest) -> Event<C> {
