@@ -3,7 +3,6 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::control::Origin;
 use crate::types::error::{Code, Error, Result};
 
 /// How many requests of one kind may run at a time.
@@ -27,12 +26,12 @@ pub(crate) struct Slot<'a>(&'a AtomicUsize);
 
 impl RequestSlots {
     /// Takes a slot for a request; `None` if it is a short one. **Errors**: `Busy` if none is free.
-    pub(crate) fn take(&self, words: &[&str], origin: Origin) -> Result<Option<Slot<'_>>> {
+    pub(crate) fn take(&self, words: &[&str], is_forwarded: bool) -> Result<Option<Slot<'_>>> {
         let (taken, what) = match words {
-            ["change" | "transfer" | "skip", ..] if origin.is_peer() => {
+            ["change" | "transfer" | "skip", ..] if is_forwarded => {
                 (&self.forwarded_calls, "of other nodes wait for a change on the leader")
             }
-            _ if origin.is_peer() => return Ok(None),
+            _ if is_forwarded => return Ok(None),
             ["events", .., "follow"] => (&self.followers, "follow the events of this node"),
             ["change" | "transfer" | "skip" | "snapshot" | "backup", ..] => {
                 (&self.calls, "wait for a change, a snapshot or a backup on this node")

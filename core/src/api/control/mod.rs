@@ -82,7 +82,7 @@ pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Ori
     let mut client = Client { stream, origin };
     let answered = client.request().and_then(|words| {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        let _slot = node.request_slots.take(&words, origin)?;
+        let _slot = node.request_slots.take(&words, origin.is_peer())?;
         Request { node, origin, words: &words }.answer(&mut client)
     });
     if let Err(error) = answered {
