@@ -68,6 +68,11 @@ impl<C> PendingChange<C> {
         self.steps.iter().any(|step| step.kind.adds_voter())
     }
 
+    /// Whether it has added its new voters as learners, and has not promoted them.
+    fn leaves_learners(&self) -> bool {
+        self.stage == Stage::Waiting && self.adds_voters()
+    }
+
     fn is_committed(&self) -> bool {
         matches!(self.stage, Stage::Unconfirmed { .. })
     }
@@ -327,8 +332,7 @@ impl<C> Changes<C> {
     pub fn give_up(&mut self, cx: &mut Context<C>, deposed: &Error) {
         for change in self.take(PendingChange::is_unproposed) {
             let mut error = deposed.clone();
-            let has_learners = change.stage == Stage::Waiting && change.adds_voters();
-            let rest = if has_learners { ", and new ones remain learners" } else { "" };
+            let rest = if change.leaves_learners() { ", and new ones remain learners" } else { "" };
             error.message = format!(
                 "the leader stepped down while the change waited, so the voters did not \
                  change{rest}: {}. Make the change again",
@@ -362,7 +366,11 @@ impl<C> Changes<C> {
     pub fn fail_all(&mut self, cx: &mut Context<C>, error: &Error, keeps_committed: bool) {
         for change in self.take(|change| !(keeps_committed && change.is_committed())) {
             let outcome = if change.is_unproposed() { Outcome::Rejected } else { Outcome::Unknown };
-            change.fail(cx, Error { outcome, ..error.clone() });
+            let mut error = Error { outcome, ..error.clone() };
+            if change.leaves_learners() {
+                error.message += ". The voters did not change, and new ones remain learners";
+            }
+            change.fail(cx, error);
         }
     }
 

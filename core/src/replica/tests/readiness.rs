@@ -67,6 +67,19 @@ fn a_change_of_voters_waits_until_the_new_voter_has_restored_the_state() {
 }
 
 #[test]
+fn a_change_that_ends_with_the_removal_of_its_leader_says_that_it_leaves_a_learner() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    let added = world.change(1, vec![add_voter(4)]);
+    run_without_machines(&mut world, 5, &[4]);
+    world.change(1, vec![Change::remove(1)]);
+    run_without_machines(&mut world, 5, &[4]);
+    let error = world.outcome(added).clone().unwrap_err();
+    assert_eq!((error.code, error.outcome), (Code::Removed, Outcome::Rejected), "{error}");
+    assert!(error.message.ends_with("new ones remain learners"), "{error}");
+}
+
+#[test]
 fn a_voter_is_not_removed_while_most_of_the_others_lack_the_state() {
     let mut world = World::formed(3);
     run_without_machines(&mut world, 3, &[3]);
