@@ -45,6 +45,12 @@ pub trait Stream: Send {
     fn try_clone(&self) -> io::Result<Box<dyn Stream>>;
 }
 
+/// Whether a read or write is to be repeated: it was interrupted, or it timed out.
+pub fn is_transient(error: &io::Error) -> bool {
+    use io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
+    matches!(error.kind(), Interrupted | TimedOut | WouldBlock)
+}
+
 /// A call that fails for another reason than a lost connection says nothing about the input. The
 /// caller would wait for data that never comes.
 fn has_input(socket: SockRef<'_>) -> bool {

@@ -1,11 +1,12 @@
 //! Sends and receives the frames of a snapshot transfer over a blocking connection. Times out only
 //! if the connection stalls.
 
+use std::fmt;
 use std::io;
 use std::net::Shutdown;
 use std::time::{Duration, Instant};
 
-use crate::os::stream::Stream;
+use crate::os::stream::{is_transient, Stream};
 use crate::types::error::{Code, Error, Result};
 use crate::wire::frame::{check_body, header, read_header, HEADER_BYTES};
 use crate::wire::{FrameKind, WireError};
@@ -104,7 +105,7 @@ impl FramedStream {
             match self.stream.read(&mut self.body, remaining) {
                 Ok(0) => return,
                 Ok(_) => {}
-                Err(error) if tolerate(&error).is_ok() => {}
+                Err(error) if is_transient(&error) => {}
                 Err(_) => return,
             }
         }
@@ -120,11 +121,12 @@ impl FramedStream {
                     bytes = &bytes[count..];
                     deadline = self.deadline();
                 }
+                Err(error) if !is_transient(&error) => return Err(lost(&error)),
                 // A peer that closes with a full window may send no reset for a minute.
                 Err(error) if error.kind() != io::ErrorKind::Interrupted && self.has_input() => {
                     return Err(lost(&io::ErrorKind::BrokenPipe.into()));
                 }
-                Err(error) => tolerate(&error)?,
+                Err(_) => {}
             }
         }
         Ok(())
@@ -140,7 +142,8 @@ impl FramedStream {
                     buffer = &mut buffer[count..];
                     deadline = self.deadline();
                 }
-                Err(error) => tolerate(&error)?,
+                Err(error) if is_transient(&error) => {}
+                Err(error) => return Err(lost(&error)),
             }
         }
         Ok(())
@@ -173,16 +176,22 @@ impl FramedStream {
     }
 }
 
-/// Returns `Ok` if the call should be retried: it was interrupted, or it timed out.
-fn tolerate(error: &io::Error) -> Result<()> {
-    use io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
-    match error.kind() {
-        Interrupted | TimedOut | WouldBlock => Ok(()),
-        _ => Err(lost(error)),
+/// The error with which a stream ends its transfer although the connection works.
+#[derive(Debug)]
+pub struct Aborted(pub &'static str);
+
+impl fmt::Display for Aborted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0)
     }
 }
 
+impl std::error::Error for Aborted {}
+
 fn lost(error: &io::Error) -> Error {
+    if let Some(Aborted(reason)) = error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        return broken(reason);
+    }
     Error::rejected(Code::Unreachable, format!("the connection for a snapshot was lost: {error}"))
 }
 
@@ -190,7 +199,7 @@ fn refused(error: WireError) -> Error {
     broken(&error.0)
 }
 
-/// The error for a peer that violates the protocol.
+/// The error for a transfer that this end aborts, as when the peer violates the protocol.
 pub(super) fn broken(what: &str) -> Error {
     Error::rejected(Code::Unreachable, format!("the transfer of a snapshot was aborted: {what}"))
 }

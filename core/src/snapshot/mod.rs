@@ -35,6 +35,7 @@ pub use block_reader::BlockReader;
 pub(crate) use builder::SnapshotBuilder;
 pub use directory_storage::DirectoryStorage;
 pub use exchange::Begin;
+pub use framed_stream::Aborted;
 pub use manifest::{Manifest, SnapshotPoint};
 pub use receiver::receive_snapshot;
 pub use sender::{send_snapshot, Source};

@@ -11,7 +11,7 @@ use super::super::calls::inbox::{Command, Inbox};
 use super::super::calls::GroupKey;
 use crate::os::lock::Mutex;
 use crate::replica::{Event, Position};
-use crate::snapshot::Begin;
+use crate::snapshot::{Aborted, Begin};
 use crate::types::error::{Code, Error};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term};
@@ -192,7 +192,7 @@ impl Progress {
     }
 
     pub(super) fn check_not_aborted(&self) -> io::Result<()> {
-        self.abort_reason.get().map_or(Ok(()), |reason| Err(io::Error::other(*reason)))
+        self.abort_reason.get().map_or(Ok(()), |reason| Err(io::Error::other(Aborted(reason))))
     }
 
     /// Tells the replica how far the transfer to a member has got.
