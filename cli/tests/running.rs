@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::ops::Range;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex};
@@ -524,6 +526,17 @@ fn health_is_answered_however_many_follow_the_events() {
     assert_eq!(refused.count(), 50 - 16);
     cluster.raftctl(1, &["health"]);
     cluster.raftctl(1, &["snapshot"]);
+}
+
+#[test]
+fn health_is_answered_however_many_clients_send_nothing() {
+    let cluster = Cluster::start("silent");
+    let directory = std::fs::File::open(cluster.directory(1)).expect("it exists");
+    // The path of a socket is limited to 107 bytes.
+    let socket = format!("/proc/self/fd/{}/control", directory.as_raw_fd());
+    let _silent: Vec<_> =
+        (0..120).map(|_| UnixStream::connect(&socket).expect("it listens")).collect();
+    cluster.raftctl(1, &["health"]);
 }
 
 #[test]

@@ -179,11 +179,21 @@ impl Jobs {
         self: &Arc<Jobs>,
         job: impl FnOnce() + Send + 'static,
     ) -> bool {
-        if self.state.lock().waiting.len() >= WAITING_MAX {
+        if self.is_full() {
             return false;
         }
         self.run(job);
         true
+    }
+
+    pub(in crate::runtime) fn is_full(&self) -> bool {
+        self.state.lock().waiting.len() >= WAITING_MAX
+    }
+
+    /// Whether a job waits until another one ends.
+    pub(in crate::runtime) fn is_crowded(&self) -> bool {
+        let state = self.state.lock();
+        state.threads == self.threads_max && !state.waiting.is_empty()
     }
 
     /// Starts a thread if jobs are queued and none is running, since an earlier spawn may have

@@ -58,6 +58,8 @@ impl fmt::Display for Origin {
 
 /// How long to wait after `accept` fails, typically for lack of file descriptors.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
+/// How often a full queue is checked for room.
+const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(super) struct Control {
     serve: OnceLock<Serve>,
@@ -151,9 +153,18 @@ impl Control {
         jobs.run_unless_full(move || serve(stream, origin));
     }
 
+    /// Whether a client of the socket waits for a thread.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.jobs.is_crowded()
+    }
+
     /// Accepts connections until the listener is shut down.
     fn accept(&self, listener: &UnixListener) {
         loop {
+            // Further clients wait in the backlog of the socket.
+            while self.jobs.is_full() && !self.socket.lock().is_closed {
+                self.system.sleep(QUEUE_POLL_INTERVAL);
+            }
             let accepted = listener
                 .accept()
                 .and_then(|(stream, _)| Ok((control_socket::client_of(&stream)?, stream)));

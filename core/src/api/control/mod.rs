@@ -41,7 +41,7 @@ use crate::backup::Backup;
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
-use crate::os::stream::Stream;
+use crate::os::stream::{is_transient, Stream};
 use crate::runtime::{ConnectionGuard, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
 use crate::transport::DialRequest;
@@ -80,11 +80,12 @@ pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Ori
     // A closing node shuts down the connection.
     let Ok(_guard) = node.connections.hold(&*stream) else { return };
     let mut client = Client { stream, origin };
-    let answered = client.request().and_then(|words| {
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        let _slot = node.request_slots.take(&words, origin.is_peer())?;
-        Request { node, origin, words: &words }.answer(&mut client)
-    });
+    let answered =
+        client.request(|| !origin.is_peer() && node.is_control_crowded()).and_then(|words| {
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            let _slot = node.request_slots.take(&words, origin.is_peer())?;
+            Request { node, origin, words: &words }.answer(&mut client)
+        });
     if let Err(error) = answered {
         // A client that has disconnected does not need the line.
         let _ = client.line(&error_line(&error));
@@ -120,18 +121,26 @@ struct Client {
 }
 
 impl Client {
-    fn request(&mut self) -> Result<Vec<String>> {
+    /// Reads the request. A client that is slow to send it loses its thread if that `is_needed`.
+    fn request(&mut self, is_needed: impl Fn() -> bool) -> Result<Vec<String>> {
         let mut bytes = Vec::new();
         let mut buffer = [0; 4096];
         // One deadline for the whole request, so that a client that trickles bytes cannot hold its
         // thread.
-        let deadline = self.stream.now() + IO_TIMEOUT;
+        let begun_at = self.stream.now();
         while !bytes.ends_with(&[0, 0]) {
-            let left = deadline.saturating_duration_since(self.stream.now());
-            if left.is_zero() {
+            let waited = self.stream.now().saturating_duration_since(begun_at);
+            if waited >= IO_TIMEOUT {
                 return Err(lost(&io::ErrorKind::TimedOut.into()));
             }
-            let count = self.stream.read(&mut buffer, left).map_err(|error| lost(&error))?;
+            if waited >= LOOK_EVERY && is_needed() && !self.stream.has_input() {
+                let message = "the request did not arrive while other clients waited: try again";
+                return Err(Error::rejected(Code::Busy, message));
+            }
+            let count = match self.stream.read(&mut buffer, LOOK_EVERY) {
+                Err(error) if is_transient(&error) => continue,
+                read => read.map_err(|error| lost(&error))?,
+            };
             bytes.extend(&buffer[..count]);
             if count == 0 || bytes.len() > REQUEST_BYTES_MAX {
                 return Err(refuse("the request is cut off or too long"));
@@ -190,17 +199,16 @@ impl Client {
         buffer: &mut [u8],
         timeout: Duration,
     ) -> io::Result<usize> {
-        use io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
         let deadline = leader.now() + timeout;
         while leader.now() < deadline {
             match leader.read(buffer, LOOK_EVERY) {
-                Err(error) if matches!(error.kind(), WouldBlock | TimedOut | Interrupted) => {
+                Err(error) if is_transient(&error) => {
                     self.check_present().map_err(io::Error::other)?
                 }
                 read => return read,
             }
         }
-        Err(TimedOut.into())
+        Err(io::ErrorKind::TimedOut.into())
     }
 }
 
@@ -319,31 +327,27 @@ impl Request<'_> {
     fn authorize(&self, group: &Group) -> Result<()> {
         let (group_id, asked_by) = (group.status()?.group_id, self.origin);
         let request = printable(&self.words.join(" "), SHOWN_BYTES_MAX);
-        self.check_member(group).inspect_err(|_| {
+        let is_asker = |it: &Member| {
+            asked_by.peer()
+                == Some(PeerIdentity { node_id: it.node_id, incarnation: it.incarnation })
+        };
+        if asked_by.is_peer() && !group.members()?.iter().any(is_asker) && !is_on(Bug::ObeyAnyNode)
+        {
             let message = "refused a request of a node that is not a member";
             tracing::warn!(group = group_id, %asked_by, request, "{message}");
-        })?;
+            let message =
+                format!("{asked_by} is not a member of group {group_id}: run raftctl on a member");
+            return Err(Error::rejected(Code::UnknownMember, message));
+        }
         if self.words[0] != "group" {
             tracing::info!(group = group_id, %asked_by, request, "raftctl asks for a change");
         }
         Ok(())
     }
 
-    fn check_member(&self, group: &Group) -> Result<()> {
-        let Origin::Peer(peer) = self.origin else { return Ok(()) };
-        let is_peer =
-            |it: &Member| it.node_id == peer.node_id && it.incarnation == peer.incarnation;
-        if group.members()?.iter().any(is_peer) || is_on(Bug::ObeyAnyNode) {
-            return Ok(());
-        }
-        let (asked_by, group_id) = (self.origin, group.status()?.group_id);
-        let message =
-            format!("{asked_by} is not a member of group {group_id}: run raftctl on a member");
-        Err(Error::rejected(Code::UnknownMember, message))
-    }
-
     /// Has the leader answer. Returns false if this node is to answer itself. A leader that cannot
-    /// be asked may just have died, so a change then waits for an election.
+    /// be asked may just have died, and one that does not know this node may just have restarted, so
+    /// a change then waits for an election.
     fn forward(&self, group: &Group, client: &mut Client) -> Result<bool> {
         let (system, election) = (&self.node.system, self.node.options.election_timeout());
         let (mut deadline, mut failed) = (None, None::<((NodeId, Term), Error)>);

@@ -398,6 +398,11 @@ impl NodeHandle {
         *self.ticked_at.lock() = now;
     }
 
+    /// Whether a client of the control socket waits for a thread.
+    pub(crate) fn is_control_crowded(&self) -> bool {
+        self.control.is_crowded()
+    }
+
     /// Requests a measurement of the free space for the next status. Measuring may block, so this
     /// call does not wait for it.
     pub(crate) fn refresh_free_space(&self) {
