@@ -97,7 +97,7 @@ fn choose(places: &[Place], suits: impl Fn(&Place) -> bool) -> Option<&Place> {
     suiting.max_by_key(|place| (place.number, place.index))
 }
 
-fn cluster_number(name: &str) -> u64 {
+pub(super) fn cluster_number(name: &str) -> u64 {
     BlockHash::of(name.as_bytes()).0.first_chunk().map_or(0, |first| u64::from_be_bytes(*first))
 }
 
@@ -196,10 +196,12 @@ impl<'a> Archive<'a> {
     }
 
     /// Refuses a backup into the archive of another cluster, while someone can still choose a
-    /// different one. Finding or restoring it would be ambiguous.
-    pub(crate) fn check_cluster(&self, cluster: &str) -> Result<()> {
+    /// different one. Finding or restoring it would be ambiguous. Returns the number of backups.
+    pub(crate) fn check_cluster(&self, cluster: &str) -> Result<usize> {
         let (places, own) = (self.all_places()?, cluster_number(cluster));
-        let Some(other) = places.iter().find(|place| place.cluster != own) else { return Ok(()) };
+        let Some(other) = places.iter().find(|place| place.cluster != own) else {
+            return Ok(places.len());
+        };
         let message = format!(
             "the archive belongs to another cluster than '{cluster}', whose backup {} it has: use \
              a separate archive for each cluster",

@@ -9,6 +9,7 @@
 //! The mark of a scheduled operation names its *owner*, and is removed much sooner. That is safe
 //! however long its calls take: see `pending.rs`.
 
+use super::claim::is_stale_claim;
 use super::pending::Removal;
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::types::error::{Code, Error, Result};
@@ -142,6 +143,7 @@ impl Mark {
             for name in archive.list(MARKS)?.into_iter().filter(|name| *name != own_name) {
                 match Removal::parse(&name) {
                     Some(removal) if removal.has_expired(now) => archive.remove(&name)?,
+                    None if is_stale_claim(&name, now) => archive.remove(&name)?,
                     removal => self.removals.extend(removal),
                 }
                 let Some((work, owner)) = parse(&name) else { continue };

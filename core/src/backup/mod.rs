@@ -14,6 +14,7 @@ use crate::types::ids::{GroupId, Index, Term, Uuid};
 use crate::types::storage::Storage;
 
 mod archive;
+mod claim;
 mod manifest;
 mod mark;
 mod pending;

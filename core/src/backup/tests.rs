@@ -189,6 +189,74 @@ fn backups_of_two_clusters_in_one_archive_are_never_taken_for_each_other() {
     assert!(errors.iter().all(|error| error.message.contains("several clusters")), "{errors:?}");
 }
 
+/// A storage that runs something else before its call of this number.
+struct Interleaved {
+    storage: Arc<dyn Storage>,
+    before_call: usize,
+    calls: AtomicUsize,
+    meanwhile: Box<dyn Fn() + Send + Sync>,
+}
+
+impl Interleaved {
+    fn call(&self) -> &dyn Storage {
+        if self.calls.fetch_add(1, SeqCst) == self.before_call {
+            (self.meanwhile)();
+        }
+        &*self.storage
+    }
+}
+
+impl Storage for Interleaved {
+    fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.call().put(name, content)
+    }
+
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
+        self.call().get(name, content)
+    }
+
+    fn remove(&self, name: &str) -> Result<()> {
+        self.call().remove(name)
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        self.call().list(prefix)
+    }
+}
+
+#[test]
+fn of_two_clusters_whose_first_backups_overlap_one_gets_the_archive() {
+    for before_call in 0.. {
+        let (storage, successes) = (open(&MemoryDisk::new()), Arc::new(AtomicUsize::new(0)));
+        let (shared, counted) = (storage.clone(), successes.clone());
+        let meanwhile = Box::new(move || {
+            counted.fetch_add(back_up_cluster("others", &shared, 20, 1).iter().count(), SeqCst);
+        });
+        let interleaved = Arc::new(Interleaved {
+            storage: storage.clone(),
+            before_call,
+            calls: 0.into(),
+            meanwhile,
+        });
+        let own = back_up(&(interleaved.clone() as Arc<dyn Storage>), 10, 1);
+        assert_eq!(own.iter().count() + successes.load(SeqCst), 1, "call {before_call}: {own:?}");
+        assert_eq!(list(&*storage).unwrap().len(), 1, "call {before_call}");
+        assert_eq!(storage.list("backup-marks/").unwrap(), [""; 0]);
+        if interleaved.calls.load(SeqCst) <= before_call {
+            return;
+        }
+    }
+}
+
+#[test]
+fn the_claim_of_a_backup_that_has_died_expires() {
+    let storage = open(&MemoryDisk::new());
+    storage.put("backup-marks/claim-0123456789abcdef-01-1000", b"").unwrap();
+    let refusal = back_up(&storage, 10, 4600).unwrap_err();
+    assert!(refusal.message.contains("claim-0123456789abcdef-01-1000"), "{refusal}");
+    back_up(&storage, 10, 4601).unwrap();
+}
+
 #[test]
 fn keeping_the_last_rows_of_the_list_keeps_that_many_states() {
     let storage = open(&MemoryDisk::new());

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::archive::{block_name, Archive, Place};
+use super::claim::with_claim;
 use super::manifest::{BackupManifest, Origin};
 use super::mark::{Mark, Work};
 use super::pending::{put_with_draft, Removal};
@@ -157,7 +158,6 @@ impl BackupWriter {
         };
         let place = Place::new(&self.origin, &self.point, self.number);
         self.check_not_overtaken(&place)?;
-        Archive::new(&*self.archive).check_cluster(&self.origin.cluster)?;
         if let Some(previous) = self.previous_with_state_of(&manifest) {
             return Ok(Backup { written_bytes: self.written_bytes, ..previous.backup() });
         }
@@ -168,7 +168,10 @@ impl BackupWriter {
             return Err(Error::rejected(Code::Busy, message));
         }
         let name = place.name();
-        self.put_manifest(&name, &manifest.encode())?;
+        let claim = (self.mark.lock().id(), self.context.unix_seconds());
+        with_claim(&*self.archive, &self.origin.cluster, claim, || {
+            self.put_manifest(&name, &manifest.encode())
+        })?;
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
         // manifest, or the mark is gone. An overlapping backup may have returned the same manifest,

@@ -341,7 +341,7 @@ impl Job {
 
     /// Must precede any mark: owners are told apart only by ids, which another cluster has too.
     fn check_cluster(&self) -> Result<()> {
-        Archive::new(&*self.archive).check_cluster(&self.schedule.cluster)
+        Archive::new(&*self.archive).check_cluster(&self.schedule.cluster).map(drop)
     }
 
     fn mark(&self, work: Work) -> Mark {
