@@ -1,15 +1,17 @@
 //! Tests of on-disk state machines, which keep their own state: where they resume after a restart,
 //! how their log is compacted, and how their state is sent to a peer.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use crate::support::file_machine::{records, FileMachine, Seen};
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, eventually, form_alone, group_options, keeping_nothing, large, members_of,
-    node_options, propose, propose_many, read, reopen, status, take_snapshot, Behaviour, Folder,
-    TIMEOUT,
+    callback, change, eventually, form_alone, group_options, keeping_nothing, large, members_of,
+    node_options, propose, propose_many, read, recorder, reopen, status, take_snapshot, Behaviour,
+    Folder, Hook, TIMEOUT,
 };
 use libraft::{Change, Code, Group, GroupOptions, Node, NodeOptions, Role};
 
@@ -342,17 +344,21 @@ fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
     });
 }
 
+fn compact(members: &[OnDisk]) {
+    for member in members {
+        read(&member.group).unwrap();
+        let snapshot = take_snapshot(&member.group).unwrap();
+        eventually("compaction", || (status(&member.group).first_index > snapshot).then_some(()));
+    }
+}
+
 /// Two members whose logs no longer have what the third one, which is closed, has missed.
 fn with_one_left_behind(folder: &Folder) -> Vec<OnDisk> {
     let mut members = cluster(folder, 3);
     propose(&members[2].group, "seen by all").unwrap();
     members.pop().unwrap().node.close().wait().unwrap();
     propose_many(&members[0].group, "missed", 5);
-    for member in &members {
-        read(&member.group).unwrap();
-        let snapshot = take_snapshot(&member.group).unwrap();
-        eventually("compaction", || (status(&member.group).first_index > snapshot).then_some(()));
-    }
+    compact(&members);
     members
 }
 
@@ -378,6 +384,104 @@ fn the_old_state_is_saved_once_although_the_leader_changes_meanwhile() {
     drop(held);
     behind.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!((records(&state_file(&folder, 3)).len(), seen.lock().unwrap().streams), (6, 1));
+}
+
+#[test]
+fn the_save_of_the_old_state_ends_with_the_removal_of_its_member() {
+    let folder = Folder::new();
+    let members = with_one_left_behind(&folder);
+    let (machine, seen) = FileMachine::open(&state_file(&folder, 3));
+    let gate = seen.lock().unwrap().save_gate.clone();
+    let held = gate.lock().unwrap();
+    let options =
+        GroupOptions { snapshot_reuse_state: true, ..keeping_nothing(group_options(&[])) };
+    let node = Node::open(node_options(&folder, 3)).unwrap();
+    let behind = node.start_group(options, machine).unwrap();
+    eventually("the save", || (seen.lock().unwrap().streams == 1).then_some(()));
+    let remove = |member: &OnDisk| change(&member.group, vec![Change::remove(3)]).ok();
+    eventually("the removal", || members.iter().find_map(remove));
+    assert_eq!(eventually("its notice", || status(&behind).failure).code, Code::Removed);
+    drop(held);
+    assert!(!eventually("the end of the save", || seen.lock().unwrap().saves.pop()));
+}
+
+/// Two members, the leader first. The third one is closed, and has lost its state of this size.
+fn with_a_lost_state(folder: &Folder, state_mib: u64) -> Vec<OnDisk> {
+    folder.expect_elections();
+    let mut members = cluster(folder, 3);
+    (0..state_mib).for_each(|seed| drop(propose(&members[0].group, &large(seed)).unwrap()));
+    compact(&members);
+    let lost = members.pop().unwrap();
+    lost.node.close().wait().unwrap();
+    std::fs::remove_file(&lost.path).unwrap();
+    hand_over(&members, 0);
+    members
+}
+
+fn hand_over(members: &[OnDisk], to: usize) {
+    let node_id = members[to].node.status().unwrap().node_id;
+    eventually("a handover", || {
+        members.iter().for_each(|it| drop(it.group.transfer_leadership(node_id).wait()));
+        (status(&members[to].group).role == Role::Leader).then_some(())
+    });
+}
+
+#[test]
+fn a_lost_state_is_resumed_from_the_next_leader_if_its_sender_freezes() {
+    let folder = Folder::new();
+    let members = with_a_lost_state(&folder, 48);
+    // As under writes, the next leader's state differs a little in every block.
+    let (file, mut offset) = (File::options().write(true).open(&members[1].path).unwrap(), 0);
+    for text in members[1].texts() {
+        offset += 12 + text.len() as u64;
+        file.write_all_at(b"!", offset - 1).unwrap();
+    }
+    // While this state machine applies, the event loop of the leader answers nothing.
+    let (_thaw, thawed) = std::sync::mpsc::channel::<()>();
+    let freeze: Hook = Box::new(move || {
+        let _ = thawed.recv();
+        Ok(())
+    });
+    let behaviour = Behaviour { quick: true, before_apply: Some(freeze), ..Behaviour::default() };
+    let alone = group_options(&members_of(std::slice::from_ref(&members[0].node)));
+    let options = GroupOptions { group_id: 2, ..alone };
+    let freezer = members[0].node.start_group(options, recorder(behaviour).0).unwrap();
+    freezer.wait_ready(TIMEOUT).wait().unwrap();
+
+    let proxy = Proxy::holding(&folder.address(3), &folder.address(103), 40 << 20);
+    let (listen_address, advertised_address) = (folder.address(103), proxy.address.clone());
+    let options = NodeOptions { listen_address, advertised_address, ..node_options(&folder, 3) };
+    let lost =
+        OnDisk::start(&folder, Node::open(options).unwrap(), keeping_nothing(group_options(&[])));
+    eventually("the transfer to stand still", || (proxy.cuts() > 0).then_some(()));
+    freezer.propose(b"freeze").on_complete(callback().0).unwrap();
+    let lost = lost.ready();
+    assert!(lost.texts() == members[1].texts(), "the state differs");
+    // The block that was in flight has up to 16 MiB.
+    assert!(proxy.bytes() < (48 + 17) << 20, "{} MiB were sent", proxy.bytes() >> 20);
+}
+
+#[test]
+fn a_transfer_is_not_restarted_for_the_one_that_its_sender_began_in_an_earlier_term() {
+    let folder = Folder::new();
+    let members = with_a_lost_state(&folder, 1);
+    // Since the member lags too, each new leader sends the state without being asked.
+    propose_many(&members[0].group, "missed", 5);
+    compact(&members);
+    members.iter().for_each(|member| member.node.limit_snapshots(1000, 0));
+    let lost = OnDisk::reopen(&folder, 3);
+    let await_stream = |at: usize, count| {
+        let has_begun = || members[at].seen.lock().unwrap().streams >= count;
+        eventually("a transfer", || has_begun().then_some(()));
+    };
+    await_stream(0, 1);
+    hand_over(&members, 1);
+    await_stream(1, 1);
+    hand_over(&members, 0);
+    await_stream(0, 2);
+    // The only block then takes longer than the longest pause between two attempts.
+    members[0].node.limit_snapshots(200_000, 0);
+    assert!(lost.ready().texts() == members[0].texts(), "the state differs");
 }
 
 #[test]

@@ -35,6 +35,8 @@ pub struct Seen {
     pub synced_bytes: u64,
     /// How many times the whole state was prepared for sending to a peer.
     pub streams: usize,
+    /// Whether each save that has ended has succeeded.
+    pub saves: Vec<bool>,
     /// Set by a test: every save fails.
     pub fails_to_save: bool,
     /// Saves wait while a test holds this.
@@ -116,13 +118,12 @@ impl OnDiskStateMachine for FileMachine {
 
     fn prepare_snapshot(&mut self) -> MachineResult<View> {
         self.seen().streams += 1;
-        let gate = self.seen().save_gate.clone();
         if self.seen().fails_to_save {
-            return Ok(View(None, gate));
+            return Ok(View(None, self.seen.clone()));
         }
         let file = File::open(&self.path)?;
         let bytes = file.metadata()?.len();
-        Ok(View(Some(file.take(bytes)), gate))
+        Ok(View(Some(file.take(bytes)), self.seen.clone()))
     }
 
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
@@ -132,14 +133,17 @@ impl OnDiskStateMachine for FileMachine {
 
 /// A prefix of the file, fixed at one moment. It never changes, because the file is append-only.
 /// `None` if saving it fails.
-pub struct View(Option<std::io::Take<File>>, Arc<Mutex<()>>);
+pub struct View(Option<std::io::Take<File>>, Arc<Mutex<Seen>>);
 
 impl PreparedSnapshot for View {
     fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-        drop(self.1.lock());
+        let seen = || self.1.lock().expect("no machine panics while it holds this");
+        let gate = seen().save_gate.clone();
+        drop(gate.lock());
         let mut file = self.0.ok_or_else(|| MachineError::new("a page is unreadable"))?;
-        std::io::copy(&mut file, writer)?;
-        Ok(())
+        let saved = std::io::copy(&mut file, writer);
+        seen().saves.push(saved.is_ok());
+        Ok(saved.map(drop)?)
     }
 }
 

@@ -36,13 +36,16 @@ impl EventLoop {
         self.receptions.retain(|progress| {
             let Some(progress) = progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
-            // A state that replaces a lost one is of use in any term.
+            // A state that replaces a lost one is of use in any term, while its sender is alive.
             let has_lost_state = |key| {
                 matches!(self.groups.get(&key).map(|hosted| &hosted.stage),
                     Some(Stage::Running(replica)) if replica.has_lost_state())
             };
+            let is_connected = self.network.opening_of(progress.peer()).is_some();
             let is_over = || match progress.group_and_staleness() {
-                Some((key, is_stale)) => is_stale && (is_crowded || !has_lost_state(key)),
+                Some((key, is_stale)) => {
+                    is_stale && (is_crowded || !is_connected || !has_lost_state(key))
+                }
                 None => now >= since + (1 + SILENT_ELECTIONS_MAX) * election,
             };
             if wait == Wait::Peer && now >= since + election && is_over() {
@@ -146,8 +149,10 @@ impl EventLoop {
         let newest = self.node.snapshots.newest(point.group_id).ok().flatten();
         let is_saved = newest.is_some_and(|newest| newest.point.index >= point.index);
         if hosted.queue.kind == MachineKind::OnDisk && !is_saved {
-            let snapshots = self.node.machine_snapshots.clone();
-            hosted.queue.push(Work::task(move |queue| snapshots.save_state(queue, saving, point)));
+            let (snapshots, group) = (self.node.machine_snapshots.clone(), hosted.group.clone());
+            hosted
+                .queue
+                .push(Work::task(move |queue| snapshots.save_state(queue, group, saving, point)));
         }
     }
 

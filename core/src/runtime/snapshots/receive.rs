@@ -21,6 +21,9 @@ use crate::types::status::Member;
 /// The largest snapshot, in bytes, that is accepted from a peer. In practice the disk sets the
 /// limit.
 const SNAPSHOT_BYTES_MAX: u64 = 1 << 50;
+/// The transport takes 5 s to disconnect a silent node. A sender that is still connected after that
+/// waits for its callback.
+const SILENT_SENDER_WAIT_MAX: Duration = Duration::from_secs(7);
 /// How often a transfer that waits for its turn checks.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
@@ -55,8 +58,8 @@ fn receive_over(
     let (mut admitted, mut reuses_state, mut received_bytes) = (None, false, 0);
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
-        let replaced = transfers.incoming.add(begin, progress, group.has_lost_state());
-        await_end(transfers, replaced, progress, stall_max / 8);
+        let others = transfers.incoming.add(begin, progress, group.has_lost_state());
+        await_end(transfers, &others, progress, stall_max / 8);
         let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;
         // The sender waits meanwhile.
@@ -96,16 +99,24 @@ fn receive_over(
     transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
 }
 
-/// The blocks of a transfer become the base of the next one only when it has ended.
+/// The blocks of a transfer become the base of the next one only when it has ended. So this waits
+/// for the `others` that are aborted, and for those that may be soon, since their sender is silent.
 fn await_end(
     transfers: &Transfers,
-    replaced: Vec<Arc<Progress>>,
+    others: &[Arc<Progress>],
     progress: &Progress,
     wait_max: Duration,
 ) {
-    let (system, end) = (&transfers.system, transfers.system.now() + wait_max);
-    let is_running = |it: &Arc<Progress>| it.stage() != TransferStage::Ended;
-    while replaced.iter().any(is_running) && !progress.is_aborted() && system.now() < end {
+    let (system, begun_at) = (&transfers.system, transfers.system.now());
+    let is_awaited = |other: &Arc<Progress>| match other.wait() {
+        _ if other.stage() == TransferStage::Ended => false,
+        _ if other.is_aborted() => system.now() < begun_at + wait_max,
+        (Wait::Peer, since) => {
+            since < begun_at && system.now() < since + wait_max.min(SILENT_SENDER_WAIT_MAX)
+        }
+        _ => false,
+    };
+    while others.iter().any(is_awaited) && !progress.is_aborted() {
         system.sleep(LOOK_EVERY);
     }
 }

@@ -1,6 +1,7 @@
 //! Saves the old state of an on-disk state machine before a snapshot arrives, so that only the
 //! difference must be sent.
 
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use super::super::machine::queue::MachineQueue;
 use super::saves::Purpose;
 use super::transfers::Transfers;
 use super::{prepare, MachineSnapshots};
-use crate::snapshot::SnapshotPoint;
+use crate::machine::SnapshotWriter;
+use crate::snapshot::{io_error, SnapshotPoint, StoreWriter};
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
@@ -48,6 +50,7 @@ impl MachineSnapshots {
     pub(in crate::runtime) fn save_state(
         &self,
         queue: &Arc<MachineQueue>,
+        group: Arc<GroupHandle>,
         saving: SavingState,
         point: SnapshotPoint,
     ) {
@@ -60,9 +63,14 @@ impl MachineSnapshots {
                 let result = prepared
                     .and_then(|prepared| {
                         let writer = store.begin(point)?.reporting(saves.reporter());
-                        saves.save(Purpose::OldState, writer, queue, prepared)
+                        saves.save(
+                            Purpose::OldState,
+                            WhileInService { writer, group },
+                            queue,
+                            prepared,
+                        )
                     })
-                    .and_then(|(writer, saved)| writer.finish(saved));
+                    .and_then(|(WhileInService { writer, .. }, saved)| writer.finish(saved));
                 if let Err(error) = result {
                     let group = queue.group_id;
                     tracing::warn!(group, %error, "the old state is not reused: a snapshot arrives as a whole");
@@ -72,3 +80,23 @@ impl MachineSnapshots {
         );
     }
 }
+
+/// Ends a save, and so releases its view, once its replica has been removed or has failed. No
+/// transfer waits for it then.
+struct WhileInService {
+    writer: StoreWriter,
+    group: Arc<GroupHandle>,
+}
+
+impl Write for WhileInService {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.group.check_in_service().map_err(|error| io_error(&error))?;
+        self.writer.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.writer.flush()
+    }
+}
+
+impl SnapshotWriter for WhileInService {}

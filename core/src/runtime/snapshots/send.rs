@@ -147,20 +147,20 @@ impl SnapshotTransfer {
             Err(error) => {
                 tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent{context}");
                 self.transfers.note_failure(Direction::Out, error);
-                // It may have got further since the last tick.
-                let event = self.progress.event(to);
-                let _ = self.transfers.inbox.command(Command::Event { key: self.key, event });
-                // A failure of the connection or the receiver is not blamed on this replica.
-                if matches!(error.code, Code::SaveFailed | Code::Panicked | Code::ResourceExhausted)
-                {
-                    let answer = MachineAnswer::StreamFailed(error.clone());
-                    let _ =
-                        self.transfers.inbox.command(Command::Machine { key: self.key, answer });
-                }
             }
         }
         if self.progress.is_superseded() {
             return;
+        }
+        if let Err(error) = &result {
+            // It may have got further since the last tick.
+            let event = self.progress.event(to);
+            let _ = self.transfers.inbox.command(Command::Event { key: self.key, event });
+            // A failure of the connection or the receiver is not blamed on this replica.
+            if matches!(error.code, Code::SaveFailed | Code::Panicked | Code::ResourceExhausted) {
+                let answer = MachineAnswer::StreamFailed(error.clone());
+                let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
+            }
         }
         let answer = MachineAnswer::SnapshotSent { to, succeeded: result.is_ok() };
         // This fails only after close, when the result is no longer needed.

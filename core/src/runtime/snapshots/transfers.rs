@@ -46,9 +46,9 @@ struct Incoming {
 }
 
 impl IncomingTransfers {
-    /// Aborts the transfers that this one replaces, and returns them: an earlier one of the same
-    /// sender, and one of an earlier term. Raft ignores the latter, but it is of use if the replica
-    /// `has_lost_state`.
+    /// Returns the other transfers to the same replica, and aborts those that this one replaces: an
+    /// earlier one of the same sender, and one of an earlier term. Raft ignores the latter, but it
+    /// is of use if the replica `has_lost_state`.
     pub(super) fn add(
         &self,
         begin: &Begin,
@@ -56,25 +56,19 @@ impl IncomingTransfers {
         has_lost_state: bool,
     ) -> Vec<Arc<Progress>> {
         let (recipient, term) = ((begin.point.group_id, begin.to), begin.leader_term);
-        let (mut running, mut replaced) = (self.0.lock(), Vec::new());
-        running.retain(|old| {
-            let Some(other) = old.progress.upgrade() else { return false };
-            let reason = match () {
-                () if old.recipient != recipient => return true,
-                () if other.peer() == progress.peer() => {
-                    "the peer has begun another transfer in its place"
-                }
-                () if old.term < term && !has_lost_state => {
-                    "a transfer of a later term has taken its place"
-                }
-                () => return true,
-            };
-            other.abort(reason);
-            replaced.push(other);
-            false
-        });
+        let (mut running, mut others) = (self.0.lock(), Vec::new());
+        running.retain(|old| old.progress.strong_count() > 0);
+        for old in running.iter().filter(|old| old.recipient == recipient) {
+            let Some(other) = old.progress.upgrade() else { continue };
+            if other.peer() == progress.peer() {
+                other.abort("the peer has begun another transfer in its place");
+            } else if old.term < term && !has_lost_state {
+                other.abort("a transfer of a later term has taken its place");
+            }
+            others.push(other);
+        }
         running.push(Incoming { recipient, term, progress: Arc::downgrade(progress) });
-        replaced
+        others
     }
 
     /// Aborts the other transfers to a replica, since this one has delivered its lost state.
