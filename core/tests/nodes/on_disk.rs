@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex};
 use crate::support::file_machine::{records, FileMachine, Seen};
 use crate::support::proxy::Proxy;
 use crate::support::{
-    callback, change, eventually, form_alone, group_options, keeping_nothing, large, members_of,
-    node_options, propose, propose_many, read, recorder, reopen, status, take_snapshot, Behaviour,
-    Folder, Hook, TIMEOUT,
+    change, eventually, form_alone, freeze, group_options, keeping_nothing, large, members_of,
+    node_options, propose, propose_many, read, reopen, status, take_snapshot, Behaviour, Folder,
+    TIMEOUT,
 };
 use libraft::{Change, Code, Group, GroupOptions, Node, NodeOptions, Role};
 
@@ -436,25 +436,13 @@ fn a_lost_state_is_resumed_from_the_next_leader_if_its_sender_freezes() {
         offset += 12 + text.len() as u64;
         file.write_all_at(b"!", offset - 1).unwrap();
     }
-    // While this state machine applies, the event loop of the leader answers nothing.
-    let (_thaw, thawed) = std::sync::mpsc::channel::<()>();
-    let freeze: Hook = Box::new(move || {
-        let _ = thawed.recv();
-        Ok(())
-    });
-    let behaviour = Behaviour { quick: true, before_apply: Some(freeze), ..Behaviour::default() };
-    let alone = group_options(&members_of(std::slice::from_ref(&members[0].node)));
-    let options = GroupOptions { group_id: 2, ..alone };
-    let freezer = members[0].node.start_group(options, recorder(behaviour).0).unwrap();
-    freezer.wait_ready(TIMEOUT).wait().unwrap();
-
     let proxy = Proxy::holding(&folder.address(3), &folder.address(103), 40 << 20);
     let (listen_address, advertised_address) = (folder.address(103), proxy.address.clone());
     let options = NodeOptions { listen_address, advertised_address, ..node_options(&folder, 3) };
     let lost =
         OnDisk::start(&folder, Node::open(options).unwrap(), keeping_nothing(group_options(&[])));
     eventually("the transfer to stand still", || (proxy.cuts() > 0).then_some(()));
-    freezer.propose(b"freeze").on_complete(callback().0).unwrap();
+    let _frozen = freeze(&members[0].node);
     let lost = lost.ready();
     assert!(lost.texts() == members[1].texts(), "the state differs");
     // The block that was in flight has up to 16 MiB.

@@ -5,9 +5,9 @@ use crate::support::file_machine::FileMachine;
 use crate::support::membership::waiting;
 use crate::support::proxy::Proxy;
 use crate::support::{
-    callback, change, cluster, cluster_to_grow, eventually, form_alone, group_options, hear,
-    keeping_nothing, large, leader, listen, members_of, node_options, propose, propose_many,
-    recorder, start, status, take_snapshot, Behaviour, Folder, Hook, TIMEOUT,
+    callback, change, cluster, cluster_to_grow, eventually, form_alone, freeze, group_options,
+    hear, keeping_nothing, large, leader, listen, members_of, node_options, propose, propose_many,
+    recorder, start, status, take_snapshot, Behaviour, Folder, TIMEOUT,
 };
 use libraft::machine::MachineKind;
 use libraft::{Change, GroupEvent, GroupOptions, Node, NodeOptions, NodeStatus};
@@ -113,24 +113,29 @@ fn a_transfer_to_a_member_that_has_frozen_ends_long_before_its_timeout() {
         NodeOptions { advertised_address: proxy.address.clone(), ..node_options(&folder, 2) };
     let node = Node::open(options).unwrap();
     let joined = node.start_group(waiting(), recorder(Behaviour::default()).0).unwrap();
-    // While this state machine applies, the event loop of node 2 answers nothing.
-    let (thaw, thawed) = std::sync::mpsc::channel::<()>();
-    let freeze: Hook = Box::new(move || {
-        let _ = thawed.recv();
-        Ok(())
-    });
-    let behaviour = Behaviour { quick: true, before_apply: Some(freeze), ..Behaviour::default() };
-    let alone = group_options(&members_of(std::slice::from_ref(&node)));
-    let other = start(node, GroupOptions { group_id: 2, ..alone }, behaviour);
-    // Dropped before the nodes, which could not close otherwise.
-    let _thaw = thaw;
-    other.group.wait_ready(TIMEOUT).wait().unwrap();
     change(group, vec![Change::add_learner(2, proxy.address.clone())]).unwrap();
     eventually("the transfer", || {
         (status(&joined).received_snapshot_total_bytes > 0).then_some(())
     });
-    other.group.propose(b"freeze").on_complete(callback().0).unwrap();
+    let _frozen = freeze(&node);
     hear(&at_leader, |event| matches!(event, GroupEvent::SnapshotInterrupted { .. }).then_some(()));
+}
+
+#[test]
+fn a_receiver_ends_the_transfer_of_a_frozen_sender_although_no_other_leader_follows() {
+    let folder = Folder::new();
+    let sender = cluster_to_grow(&folder, Behaviour::default(), keeping_nothing).remove(0);
+    (0..4).for_each(|seed| drop(propose(&sender.group, &large(seed)).unwrap()));
+    take_snapshot(&sender.group).unwrap();
+    let proxy = Proxy::holding(&folder.address(102), &folder.address(2), 2 << 20);
+    let options =
+        NodeOptions { advertised_address: proxy.address.clone(), ..node_options(&folder, 2) };
+    let joined = start(Node::open(options).unwrap(), waiting(), Behaviour::default());
+    let at_receiver = listen(&joined.group);
+    change(&sender.group, vec![Change::add_learner(2, proxy.address.clone())]).unwrap();
+    eventually("the transfer to stand still", || (proxy.cuts() > 0).then_some(()));
+    let _frozen = freeze(&sender.node);
+    hear(&at_receiver, |it| matches!(it, GroupEvent::SnapshotInterrupted { .. }).then_some(()));
 }
 
 #[test]

@@ -522,3 +522,20 @@ pub fn same_texts(behind: &Probe, ahead: &Probe) {
         (behind.texts() == ahead.texts()).then_some(())
     });
 }
+
+/// Blocks the event loop of a node in the state machine of a new group 2, until the result is
+/// dropped. The node cannot close before that.
+pub fn freeze(node: &Node) -> mpsc::Sender<()> {
+    let (thaw, thawed) = mpsc::channel::<()>();
+    let block: Hook = Box::new(move || {
+        let _ = thawed.recv();
+        Ok(())
+    });
+    let behaviour = Behaviour { quick: true, before_apply: Some(block), ..Behaviour::default() };
+    let alone = group_options(&members_of(std::slice::from_ref(node)));
+    let options = GroupOptions { group_id: 2, ..alone };
+    let group = node.start_group(options, recorder(behaviour).0).expect("the group starts");
+    group.wait_ready(TIMEOUT).wait().expect("it needs no other node");
+    group.propose(b"freeze").on_complete(callback().0).expect("it is proposed");
+    thaw
+}

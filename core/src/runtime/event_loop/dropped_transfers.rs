@@ -38,7 +38,7 @@ impl EventLoop {
             let is_alone = moving <= usize::from(is_moving(&progress))
                 && at_peer.is_some_and(GroupFilter::is_empty);
             let ignored = progress.time_ignored(is_ignored, now);
-            let ignored_alone = ignored.min(progress.time_alone(is_alone, now));
+            let ignored_alone = ignored.min(progress.alone.measure(is_alone, now));
             if ignored_alone >= IGNORED_MAX || ignored >= IGNORED_AMONG_OTHERS_MAX {
                 progress.abort(
                     "its data does not arrive: the link is overloaded, or a proxy or a firewall \

@@ -25,31 +25,37 @@ use crate::types::message::PeerIdentity;
 /// many election timeouts, after the first. It would hold one of the few threads until its timeout.
 pub(super) const SILENT_ELECTIONS_MAX: u32 = 2;
 
+/// How long a sender must have been disconnected to count as gone.
+const GONE_AFTER: Duration = Duration::from_millis(500);
+
 pub(super) const GROUP_STOPPED: &str = "the group has stopped on this node";
 
 impl EventLoop {
-    /// Aborts the incoming transfers that wait for a sender which has no further use: the term of
-    /// its snapshot is over, or it has not even announced one. Called at every tick.
+    /// Aborts the incoming transfers that wait for a sender which is gone, or has no further use:
+    /// the term of its snapshot is over, or it has not even announced one. Called at every tick.
     pub(super) fn check_receptions(&mut self, now: Instant) {
         let election = self.node.options.election_timeout();
         let is_crowded = self.receptions.iter().any(waits_for_thread);
         self.receptions.retain(|progress| {
             let Some(progress) = progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
-            // A state that replaces a lost one is of use in any term, while its sender is alive.
+            // A state that replaces a lost one is of use in any term.
             let has_lost_state = |key| {
                 matches!(self.groups.get(&key).map(|hosted| &hosted.stage),
                     Some(Stage::Running(replica)) if replica.has_lost_state())
             };
-            let is_connected = self.network.opening_of(progress.peer()).is_some();
             let is_over = || match progress.group_and_staleness() {
-                Some((key, is_stale)) => {
-                    is_stale && (is_crowded || !is_connected || !has_lost_state(key))
-                }
+                Some((key, is_stale)) => is_stale && (is_crowded || !has_lost_state(key)),
                 None => now >= since + (1 + SILENT_ELECTIONS_MAX) * election,
             };
             if wait == Wait::Peer && now >= since + election && is_over() {
                 progress.abort("the peer is silent, and does not lead in this term");
+            }
+            // A connection that is merely replaced is back sooner.
+            let is_disconnected = self.network.opening_of(progress.peer()).is_none();
+            let is_gone = progress.disconnected.measure(is_disconnected, now) >= GONE_AFTER;
+            if wait == Wait::Peer && now >= since + SILENT_ELECTIONS_MAX * election && is_gone {
+                progress.abort("the peer is silent, and no longer connected");
             }
             if progress
                 .group_and_staleness()

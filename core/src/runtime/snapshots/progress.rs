@@ -54,6 +54,18 @@ enum Silence {
     Since(Instant),
 }
 
+/// Measures how long a condition has held without interruption.
+#[derive(Default)]
+pub(in crate::runtime) struct Stopwatch(Mutex<Option<Instant>>);
+
+impl Stopwatch {
+    pub(in crate::runtime) fn measure(&self, holds: bool, now: Instant) -> Duration {
+        let mut since = self.0.lock();
+        *since = holds.then(|| since.unwrap_or(now));
+        now.saturating_duration_since(since.unwrap_or(now))
+    }
+}
+
 /// The progress of one transfer.
 pub(in crate::runtime) struct Progress {
     events: Arc<Events>,
@@ -65,8 +77,10 @@ pub(in crate::runtime) struct Progress {
     /// What it waits for, and since when.
     wait: Mutex<(Wait, Instant)>,
     silence: Mutex<Silence>,
-    /// Since when no other transfer may be filling its link.
-    alone_since: Mutex<Option<Instant>>,
+    /// How long no other transfer may have filled its link.
+    pub(in crate::runtime) alone: Stopwatch,
+    /// How long the peer of an incoming transfer has had no connection for messages.
+    pub(in crate::runtime) disconnected: Stopwatch,
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     abort_reason: OnceLock<&'static str>,
@@ -104,7 +118,8 @@ impl Progress {
             transfer,
             wait,
             silence: Mutex::new(Silence::BrokenAt(now)),
-            alone_since: Mutex::new(None),
+            alone: Stopwatch::default(),
+            disconnected: Stopwatch::default(),
             sent,
             abort_reason,
             is_superseded: AtomicBool::new(false),
@@ -145,13 +160,6 @@ impl Progress {
             Silence::Since(at) => now.saturating_duration_since(at),
             Silence::BrokenAt(_) => Duration::ZERO,
         }
-    }
-
-    /// How long no other transfer may have filled its link, given whether that is so now.
-    pub(in crate::runtime) fn time_alone(&self, is_alone: bool, now: Instant) -> Duration {
-        let mut since = self.alone_since.lock();
-        *since = is_alone.then(|| since.unwrap_or(now));
-        now.saturating_duration_since(since.unwrap_or(now))
     }
 
     /// `None` until the snapshot is identified.
