@@ -540,6 +540,14 @@ fn health_is_answered_however_many_clients_send_nothing() {
 }
 
 #[test]
+fn a_refusal_that_was_forwarded_names_the_node_that_it_comes_from() {
+    let cluster = Cluster::start("attributed");
+    let leader = cluster.leader();
+    let said = cluster.refused(leader % 3 + 1, &["transfer", "9"]);
+    assert!(said.contains(&format!("node {leader}, asked as the leader, answers: ")), "{said}");
+}
+
+#[test]
 fn what_a_member_says_of_itself_cannot_command_the_terminal() {
     let cluster = Cluster::start("escapes");
     let node = &cluster.members[0].0;

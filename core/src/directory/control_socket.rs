@@ -5,10 +5,13 @@
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use socket2::{Domain, SockAddr, Socket, Type};
 
 /// The socket's name in the data directory.
 pub const FILE: &str = "control";
@@ -33,9 +36,13 @@ pub fn listen(directory: &Path, temporary: &Path) -> io::Result<UnixListener> {
 }
 
 /// Connects to the node that has the directory open. **Errors**: `NotFound` if there is no socket,
-/// `ConnectionRefused` if its process has ended.
-pub fn connect(directory: &Path) -> io::Result<UnixStream> {
-    with_short_path(directory, |folder| UnixStream::connect(folder.join(FILE)))
+/// `ConnectionRefused` if its process has ended, `WouldBlock` if its backlog stays full for
+/// `timeout`.
+pub fn connect(directory: &Path, timeout: Duration) -> io::Result<UnixStream> {
+    let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
+    socket.set_write_timeout(Some(timeout))?;
+    with_short_path(directory, |folder| socket.connect(&SockAddr::unix(folder.join(FILE))?))?;
+    Ok(OwnedFd::from(socket).into())
 }
 
 /// The user id and the process id of the process that connected.

@@ -190,10 +190,11 @@ impl Jobs {
         self.state.lock().waiting.len() >= WAITING_MAX
     }
 
-    /// Whether a job waits until another one ends.
+    /// Whether a job waits until another one ends, since no further thread may or can be started.
     pub(in crate::runtime) fn is_crowded(&self) -> bool {
         let state = self.state.lock();
-        state.threads == self.threads_max && !state.waiting.is_empty()
+        (state.threads == self.threads_max || state.spawn_failure.is_some())
+            && !state.waiting.is_empty()
     }
 
     /// Starts a thread if jobs are queued and none is running, since an earlier spawn may have

@@ -229,6 +229,9 @@ pub struct Error {
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
+    /// How the refusal of a call that only a leader can begin starts.
+    pub(crate) const ONLY_THE_LEADER: &'static str = "only the leader of the group can do this";
+
     /// Advice for a node that has lost acknowledged data. It must never lead an operator to delete
     /// the last copy.
     pub(crate) const REPLACE_NODE: &'static str =

@@ -18,10 +18,10 @@ pub struct Answer {
 }
 
 /// Sends a request to the node that has this data directory open.
-/// **Errors**: `NotFound` if no node has; `PermissionDenied`; `Io`.
+/// **Errors**: `NotFound` if no node has; `PermissionDenied`; `Timeout`; `Io`.
 pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
-    let mut stream =
-        control_socket::connect(directory).map_err(|error| unconnected(directory, &error))?;
+    let mut stream = control_socket::connect(directory, SILENCE_MAX)
+        .map_err(|error| unconnected(directory, &error))?;
     let sent = stream.write_all(&encode(words));
     sent.and_then(|()| stream.set_read_timeout(Some(SILENCE_MAX)))
         .map_err(|error| broken(&error))?;
@@ -44,6 +44,12 @@ fn unconnected(directory: &Path, error: &io::Error) -> Error {
                 "the node in {directory} answers only the user that runs it: use that user, or root"
             );
             return Error::rejected(Code::PermissionDenied, message);
+        }
+        (io::ErrorKind::WouldBlock, _) => {
+            let seconds = SILENCE_MAX.as_secs();
+            let message =
+                format!("the node in {directory} has accepted no connection for {seconds} s");
+            return Error::rejected(Code::Timeout, message);
         }
         _ => return Error::from_io("reach the node in", directory, error),
     };

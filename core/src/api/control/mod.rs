@@ -27,10 +27,11 @@
 //! from another node. Both log who requested a change. A node that no longer leads declines a
 //! forwarded request, and its sender waits for the next leader.
 //!
-//! A request for the leader is dropped if its client has disconnected before it begins, and a
+//! A request is dropped if its client has disconnected before it begins, and a
 //! pending `change` is cancelled. The replica refuses one whose sender has been removed.
 
 use std::io;
+use std::net::Shutdown;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,13 +80,14 @@ const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Origin) {
     // A closing node shuts down the connection.
     let Ok(_guard) = node.connections.hold(&*stream) else { return };
-    let mut client = Client { stream, origin };
-    let answered =
-        client.request(|| !origin.is_peer() && node.is_control_crowded()).and_then(|words| {
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let _slot = node.request_slots.take(&words, origin.is_peer())?;
-            Request { node, origin, words: &words }.answer(&mut client)
-        });
+    let mut client = Client { stream, origin, node: node.clone() };
+    let answered = client.request().and_then(|words| {
+        // It may have waited for a thread or a frozen process.
+        client.check_present()?;
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let _slot = node.request_slots.take(&words, origin.is_peer())?;
+        Request { node, origin, words: &words }.answer(&mut client)
+    });
     if let Err(error) = answered {
         // A client that has disconnected does not need the line.
         let _ = client.line(&error_line(&error));
@@ -118,11 +120,16 @@ fn encode(words: &[&str]) -> Vec<u8> {
 struct Client {
     stream: Box<dyn Stream>,
     origin: Origin,
+    node: Arc<NodeHandle>,
 }
 
 impl Client {
-    /// Reads the request. A client that is slow to send it loses its thread if that `is_needed`.
-    fn request(&mut self, is_needed: impl Fn() -> bool) -> Result<Vec<String>> {
+    /// A local client that stalls loses its thread as soon as another one waits for it.
+    fn is_thread_needed(&self) -> bool {
+        !self.origin.is_peer() && self.node.is_control_crowded()
+    }
+
+    fn request(&mut self) -> Result<Vec<String>> {
         let mut bytes = Vec::new();
         let mut buffer = [0; 4096];
         // One deadline for the whole request, so that a client that trickles bytes cannot hold its
@@ -133,7 +140,7 @@ impl Client {
             if waited >= IO_TIMEOUT {
                 return Err(lost(&io::ErrorKind::TimedOut.into()));
             }
-            if waited >= LOOK_EVERY && is_needed() && !self.stream.has_input() {
+            if waited >= LOOK_EVERY && self.is_thread_needed() && !self.stream.has_input() {
                 let message = "the request did not arrive while other clients waited: try again";
                 return Err(Error::rejected(Code::Busy, message));
             }
@@ -156,8 +163,22 @@ impl Client {
         self.send(format!("{line}\n").as_bytes())
     }
 
-    fn send(&mut self, bytes: &[u8]) -> Result<()> {
-        send(&mut *self.stream, bytes).map_err(|error| lost(&error))
+    fn send(&mut self, mut bytes: &[u8]) -> Result<()> {
+        let mut moved_at = self.stream.now();
+        while !bytes.is_empty() {
+            match self.stream.write(bytes, LOOK_EVERY) {
+                Ok(count @ 1..) => (bytes, moved_at) = (&bytes[count..], self.stream.now()),
+                Err(error) if !is_transient(&error) => return Err(lost(&error)),
+                _ => {}
+            }
+            let waited = self.stream.now().saturating_duration_since(moved_at);
+            if waited >= IO_TIMEOUT || waited >= SIGN_OF_LIFE && self.is_thread_needed() {
+                // An error line would follow half a line, and stall too.
+                let _ = self.stream.shut_down(Shutdown::Both);
+                return Err(lost(&io::ErrorKind::TimedOut.into()));
+            }
+        }
+        Ok(())
     }
 
     /// Fails if the client has disconnected. A local one that has only half-closed the connection,
@@ -252,9 +273,9 @@ impl Request<'_> {
             if !self.origin.is_peer() && self.forward(&group, client)? {
                 return Ok(());
             }
-            // The request may have waited for a thread, an election or a frozen process.
+            // The request may have waited for an election.
             client.check_present()?;
-            let answer = self.of_group(&group, client)?;
+            let answer = self.of_group(&group, client).map_err(|error| self.attributed(error))?;
             return client.line(&answer);
         }
         if self.origin.is_peer() {
@@ -283,6 +304,19 @@ impl Request<'_> {
                 )))
             }
         }
+    }
+
+    /// The error of a call as its client gets it. On another node, "this replica" would mislead.
+    fn attributed(&self, error: Error) -> Error {
+        if !self.origin.is_peer() {
+            return error;
+        }
+        if error.outcome == Outcome::Rejected && error.message.starts_with(Error::ONLY_THE_LEADER) {
+            return declined();
+        }
+        let node_id = self.node.identity.node_id;
+        let message = format!("node {node_id}, asked as the leader, answers: {}", error.message);
+        Error { message, ..error }
     }
 
     fn group(&self, group_id: &str) -> Result<Group> {
@@ -361,7 +395,8 @@ impl Request<'_> {
                 failed.as_ref().is_none_or(|(asked, _)| *asked != (leader.node_id, status.term))
             };
             if let Some(leader) = leader.as_ref().filter(is_new) {
-                match self.dial(leader).and_then(|it| self.pass_on(it, client)) {
+                match self.dial(group, leader, status.term).and_then(|it| self.pass_on(it, client))
+                {
                     Ok(answer) => return client.send(&answer).map(|()| true),
                     // Fall back to this node's own view.
                     Err(_) if self.words[0] == "group" => return Ok(false),
@@ -379,11 +414,23 @@ impl Request<'_> {
         }
     }
 
-    fn dial(&self, Leader { node_id, address }: &Leader) -> Result<Forwarding<'_>> {
+    /// Dials the leader of `term`, until a later one is known.
+    fn dial(
+        &self,
+        group: &Group,
+        Leader { node_id, address }: &Leader,
+        term: Term,
+    ) -> Result<Forwarding<'_>> {
         let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
         let expected = PeerIdentity { node_id: *node_id, incarnation: Uuid::NIL };
         let request = DialRequest::new(expected, Intent::Control, vec![address.clone()]);
-        let dialed = self.node.connections.dial(&request, timeout, || Ok(()));
+        let check = || match group.status()? {
+            status if status.term > term && status.leader.is_some() => {
+                Err(Error::rejected(Code::NotLeader, "a later term has begun: try again"))
+            }
+            _ => Ok(()),
+        };
+        let dialed = self.node.connections.dial(&request, timeout, check);
         let (stream, _, guard) = dialed.map_err(|error| Error {
             message: format!("node {node_id}, the leader, was not asked: {}", error.message),
             ..error

@@ -77,7 +77,7 @@ impl<'a, C> Diagnosis<'a, C> {
             (Some(roster), None) => (Code::NoLeader, self.describe_missing_leader(&roster)),
             (None, _) => (Code::Forming, self.describe_delay()),
         };
-        let message = format!("only the leader of the group can do this, but {why}");
+        let message = format!("{}, but {why}", Error::ONLY_THE_LEADER);
         Err(Error::rejected(code, message).with_leader(leader))
     }
 
