@@ -64,6 +64,7 @@ pub fn print(group: &Value) {
         };
         let (sent, total) =
             (number(&member["sent_snapshot_bytes"]), number(&member["sent_snapshot_total_bytes"]));
+        let is_unknown = member["feature_level"] == 0 && member["match_index"] == 0;
         let mut row = vec![
             member["node_id"].to_string(),
             match text(&member["problem"]) {
@@ -73,6 +74,7 @@ pub fn print(group: &Value) {
             behind(&member["match_index"]),
             behind(&member["applied_index"]),
             match (leads, is_leader) {
+                (true, false) if is_unknown => "not yet".to_string(),
                 (true, false) => format!("{} ms ago", member["last_contact_ms"]),
                 _ => "-".to_string(),
             },
@@ -101,9 +103,13 @@ pub fn failures_tolerated(status: &Value) -> String {
 pub fn member_problems(group: &Value) -> Vec<String> {
     let members = group["members"].as_array().into_iter().flatten();
     let member_problems = members.filter(|member| !text(&member["problem"]).is_empty());
-    member_problems
-        .map(|member| format!("node {} {}", member["node_id"], text(&member["problem"])))
-        .collect()
+    let describe =
+        |member: &Value| format!("node {} {}", member["node_id"], text(&member["problem"]));
+    let mut problems: Vec<String> = member_problems.map(describe).collect();
+    // A node may have two members.
+    let mut seen = std::collections::BTreeSet::new();
+    problems.retain(|problem| seen.insert(problem.clone()));
+    problems
 }
 
 /// The unhealthy members and the pending changes.

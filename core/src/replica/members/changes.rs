@@ -27,6 +27,8 @@ const CHANGE_ELECTIONS: u64 = 10;
 const UNCONFIRMED: &str =
     "the change is committed, but a majority of the new voters has not confirmed that yet";
 
+const LEARNERS_REMAIN: &str = ". The voters did not change, and new ones remain learners";
+
 pub struct Changes<C> {
     pending: Vec<PendingChange<C>>,
 }
@@ -73,6 +75,14 @@ impl<C> PendingChange<C> {
         self.stage == Stage::Waiting && self.adds_voters()
     }
 
+    /// Whether one of its new voters is a learner in `membership`.
+    fn has_learners(&self, membership: &Membership) -> bool {
+        let is_learner = |step: &Change| {
+            membership.of_node(step.node_id).any(|m| m.role() == ConfiguredRole::Learner)
+        };
+        self.steps.iter().any(|step| step.kind.adds_voter() && is_learner(step))
+    }
+
     fn is_committed(&self) -> bool {
         matches!(self.stage, Stage::Unconfirmed { .. })
     }
@@ -86,12 +96,8 @@ impl<C> PendingChange<C> {
         else {
             return Ok(());
         };
-        let is_left = |step: &Change| {
-            step.kind.adds_voter()
-                && membership.of_node(step.node_id).any(|m| m.role() == ConfiguredRole::Learner)
-        };
         let rest =
-            if self.steps.iter().any(is_left) { ", and new voters remain learners" } else { "" };
+            if self.has_learners(membership) { ", and new voters remain learners" } else { "" };
         let message = format!(
             "node {node_id}, which has asked for this change, is no longer a member. The voters did \
              not change{rest}: run raftctl on a member"
@@ -308,7 +314,10 @@ impl<C> Changes<C> {
     pub fn on_committed(&mut self, cx: &mut Context<C>, roster: &Roster<'_>, term: Term) {
         let is_lost = |change: &PendingChange<C>| matches!(change.stage, Stage::Proposed { term: own, .. } if own < term);
         for change in self.take(is_lost) {
-            let message = "the leader changed before the change was committed; it was not made";
+            let rest = if change.has_learners(roster.membership()) { LEARNERS_REMAIN } else { "" };
+            let message = format!(
+                "the leader changed before the change was committed; it was not made{rest}"
+            );
             change
                 .fail(cx, Error::rejected(Code::Overwritten, message).with_leader(roster.leader()));
         }
@@ -368,7 +377,7 @@ impl<C> Changes<C> {
             let outcome = if change.is_unproposed() { Outcome::Rejected } else { Outcome::Unknown };
             let mut error = Error { outcome, ..error.clone() };
             if change.leaves_learners() {
-                error.message += ". The voters did not change, and new ones remain learners";
+                error.message += LEARNERS_REMAIN;
             }
             change.fail(cx, error);
         }
@@ -518,7 +527,11 @@ impl<C> ChangeHandler<'_, C> {
             }
             Ok(Plan::AddLearners(_)) | Err(_) => {
                 let message = "a node that was to become a voter has been removed meanwhile";
-                let error = planned.err().unwrap_or(Error::rejected(Code::UnknownMember, message));
+                let mut error =
+                    planned.err().unwrap_or(Error::rejected(Code::UnknownMember, message));
+                if change.leaves_learners() && change.has_learners(self.members.membership()) {
+                    error.message += LEARNERS_REMAIN;
+                }
                 self.changes.pending.remove(position).fail(self.cx, error);
                 return false;
             }

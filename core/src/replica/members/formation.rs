@@ -298,9 +298,15 @@ impl Forming {
             }));
         }
         causes.extend(self.describe_wrong_address(&cx.options.node));
+        let exists = self.refusals.values().any(|it| it.message.contains(GROUP_EXISTS));
+        let state = if exists {
+            "this node has not joined the group"
+        } else {
+            "the group is still forming"
+        };
         match causes.is_empty() {
-            true => "the group is still forming".to_string(),
-            false => format!("the group is still forming: {}", causes.join("; ")),
+            true => state.to_string(),
+            false => format!("{state}: {}", causes.join("; ")),
         }
     }
 
@@ -318,6 +324,8 @@ impl Forming {
         })
     }
 }
+
+const GROUP_EXISTS: &str = "the group already exists, without this data directory";
 
 /// The version of the state machine that is in force from the first entry on. It is never below
 /// that of a backup.
@@ -403,7 +411,7 @@ pub fn answer_when_formed<C>(
     } else {
         "It takes the node back by itself".to_string()
     };
-    let reason = format!("the group already exists, without this data directory. {advice}");
+    let reason = format!("{GROUP_EXISTS}. {advice}");
     cx.refuse(peer, from, Code::InitialMembersConflict, &reason);
 }
 

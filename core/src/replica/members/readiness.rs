@@ -102,11 +102,15 @@ impl Readiness {
         let needed = voters / 2 + 1;
         let is_busy = |voter: &Member| {
             use Impairment::{Opening, Restoring, Saving};
-            matches!(reports.impairment_of(voter.raft_id()), Some(Opening | Restoring | Saving))
+            match reports.impairment_of(voter.raft_id()) {
+                Some(impairment) => matches!(impairment, Opening | Restoring | Saving),
+                // It only lags.
+                None => self.has_reported(reports, voter.raft_id()),
+            }
         };
         let lasting = next.voters().filter(|voter| why_not(voter).is_some() && !is_busy(voter));
         let advice = match voters - lasting.count() >= needed {
-            true => "wait until that member has finished",
+            true => "wait until that member is ready",
             false => "repair or remove such a member first, or force the change",
         };
         (voters - unready.len() < needed).then(|| {

@@ -231,7 +231,10 @@ impl EventLoop {
         let seconds = waited.as_secs();
         let source = if self.is_live(sending.key) { "state machine" } else { "snapshot storage" };
         let message = match is_queued {
-            true => format!("the transfers ahead of this one have had no data for {seconds} s"),
+            true => format!(
+                "the transfers ahead of this one have had no data for {seconds} s: they wait for a \
+                 state machine or the snapshot storage of this node"
+            ),
             false => format!("its {source} has supplied no data for {seconds} s"),
         };
         let wait = StreamWait {
