@@ -647,6 +647,20 @@ fn stopped_cluster(name: &str) -> Cluster {
 }
 
 #[test]
+fn each_recovery_of_the_same_copy_begins_a_history_of_its_own() {
+    let cluster = stopped_cluster("twice");
+    let (directory, copy) = (cluster.directory(1), cluster.directory(9));
+    assert!(Command::new("cp").arg("-a").args([&directory, &copy]).status().expect("cp").success());
+    let formations = [1, 9].map(|node_id| {
+        cluster.raftctl(node_id, &["recover", "--yes"]);
+        let inspected = cluster.raftctl(node_id, &["inspect", "--json"]);
+        serde_json::from_str::<Value>(&inspected).expect("it is JSON")["groups"][0]["formation"]
+            .clone()
+    });
+    assert!(formations[0].is_string() && formations[0] != formations[1], "{formations:?}");
+}
+
+#[test]
 fn inspect_and_verify_write_nothing_although_a_crash_has_left_files() {
     let cluster = stopped_cluster("untouched");
     let directory = cluster.directory(1);

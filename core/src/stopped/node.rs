@@ -215,7 +215,11 @@ impl StoppedNode {
     pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
         let group = self.group(group_id)?;
         let log_id = group.log_id;
-        let records = recover_alone(group, &*self.log.reader(log_id), self.identity.node_id)?;
+        let nonce = getrandom::u64().map_err(|error| {
+            Error::rejected(Code::Io, format!("the system gave no random numbers: {error}"))
+        })?;
+        let records =
+            recover_alone(group, &*self.log.reader(log_id), self.identity.node_id, nonce)?;
         // Otherwise a former member could mark the recovered directory.
         Secret::revoke(&self.data())?;
         for record in records {

@@ -11,7 +11,7 @@ use super::distrust::{DistrustedStates, IndexRange};
 use super::snapshot::InitialState;
 use crate::options::InitialMember;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct MetaRecord {
@@ -324,14 +324,14 @@ pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>, version
     uuid_of(hash)
 }
 
-/// The formation id of a group that was recovered on one node, whose log ends at `end`.
-pub fn recovered_formation_id(before: Uuid, incarnation: Uuid, end: (Index, Term)) -> Uuid {
+/// The formation id of a group that was recovered on one node. The `nonce` tells two recoveries
+/// of the same directory apart, as when its copy is put back in between.
+pub fn recovered_formation_id(before: Uuid, incarnation: Uuid, nonce: u64) -> Uuid {
     let mut hash = Sha256::new();
     hash.update(b"libraft recovered formation");
     hash.update(before.0);
     hash.update(incarnation.0);
-    hash.update(end.0.to_be_bytes());
-    hash.update(end.1.to_be_bytes());
+    hash.update(nonce.to_be_bytes());
     uuid_of(hash)
 }
 

@@ -69,7 +69,7 @@ impl HeldGroup {
 }
 
 /// The records that make this node the only member of a group. Everything in its log counts as
-/// committed from then on.
+/// committed from then on. `nonce` must differ from that of any other recovery of this directory.
 ///
 /// **Errors**: `MembershipInvalid` if the node is not a member of the group, or the group never
 /// formed; any error from `reader`.
@@ -77,6 +77,7 @@ pub fn recover_alone(
     group: &RecoveredGroup,
     reader: &dyn EntryReader,
     node_id: NodeId,
+    nonce: u64,
 ) -> Result<Vec<Record>> {
     let refuse = |message: &str| Error::rejected(Code::MembershipInvalid, message);
     if group.meta.is_empty() || group.membership.is_empty() {
@@ -105,9 +106,8 @@ pub fn recover_alone(
         return Err(refuse("this node is no longer a member of the group"));
     };
     (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
-    let end = (group.last_index, group.last_term());
     meta.former_formations.push(meta.formation);
-    meta.formation = recovered_formation_id(meta.formation, meta.incarnation, end);
+    meta.formation = recovered_formation_id(meta.formation, meta.incarnation, nonce);
     // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
     meta.distrusted.allow_last_resort();

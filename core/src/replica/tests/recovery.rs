@@ -125,7 +125,7 @@ fn a_group_that_never_formed_cannot_be_recovered() {
     world.settle_without(3);
     world.crash(1);
     let refused =
-        recover_alone(&world.node(1).durable.recovered(), &Reader(world.node(1).log.clone()), 1)
+        recover_alone(&world.node(1).durable.recovered(), &Reader(world.node(1).log.clone()), 1, 0)
             .unwrap_err();
     assert_eq!(refused.code, Code::MembershipInvalid);
 }

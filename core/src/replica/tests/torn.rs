@@ -119,7 +119,7 @@ fn an_interrupted_recovery_leaves_no_second_quorum_in_the_old_formation() {
         let mut world = World::formed(3);
         world.crash(3);
         let node = world.node(3);
-        let records = recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), 3);
+        let records = recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), 3, 0);
         let records = records.unwrap();
         let Some(records) = records.get(..kept) else { return };
         restart_with(&mut world, 3, records);

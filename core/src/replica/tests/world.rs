@@ -742,7 +742,8 @@ impl World {
     /// Makes a stopped node the only member, as `raftctl recover` does.
     pub fn recover(&mut self, node_id: NodeId) {
         let node = self.node_mut(node_id);
-        let records = recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), node_id);
+        let records =
+            recover_alone(&node.durable.recovered(), &Reader(node.log.clone()), node_id, 0);
         records.unwrap().iter().for_each(|record| node.durable.apply(record));
         self.crash(node_id);
     }

@@ -197,9 +197,9 @@ impl World {
     /// node accepts it.
     pub(super) fn recover(&mut self, group: usize, node: usize) -> bool {
         let (group_id, place) = (self.groups[group].options.group_id, self.nodes[node].place());
-        let mut records = Vec::new();
+        let (mut records, nonce) = (Vec::new(), self.now());
         let held = self.edit_log(node, group_id, |log, held| {
-            records = recover_alone(held, &*log.reader(held.log_id), place.node_id)?;
+            records = recover_alone(held, &*log.reader(held.log_id), place.node_id, nonce)?;
             for record in &records {
                 log.append(held.log_id, record.clone(), true);
             }
