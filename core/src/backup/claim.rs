@@ -23,41 +23,47 @@ pub(super) fn is_stale_claim(name: &str, now: u64) -> bool {
     claimant(name).is_some() && is_older(name, now, CLAIM_SECONDS)
 }
 
-/// Calls `store_manifest`, unless the archive belongs to another cluster, or is about to.
-pub(super) fn with_claim(
-    archive: &dyn Storage,
-    cluster: &str,
-    (id, now): (Uuid, u64),
-    store_manifest: impl FnOnce() -> Result<()>,
-) -> Result<()> {
-    if Archive::new(archive).check_cluster(cluster)? > 0 {
-        return store_manifest();
+pub(super) struct Claim {
+    name: String,
+}
+
+impl Claim {
+    /// Call this just before the manifest is stored. `None` if the archive belongs to the cluster
+    /// already. **Errors**: `InvalidArgument` or `Busy` if it belongs to another, or is about to.
+    pub(super) fn take(
+        archive: &dyn Storage,
+        cluster: &str,
+        (id, now): (Uuid, u64),
+    ) -> Result<Option<Claim>> {
+        if Archive::new(archive).check_cluster(cluster)? > 0 {
+            return Ok(None);
+        }
+        let name = format!("{MARKS}claim-{:016x}-{}-{now}", cluster_number(cluster), hex(id));
+        let check = || {
+            archive.put(&name, &[])?;
+            let marks = archive.list(MARKS)?;
+            Archive::new(archive).check_cluster(cluster)?;
+            let live = marks.iter().filter(|other| !is_stale_claim(other, now));
+            let rival = live.filter_map(|it| claimant(it)).find(|it| Some(*it) != claimant(&name));
+            rival.map_or(Ok(()), |rival| Err(refusal(archive, cluster, rival)))
+        };
+        let (checked, claim) = (check(), Claim { name });
+        checked.inspect_err(|_| claim.release(archive)).map(|()| Some(claim))
     }
-    let own = format!("{MARKS}claim-{:016x}-{}-{now}", cluster_number(cluster), hex(id));
-    let check = || {
-        archive.put(&own, own.as_bytes())?;
-        let is_rival = |name: &&String| claimant(name).is_some_and(|it| Some(it) != claimant(&own));
-        let marks = archive.list(MARKS)?;
-        Archive::new(archive).check_cluster(cluster)?;
-        marks.iter().find(is_rival).map_or(Ok(()), |rival| Err(refusal(archive, cluster, rival)))
-    };
-    let mut may_arrive = false;
-    let stored = check().and_then(|()| {
-        store_manifest().inspect_err(|error| may_arrive = error.code != Code::NoSpace)
-    });
-    if !may_arrive {
-        // A claim that cannot be removed expires.
-        let _ = archive.remove(&own);
+
+    /// Call this once the manifest is stored, or cannot arrive any more. A claim that cannot be
+    /// removed expires.
+    pub(super) fn release(&self, archive: &dyn Storage) {
+        let _ = archive.remove(&self.name);
     }
-    stored
 }
 
 fn refusal(archive: &dyn Storage, cluster: &str, rival: &str) -> Error {
     let message = format!(
-        "another cluster than '{cluster}' is making the first backup in the archive, as {} says: use \
-         a separate archive for each cluster. If that backup has failed, delete that file, or wait \
-         until an hour after the Unix time at the end of its name",
-        archive.display(&printable(rival, NAME_BYTES_MAX))
+        "another cluster than '{cluster}' is making the first backup in the archive: use a separate \
+         archive for each cluster. If that backup has failed, wait for an hour, or delete its \
+         claims, whose names begin with {}",
+        archive.display(&format!("{MARKS}claim-{}-", printable(rival, NAME_BYTES_MAX)))
     );
     Error::rejected(Code::Busy, message)
 }

@@ -9,6 +9,7 @@
 //! The mark of a scheduled operation names its *owner*, and is removed much sooner. That is safe
 //! however long its calls take: see `pending.rs`.
 
+use super::archive::cluster_number;
 use super::claim::is_stale_claim;
 use super::pending::Removal;
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
@@ -41,8 +42,16 @@ impl Work {
 /// The replica whose schedule runs an operation. It runs one at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Owner {
-    pub(crate) node_id: NodeId,
-    pub(crate) group_id: GroupId,
+    /// Two clusters with the same ids may both be making the first backup in an archive.
+    cluster: u64,
+    node_id: NodeId,
+    group_id: GroupId,
+}
+
+impl Owner {
+    pub(crate) fn new(cluster: &str, node_id: NodeId, group_id: GroupId) -> Owner {
+        Owner { cluster: cluster_number(cluster), node_id, group_id }
+    }
 }
 
 /// An operation in progress that excludes this one.
@@ -77,9 +86,12 @@ pub(super) fn is_older(name: &str, now: u64, seconds: u64) -> bool {
 fn parse(name: &str) -> Option<(Work, Option<Owner>)> {
     let parts: Vec<&str> = name.strip_prefix(MARKS)?.split('-').collect();
     let work = [Work::Backup, Work::Prune].into_iter().find(|work| work.name() == parts[0])?;
-    let [_, _, node_id, group_id, _] = parts[..] else { return Some((work, None)) };
-    let ids = node_id.parse().ok().zip(group_id.parse().ok());
-    Some((work, ids.map(|(node_id, group_id)| Owner { node_id, group_id })))
+    let [_, _, cluster, node_id, group_id, _] = parts[..] else { return Some((work, None)) };
+    let owner = || {
+        let cluster = u64::from_str_radix(cluster, 16).ok()?;
+        Some(Owner { cluster, node_id: node_id.parse().ok()?, group_id: group_id.parse().ok()? })
+    };
+    Some((work, owner()))
 }
 
 impl Mark {
@@ -102,8 +114,8 @@ impl Mark {
     }
 
     pub(crate) fn write(&self, archive: &dyn Storage) -> Result<()> {
-        let name = self.name();
-        archive.put(&name, name.as_bytes())
+        // An empty file needs no block, so a prune can begin on a disk that is full.
+        archive.put(&self.name(), &[])
     }
 
     pub(super) fn id(&self) -> Uuid {
@@ -120,7 +132,8 @@ impl Mark {
     }
 
     fn name(&self) -> String {
-        let owner = self.owner.map(|owner| format!("-{}-{}", owner.node_id, owner.group_id));
+        let owner =
+            self.owner.map(|it| format!("-{:016x}-{}-{}", it.cluster, it.node_id, it.group_id));
         let (work, owner) = (self.work.name(), owner.unwrap_or_default());
         format!("{MARKS}{work}-{}{owner}-{}", hex(self.id), self.put_at)
     }
@@ -143,12 +156,14 @@ impl Mark {
             for name in archive.list(MARKS)?.into_iter().filter(|name| *name != own_name) {
                 match Removal::parse(&name) {
                     Some(removal) if removal.has_expired(now) => archive.remove(&name)?,
-                    None if is_stale_claim(&name, now) => archive.remove(&name)?,
+                    // It is no obstacle, so a failure is none either.
+                    None if is_stale_claim(&name, now) => drop(archive.remove(&name)),
                     removal => self.removals.extend(removal),
                 }
                 let Some((work, owner)) = parse(&name) else { continue };
                 let is_abandoned = self.owner.zip(owner).is_some_and(|(own, other)| {
-                    own.node_id == other.node_id && (own == other || !is_busy(other.group_id))
+                    (own.cluster, own.node_id) == (other.cluster, other.node_id)
+                        && (own == other || !is_busy(other.group_id))
                 });
                 if !self.excludes(work, owner) {
                     if is_abandoned {
@@ -188,7 +203,7 @@ impl Mark {
     /// Whether another mark is stale, or is that of a former leader of the same group.
     fn outlives(&self, name: &str, owner: Option<Owner>, now: u64) -> bool {
         let Some(other) = owner else { return is_older(name, now, DEAD_AFTER_SECONDS) };
-        self.owner.is_some_and(|own| own.group_id == other.group_id)
+        self.owner.is_some_and(|own| (own.cluster, own.group_id) == (other.cluster, other.group_id))
             || is_older(name, now, OWNED_DEAD_AFTER_SECONDS)
     }
 

@@ -39,11 +39,17 @@ pub(super) fn put_with_draft(
     stored
 }
 
+/// Whether the library has given this name. A file manager may leave files in any folder.
+fn is_draft(name: &str) -> bool {
+    let parts = name.strip_prefix(DRAFTS).and_then(|rest| rest.split_once('-'));
+    parts.is_some_and(|(id, at)| u128::from_str_radix(id, 16).is_ok() && at.parse::<u64>().is_ok())
+}
+
 /// The blocks of the manifests that may still arrive. Call this before listing the manifests: a
 /// draft is removed after its manifest was stored.
 pub(super) fn drafted_blocks(archive: &dyn Storage, now: u64) -> Result<Vec<BlockHash>> {
     let (mut blocks, mut content) = (Vec::new(), Vec::new());
-    for name in archive.list(DRAFTS)? {
+    for name in archive.list(DRAFTS)?.into_iter().filter(|name| is_draft(name)) {
         if is_older(&name, now, DRAFT_SECONDS) {
             archive.remove(&name)?;
         } else if archive.get(&name, &mut content)? {
@@ -89,7 +95,7 @@ impl Removal {
     fn record_failure(&self, archive: &dyn Storage, now: u64) -> Result<()> {
         let stem = self.name.rsplit_once('-').map_or(&*self.name, |(stem, _)| stem);
         let name = format!("{stem}{FAILED}{now}");
-        archive.put(&name, name.as_bytes())
+        archive.put(&name, &[])
     }
 
     /// Removes the block, and returns whether it did. `marks` lists the marks once the record is in
@@ -104,7 +110,7 @@ impl Removal {
             other.hash == self.hash && other.name != self.name && !other.has_failed()
         };
         let mut may_arrive = false;
-        let recorded = archive.put(&self.name, self.name.as_bytes());
+        let recorded = archive.put(&self.name, &[]);
         let removed = recorded.and_then(|()| marks()).and_then(|marks| {
             if marks.iter().filter_map(|name| Removal::parse(name)).any(is_rival) {
                 return Ok(false);

@@ -249,11 +249,20 @@ fn of_two_clusters_whose_first_backups_overlap_one_gets_the_archive() {
 }
 
 #[test]
+fn a_stray_file_among_the_drafts_does_not_stop_a_prune() {
+    let storage = open(&MemoryDisk::new());
+    [10, 30].into_iter().for_each(|index| drop(back_up(&storage, index, 0).unwrap()));
+    storage.put("backup-drafts/desktop-ini", b"stray").unwrap();
+    remove(&*storage, GROUP, 10).unwrap();
+    assert_eq!(prune(&*storage, &mut |_, _| ()).unwrap(), 2);
+}
+
+#[test]
 fn the_claim_of_a_backup_that_has_died_expires() {
     let storage = open(&MemoryDisk::new());
     storage.put("backup-marks/claim-0123456789abcdef-01-1000", b"").unwrap();
     let refusal = back_up(&storage, 10, 4600).unwrap_err();
-    assert!(refusal.message.contains("claim-0123456789abcdef-01-1000"), "{refusal}");
+    assert!(refusal.message.contains("claim-0123456789abcdef-"), "{refusal}");
     back_up(&storage, 10, 4601).unwrap();
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::archive::{block_name, Archive, Place};
-use super::claim::with_claim;
+use super::claim::Claim;
 use super::manifest::{BackupManifest, Origin};
 use super::mark::{Mark, Work};
 use super::pending::{put_with_draft, Removal};
@@ -168,10 +168,7 @@ impl BackupWriter {
             return Err(Error::rejected(Code::Busy, message));
         }
         let name = place.name();
-        let claim = (self.mark.lock().id(), self.context.unix_seconds());
-        with_claim(&*self.archive, &self.origin.cluster, claim, || {
-            self.put_manifest(&name, &manifest.encode())
-        })?;
+        self.put_manifest(&name, &manifest.encode())?;
         self.sync()?;
         // A prune removes a stale mark before it lists the manifests. So either it has seen this
         // manifest, or the mark is gone. An overlapping backup may have returned the same manifest,
@@ -200,14 +197,20 @@ impl BackupWriter {
     }
 
     fn put_manifest(&self, name: &str, content: &[u8]) -> Result<()> {
-        let check = || self.mark.lock().check(&*self.archive);
-        if self.context.has_schedule() {
-            let draft = (self.mark.lock().id(), self.context.unix_seconds());
-            let stored = put_with_draft(&*self.archive, draft, (name, content), check);
-            return stored.map_err(|error| not_written("", error));
-        }
-        check()?;
-        self.put_object(name, content)
+        let (archive, mut claim) = (&*self.archive, None);
+        let stamp = (self.mark.lock().id(), self.context.unix_seconds());
+        let mut check = || {
+            self.mark.lock().check(archive)?;
+            Claim::take(archive, &self.origin.cluster, stamp).map(|taken| claim = taken)
+        };
+        let stored = match self.context.has_schedule() {
+            true => put_with_draft(archive, stamp, (name, content), check)
+                .map_err(|error| not_written("", error)),
+            false => check().and_then(|()| self.put_object(name, content)),
+        };
+        let may_arrive = stored.as_ref().is_err_and(|error| error.code != Code::NoSpace);
+        claim.filter(|_| !may_arrive).inspect(|claim| claim.release(archive));
+        stored
     }
 
     fn has_blocks_of(&self, manifest: &BackupManifest) -> Result<bool> {

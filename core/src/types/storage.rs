@@ -12,7 +12,7 @@ pub const OBJECT_BYTES_MAX: usize = 16 << 20;
 /// [`NodeOptions`](crate::NodeOptions).
 ///
 /// Names consist of lower-case letters, digits, `-` and `/`, and have at most 200 bytes. Objects
-/// have at most [`OBJECT_BYTES_MAX`] bytes.
+/// have at most [`OBJECT_BYTES_MAX`] bytes, and may be empty.
 ///
 /// **Threads**: every method may be called from several threads at once, and may block. A node
 /// waits for a call for 30 s, and for `list` for 10 minutes. After that the call may keep running,

@@ -11,6 +11,9 @@ use crate::support::{
 use libraft::machine::MachineKind;
 use libraft::{backup, Change, Code, Error, Group, GroupOptions, Node, Storage};
 
+/// How the names in an archive abbreviate the cluster of these tests.
+const CLUSTER: &str = "65e27c6eb2ae7ce9";
+
 /// Each poll of the schedule finds a backup due.
 const OFTEN_MS: u64 = 50;
 /// Only the first backup is due within a test.
@@ -137,7 +140,7 @@ fn a_restart_neither_repeats_a_backup_nor_waits_for_the_marks_of_the_process_tha
     // Those of this group, of one that no longer runs here, and of this group's former leader.
     let leave_marks = |work: &str| {
         for owner in ["1-1", "1-7", "2-1"] {
-            files.put(&format!("backup-marks/{work}-0-{owner}-{now}"), b"").unwrap();
+            files.put(&format!("backup-marks/{work}-0-{CLUSTER}-{owner}-{now}"), b"").unwrap();
         }
     };
     leave_marks("backup");
@@ -336,7 +339,7 @@ fn a_cluster_that_is_refused_leaves_the_marks_of_the_rightful_one() {
     let archive = open_archive(&folder.node(9));
     let (zeros, now) = ("0".repeat(32), std::time::UNIX_EPOCH.elapsed().unwrap().as_secs());
     archive.put(&format!("backups/7-1-1-{}-{zeros}-{zeros}", &zeros[..16]), b"").unwrap();
-    let mark = format!("backup-marks/backup-0-1-1-{now}");
+    let mark = format!("backup-marks/backup-0-{CLUSTER}-1-1-{now}");
     archive.put(&mark, b"").unwrap();
     let member = alone(&folder, &archive);
     unhealthy(&member.node, "belongs to another cluster");
@@ -481,7 +484,7 @@ fn a_prune_waits_for_a_running_backup_and_keeps_new_ones_from_overlapping_it() {
     backed_up(&group, "b");
     pruned_to(&files, 2);
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let of_another_node = format!("backup-marks/backup-0-2-2-{now}");
+    let of_another_node = format!("backup-marks/backup-0-{CLUSTER}-2-2-{now}");
     files.put(&of_another_node, b"").unwrap();
     let (before, old_blocks) = (prunes.load(SeqCst), blocks(&files));
     backed_up(&group, "c");

@@ -346,7 +346,7 @@ impl Job {
 
     fn mark(&self, work: Work) -> Mark {
         let group_id = self.context.group.options.group_id;
-        let owner = Owner { node_id: self.schedule.node_id, group_id };
+        let owner = Owner::new(&self.schedule.cluster, self.schedule.node_id, group_id);
         Mark::new(work, self.id, Some(owner), self.context.unix_seconds())
     }
 
