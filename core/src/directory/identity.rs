@@ -13,7 +13,7 @@ pub const FORMAT_VERSION: u32 = 1;
 /// The maximum length of a cluster name in bytes.
 pub const CLUSTER_BYTES_MAX: usize = 128;
 
-pub(super) const FILE: &str = "identity";
+pub(crate) const FILE: &str = "identity";
 /// The name of a new identity while it is being written. A crash may leave this file behind.
 pub(super) const NEW_FILE: &str = "identity.new";
 const MAGIC: &[u8; 8] = b"raft-idn";

@@ -32,6 +32,7 @@ mod mark;
 mod presence;
 mod receipt;
 
+pub(crate) use identity::FILE as IDENTITY_FILE;
 pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX};
 pub use layout::{claim, Claim};
 pub use mark::Mark;

@@ -33,6 +33,8 @@ pub struct DirectoryStorage {
     /// A power cut may tear an unsynced block, but that is detected, because a block's name is the
     /// hash of its content.
     is_exclusive: bool,
+    /// A file without which the folder is not the one that was opened.
+    marker: Option<PathBuf>,
     /// Makes temporary file names unique: two threads may put the same object concurrently.
     next_file: AtomicU64,
     unsynced: Mutex<Unsynced>,
@@ -87,7 +89,14 @@ impl DirectoryStorage {
     #[doc(hidden)]
     pub fn open(disk: Arc<dyn Disk>, free_bytes_min: u64) -> Result<DirectoryStorage> {
         let (next_file, unsynced) = Default::default();
-        Ok(DirectoryStorage { disk, free_bytes_min, is_exclusive: false, next_file, unsynced })
+        Ok(DirectoryStorage {
+            disk,
+            free_bytes_min,
+            is_exclusive: false,
+            marker: None,
+            next_file,
+            unsynced,
+        })
     }
 
     /// Like `open`, but for a node's snapshot directory, which has no other users. Deletes files
@@ -108,6 +117,27 @@ impl DirectoryStorage {
             }
         }
         Ok(storage)
+    }
+
+    /// Makes every sync fail while the node's `identity` file is missing, if it exists now.
+    /// Snapshots written in place of an unmounted disk would be hidden later, when the log no
+    /// longer has their entries.
+    pub(crate) fn marked_by(self, identity: &Path) -> Result<DirectoryStorage> {
+        let exists = self.on_disk("examine", identity, self.disk.exists(identity))?;
+        Ok(DirectoryStorage { marker: exists.then(|| identity.to_path_buf()), ..self })
+    }
+
+    fn check_marker(&self) -> Result<()> {
+        let Some(marker) = &self.marker else { return Ok(()) };
+        if self.on_disk("examine", marker, self.disk.exists(marker))? {
+            return Ok(());
+        }
+        let message = format!(
+            "{} has vanished: check that its disk is mounted. If the content of that directory is \
+             lost, copy the file of that name from the data directory into it",
+            self.disk.display(marker)
+        );
+        Err(Error::rejected(Code::Io, message))
     }
 
     /// Syncs an unsynced block and gives it its final name, unless a power cut has torn it. An
@@ -370,7 +400,7 @@ impl Storage for DirectoryStorage {
         let mut unsynced = self.unsynced.lock();
         let earlier = unsynced.failure.take();
         let synced = self.sync_blocks(&mut unsynced);
-        earlier.map_or(synced, Err)?;
+        self.check_marker().and(earlier.map_or(synced, Err))?;
         let mut result = Ok(());
         while let Some(folder) = unsynced.folders.first() {
             match self.disk.sync_dir(folder) {

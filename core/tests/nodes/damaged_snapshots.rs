@@ -178,3 +178,23 @@ fn a_leader_whose_snapshot_is_damaged_takes_a_new_one_for_a_member_that_needs_it
     assert_eq!(back.probe.texts(), members[0].probe.texts());
     assert_eq!(back.probe.restores(), 2, "its own old snapshot, and the new one");
 }
+
+#[test]
+fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
+    let folder = Folder::new();
+    let member = with_snapshots(&folder, 1).remove(0);
+    let snapshots = folder.node(1).join("snapshots");
+    fs::rename(&snapshots, folder.node(9)).unwrap();
+    fs::create_dir(&snapshots).unwrap();
+    propose(&member.group, "later").unwrap();
+    for _ in 0..2 {
+        let error = take_snapshot(&member.group).unwrap_err();
+        assert!(error.message.contains("identity has vanished"), "{error}");
+    }
+    fs::copy(folder.node(1).join("identity"), snapshots.join("identity")).unwrap();
+    eventually("a snapshot", || take_snapshot(&member.group).ok());
+    member.node.close().wait().unwrap();
+    let again = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
+    assert_eq!(again.probe.texts().len(), 21);
+}
