@@ -269,13 +269,16 @@ impl<C> SnapshotHandler<'_, C> {
     }
 
     /// Another member has lost its state, and asks for one at `index` or later. This replica
-    /// refers it to another unless it `has_state`, or if it `is_stuck` and has no such snapshot.
+    /// refers it to another unless it `has_state` that far, or if it `is_stuck` and has no such
+    /// snapshot.
     pub fn on_state_wanted(&mut self, from: RaftId, index: Index, has_state: bool, is_stuck: bool) {
         if self.snapshots.transfers.is_sending_to(from) {
             return;
         }
         let is_outvoted = self.machine.comparisons().is_outvoted(self.cx.raft_id());
-        if self.snapshots.transfers.take_failure(from) || !has_state || is_outvoted {
+        // It may be cut off from the leader, and never get that far.
+        let lags = self.machine.submitted() < index;
+        if self.snapshots.transfers.take_failure(from) || !has_state || is_outvoted || lags {
             return self.members.send(self.cx, from, PeerMessage::NoState);
         }
         let suits = |held: &SnapshotMeta| held.index >= index || self.cx.has_on_disk_machine();

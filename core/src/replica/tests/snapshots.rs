@@ -208,6 +208,15 @@ fn without_state() -> World {
     world
 }
 
+fn compact(world: &mut World, nodes: &[u64]) {
+    for node_id in nodes.iter().copied() {
+        world.sync_machine(node_id);
+        let completion = world.call(node_id);
+        world.step(node_id, Event::TakeSnapshot { completion });
+    }
+    world.run(&[nodes], 0);
+}
+
 /// Restarts a node that still has its log, but whose state machine has lost its state.
 fn lose_state(world: &mut World, node_id: u64) {
     world.crash(node_id);
@@ -794,14 +803,6 @@ fn saving_a_machine_that_stands_still_meanwhile_takes_at_most_a_tenth_of_the_tim
 
 #[test]
 fn an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log() {
-    let compact = |world: &mut World, nodes: &[u64]| {
-        for node_id in nodes.iter().copied() {
-            world.sync_machine(node_id);
-            let completion = world.call(node_id);
-            world.step(node_id, Event::TakeSnapshot { completion });
-        }
-        world.run(&[nodes], 0);
-    };
     let mut world = World::default();
     for node_id in 1..=3 {
         let machine_kind = MachineKind::OnDisk;
@@ -912,4 +913,54 @@ fn the_only_member_says_that_no_other_one_can_send_the_state_that_it_has_lost() 
     lose_state(&mut world, 3);
     let warning = world.status(3).warning.unwrap().message;
     assert!(warning.contains("no other member has the state"), "{warning}");
+}
+
+#[test]
+fn a_member_that_lacks_the_wanted_state_does_not_keep_another_one_waiting() {
+    let mut world = World::formed_on_disk(3);
+    world.propose(1, "missed by node 2");
+    world.run(&[&[1, 3]], 2);
+    compact(&mut world, &[1, 3]);
+    lose_state(&mut world, 3);
+    world.network.clear();
+    // Node 3 gives up on node 1, and asks node 2.
+    world.run(&[&[2, 3]], 200);
+    world.run(&[&[1, 3], &[2, 3]], 100);
+    assert_eq!(world.applied(3), ["missed by node 2"]);
+}
+
+#[test]
+fn the_leader_learns_that_a_follower_has_supplied_the_state() {
+    let mut world = World::formed_on_disk(3);
+    world.propose(1, "a");
+    world.settle();
+    compact(&mut world, &[1, 2, 3]);
+    world.propose(1, "b");
+    world.run(&[&[1, 2]], 2);
+    compact(&mut world, &[1, 2]);
+    lose_state(&mut world, 3);
+    // The leader's transfer never ends, and node 2 gets the requests for a state.
+    let run = |world: &mut World, nodes: &[u64]| {
+        for node_id in nodes.repeat(25) {
+            world.tick(node_id);
+            for _ in 0..8 {
+                nodes.iter().for_each(|it| _ = world.sync(*it) | world.work(*it) | world.read(*it));
+                world.transfer(2);
+                while let Some(mut packet) = world.network.pop_front() {
+                    if matches!(packet.envelope.body, PeerMessage::StateWanted { .. }) {
+                        (packet.to, packet.envelope.to) = (2, RaftId::new(2));
+                        packet.envelope.to_incarnation = world.node(2).options.incarnation;
+                    }
+                    if nodes.contains(&packet.to) {
+                        world.deliver(packet);
+                    }
+                }
+            }
+        }
+    };
+    run(&mut world, &[1, 2, 3]);
+    assert_eq!(world.applied(3), ["a", "b"]);
+    let call = world.propose(1, "c");
+    run(&mut world, &[1, 3]);
+    assert!(world.is_done(call) && world.has_succeeded(call));
 }

@@ -25,7 +25,8 @@ use crate::types::message::PeerIdentity;
 /// many election timeouts, after the first. It would hold one of the few threads until its timeout.
 pub(super) const SILENT_ELECTIONS_MAX: u32 = 2;
 
-/// How long a sender must have been disconnected to count as gone.
+/// How long a sender must have been absent to count as gone. A connection that is merely replaced
+/// is back sooner.
 const GONE_AFTER: Duration = Duration::from_millis(500);
 
 pub(super) const GROUP_STOPPED: &str = "the group has stopped on this node";
@@ -51,11 +52,13 @@ impl EventLoop {
             if wait == Wait::Peer && now >= since + election && is_over() {
                 progress.abort("the peer is silent, and does not lead in this term");
             }
-            // A connection that is merely replaced is back sooner.
-            let is_disconnected = self.network.opening_of(progress.peer()).is_none();
-            let is_gone = progress.disconnected.measure(is_disconnected, now) >= GONE_AFTER;
+            let is_absent = !self.network.hears(progress.peer());
+            let is_gone = progress.absent.measure(is_absent, now) >= GONE_AFTER;
             if wait == Wait::Peer && now >= since + SILENT_ELECTIONS_MAX * election && is_gone {
-                progress.abort("the peer is silent, and no longer connected");
+                progress.abort("the peer is silent on all its connections");
+            }
+            if progress.is_overtaken() {
+                progress.abort("the state has been restored from that of another member");
             }
             if progress
                 .group_and_staleness()

@@ -79,8 +79,8 @@ pub(in crate::runtime) struct Progress {
     silence: Mutex<Silence>,
     /// How long no other transfer may have filled its link.
     pub(in crate::runtime) alone: Stopwatch,
-    /// How long the peer of an incoming transfer has had no connection for messages.
-    pub(in crate::runtime) disconnected: Stopwatch,
+    /// How long the peer of an incoming transfer has been disconnected or silent.
+    pub(in crate::runtime) absent: Stopwatch,
     /// Of an outgoing transfer.
     sent: Mutex<Position>,
     abort_reason: OnceLock<&'static str>,
@@ -95,6 +95,8 @@ struct Transfer {
     index: Index,
     /// The term of the sender.
     term: Term,
+    /// The replica of this node had lost its state when the transfer began.
+    had_lost_state: bool,
     moved: Moved,
     /// The byte count at which the next event is emitted.
     next_event_bytes: u64,
@@ -119,7 +121,7 @@ impl Progress {
             wait,
             silence: Mutex::new(Silence::BrokenAt(now)),
             alone: Stopwatch::default(),
-            disconnected: Stopwatch::default(),
+            absent: Stopwatch::default(),
             sent,
             abort_reason,
             is_superseded: AtomicBool::new(false),
@@ -222,11 +224,18 @@ impl Progress {
         transfer.as_ref().map(|it| (it.group.key, it.term < it.group.status().term))
     }
 
+    /// Whether an incoming transfer was to replace a lost state, and another one has done that.
+    pub(in crate::runtime) fn is_overtaken(&self) -> bool {
+        let transfer = self.transfer.lock();
+        transfer.as_ref().is_some_and(|it| it.had_lost_state && !it.group.has_lost_state())
+    }
+
     /// Starts reporting, now that the snapshot is identified.
     pub(super) fn begin(&self, group: Arc<GroupHandle>, begin: &Begin) {
         let (index, term, total_bytes) = (begin.point.index, begin.leader_term, begin.stream_bytes);
         let moved = Moved { bytes: 0, total_bytes };
-        let transfer = Transfer { group, index, term, moved, next_event_bytes: 0 };
+        let had_lost_state = group.has_lost_state();
+        let transfer = Transfer { group, index, term, had_lost_state, moved, next_event_bytes: 0 };
         // Publish now: on a slow link the first block takes seconds.
         self.publish(&transfer, Some(moved));
         *self.transfer.lock() = Some(transfer);

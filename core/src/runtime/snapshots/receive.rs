@@ -92,9 +92,6 @@ fn receive_over(
     let Some(group) = transfers.groups.get(begin.point.group_id) else {
         return transfers.store.remove(begin.point.group_id, manifest.point.snapshot);
     };
-    if group.has_lost_state() {
-        transfers.incoming.abort_others(&begin, progress);
-    }
     let event = received(peer, &begin, &manifest);
     transfers.inbox.command(Command::Event { key: group.key, event }).map_err(|_| closed())
 }

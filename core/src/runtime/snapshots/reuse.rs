@@ -65,13 +65,13 @@ impl MachineSnapshots {
                         let writer = store.begin(point)?.reporting(saves.reporter());
                         saves.save(
                             Purpose::OldState,
-                            WhileInService { writer, group },
+                            WhileInService { writer, group: group.clone() },
                             queue,
                             prepared,
                         )
                     })
                     .and_then(|(WhileInService { writer, .. }, saved)| writer.finish(saved));
-                if let Err(error) = result {
+                if let Some(error) = result.err().filter(|_| group.check_in_service().is_ok()) {
                     let group = queue.group_id;
                     tracing::warn!(group, %error, "the old state is not reused: a snapshot arrives as a whole");
                 }

@@ -70,16 +70,6 @@ impl IncomingTransfers {
         running.push(Incoming { recipient, term, progress: Arc::downgrade(progress) });
         others
     }
-
-    /// Aborts the other transfers to a replica, since this one has delivered its lost state.
-    pub(super) fn abort_others(&self, begin: &Begin, progress: &Arc<Progress>) {
-        let (recipient, running) = ((begin.point.group_id, begin.to), self.0.lock());
-        let same = running.iter().filter(|it| it.recipient == recipient);
-        let others = same.filter_map(|it| it.progress.upgrade());
-        for other in others.filter(|it| !Arc::ptr_eq(it, progress)) {
-            other.abort("the state has arrived from another member");
-        }
-    }
 }
 
 impl Transfers {
