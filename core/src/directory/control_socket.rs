@@ -41,7 +41,12 @@ pub fn listen(directory: &Path, temporary: &Path) -> io::Result<UnixListener> {
 pub fn connect(directory: &Path, timeout: Duration) -> io::Result<UnixStream> {
     let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
     socket.set_write_timeout(Some(timeout))?;
-    with_short_path(directory, |folder| socket.connect(&SockAddr::unix(folder.join(FILE))?))?;
+    let connect = |folder: &Path| socket.connect(&SockAddr::unix(folder.join(FILE))?);
+    while let Err(error) = with_short_path(directory, connect) {
+        if error.kind() != io::ErrorKind::Interrupted {
+            return Err(error);
+        }
+    }
     Ok(OwnedFd::from(socket).into())
 }
 

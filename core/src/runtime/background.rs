@@ -197,11 +197,10 @@ impl Jobs {
             && !state.waiting.is_empty()
     }
 
-    /// Starts a thread if jobs are queued and none is running, since an earlier spawn may have
-    /// failed. Called at every tick.
+    /// Starts a thread if jobs are queued and an earlier spawn has failed. Called at every tick.
     pub(in crate::runtime) fn start_missing_thread(self: &Arc<Jobs>) {
         let state = self.state.lock();
-        if state.threads == 0 && !state.waiting.is_empty() {
+        if (state.threads == 0 || state.spawn_failure.is_some()) && !state.waiting.is_empty() {
             self.start_thread(state);
         }
     }

@@ -32,7 +32,7 @@ const UNLISTED_FRAMES_MAX: usize = 2;
 
 /// The error text for dialing a plaintext node with TLS.
 const ENDS_HANDSHAKE: &str =
-    "it ended the TLS handshake without an answer, as a node without a cluster key does";
+    "it ended the TLS handshake without an answer, as a node without a cluster key does, or one that is stopping";
 
 /// What to do with a connection after a frame.
 enum Next {

@@ -74,6 +74,10 @@ impl Iterator for Answer {
             let mut line = String::new();
             match self.lines.read_line(&mut line) {
                 Ok(0) => return None,
+                Ok(_) if !line.ends_with('\n') => {
+                    let cut = "it has ended in the middle of the answer, as when that is not read for long";
+                    return Some(Err(broken(&io::Error::other(cut))));
+                }
                 Ok(_) if line.trim().is_empty() => {}
                 Ok(_) => return Some(Ok(line.trim_end().to_string())),
                 Err(error) => return Some(Err(broken(&error))),

@@ -380,8 +380,8 @@ impl Request<'_> {
     }
 
     /// Has the leader answer. Returns false if this node is to answer itself. A leader that cannot
-    /// be asked may just have died, and one that does not know this node may just have restarted, so
-    /// a change then waits for an election.
+    /// be asked may just have died, and one that does not know this node may just have restarted,
+    /// so a change then waits for an election.
     fn forward(&self, group: &Group, client: &mut Client) -> Result<bool> {
         let (system, election) = (&self.node.system, self.node.options.election_timeout());
         let (mut deadline, mut failed) = (None, None::<((NodeId, Term), Error)>);

@@ -266,7 +266,12 @@ impl<C> Diagnosis<'_, C> {
             }
             _ => self.roster().and_then(|roster| self.describe_while_running(problem, &roster)),
         };
-        described.unwrap_or_else(|| Error::rejected(Code::Internal, format!("{problem:?}")))
+        described.unwrap_or_else(|| {
+            Error::rejected(
+                Code::Internal,
+                format!("a problem of the kind {problem:?}, whose cause is not known"),
+            )
+        })
     }
 
     fn describe_while_running(&self, problem: Problem, roster: &Roster<'_>) -> Option<Error> {
@@ -357,13 +362,16 @@ impl<C> Diagnosis<'_, C> {
     }
 
     fn describe_return(&self, roster: &Roster<'_>) -> Option<String> {
-        let own = roster.own_member()?;
+        const EMPTIED: &str =
+            "this node was emptied, and has not taken the place of its earlier member yet";
+        // A snapshot that it has restored may be older than its own addition.
+        let Some(own) = roster.own_member() else { return Some(EMPTIED.to_string()) };
         let Member { node_id, address, .. } = own;
         let other = member_to_succeed(roster, *node_id)?;
         let remove = format!("`raftctl remove {node_id} --incarnation {}`", other.incarnation());
         let (cause, advice) = match other.raft_id() < own.raft_id() {
             true => (
-                "this node was emptied, and has not taken the place of its earlier member yet",
+                EMPTIED,
                 match votes(other) && !votes(own) {
                     true => format!("`raftctl replace {node_id} {node_id} {address}`"),
                     false => remove,

@@ -568,9 +568,7 @@ impl<C> ChangeHandler<'_, C> {
             }
             if change.deadline <= self.cx.now() {
                 let mut error = change.timeout_error(&reports, target.as_ref());
-                if let Some(warning) =
-                    snapshots.warning.as_ref().filter(|_| waits && change.adds_voters())
-                {
+                if let Some(warning) = snapshots.warning.as_ref().filter(|_| waits) {
                     error.message = format!("{}. On the leader: {warning}", error.message);
                 }
                 self.changes.pending.remove(position).fail(self.cx, error);

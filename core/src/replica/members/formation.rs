@@ -64,6 +64,8 @@ pub struct Forming {
     refusals: BTreeMap<NodeId, Error>,
     /// When the last conflict with a node that is not listed was seen.
     unlisted_at: Tick,
+    /// When a member last said that the group exists.
+    exists_at: Tick,
 }
 
 /// Begins to form the group, or continues where the node stopped.
@@ -95,6 +97,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         next_round_at: 0,
         refusals: BTreeMap::new(),
         unlisted_at: 0,
+        exists_at: 0,
     };
     if is_resumed {
         cx.meta.formation = Uuid::NIL;
@@ -158,6 +161,9 @@ impl Forming {
         if cx.clock.has_lasted(self.unlisted_at) {
             self.refusals.remove(&UNLISTED);
         }
+        if cx.clock.since(self.exists_at) > cx.clock.elections(3) {
+            self.refusals.retain(|_, refusal| !refusal.message.contains(GROUP_EXISTS));
+        }
         if cx.now() < self.next_round_at || self.durable.is_empty() {
             return;
         }
@@ -218,6 +224,9 @@ impl Forming {
         let is_listed = self.members.iter().any(|member| member.node_id == peer.node_id);
         if !is_listed {
             self.unlisted_at = cx.now();
+        }
+        if reason.contains(GROUP_EXISTS) {
+            self.exists_at = cx.now();
         }
         let key = if is_listed { peer.node_id } else { UNLISTED };
         self.refusals.insert(key, Error::rejected(Code::InitialMembersConflict, message));

@@ -101,10 +101,9 @@ impl Readiness {
         let voters = next.voters().count();
         let needed = voters / 2 + 1;
         let is_busy = |voter: &Member| {
-            use Impairment::{Opening, Restoring, Saving};
+            use Impairment::{Lags, Opening, Restoring, Saving};
             match reports.impairment_of(voter.raft_id()) {
-                Some(impairment) => matches!(impairment, Opening | Restoring | Saving),
-                // It only lags.
+                Some(impairment) => matches!(impairment, Opening | Restoring | Saving | Lags),
                 None => self.has_reported(reports, voter.raft_id()),
             }
         };

@@ -179,9 +179,13 @@ impl Transfers {
     /// warning. That of a wait ends with the wait, if this replica still `leads`.
     pub fn expire_stream_failures(&mut self, clock: &Clock, leads: bool) {
         let is_old = |at| clock.since(at) > clock.elections(2 * RETRY_ELECTIONS);
-        self.stream_failures.take_if(|failures| {
+        let expired = self.stream_failures.take_if(|failures| {
             self.sending.is_empty() && is_old(failures.last_at)
                 || leads && failures.last == Failure::Wait && clock.has_lasted(failures.last_at)
         });
+        // After long pauses, new failures would take many election timeouts to raise the warning.
+        if expired.is_some_and(|failures| failures.last == Failure::Error) {
+            self.pauses.retain(|_, pause| clock.now() < pause.until);
+        }
     }
 }
