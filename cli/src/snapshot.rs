@@ -68,8 +68,8 @@ pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64
 }
 
 fn open(path: &Path) -> Outcome<DirectoryStorage> {
-    // The first backup may have failed after its blocks were written.
-    if !["backups", "backup-blocks"].iter().any(|folder| path.join(folder).is_dir()) {
+    // Its manifests may only have been moved, or not copied yet. A prune would remove all blocks.
+    if !path.join("backups").is_dir() {
         let message = format!("{} is not an archive: it has no folder `backups`", path.display());
         return Err(message.into());
     }
