@@ -71,7 +71,7 @@ const LOG_LOST: [&str; 2] =
 /// This repair is not automatic. If the disk were merely unmounted, the node would write snapshots
 /// that a later mount hides, and compact log entries that the older snapshots need.
 const SNAPSHOTS_LOST: [&str; 2] = [
-    "the log still has the node's votes and entries: copy the file 'identity' from the data directory into the snapshot directory",
+    "the log still has the node's votes and entries: copy the file 'identity' from the data directory into the snapshot directory, as the user that runs the node",
     "A group that needs a lost snapshot then gets the state from another member; if none has it, restore a backup",
 ];
 

@@ -119,7 +119,7 @@ impl DirectoryStorage {
         Ok(storage)
     }
 
-    /// Makes every sync fail while the node's `identity` file is missing, if it exists now.
+    /// Makes every put and sync fail while the node's `identity` file is missing, if it exists now.
     /// Snapshots written in place of an unmounted disk would be hidden later, when the log no
     /// longer has their entries.
     pub(crate) fn marked_by(self, identity: &Path) -> Result<DirectoryStorage> {
@@ -134,7 +134,9 @@ impl DirectoryStorage {
         }
         let message = format!(
             "{} has vanished: check that its disk is mounted. If the content of that directory is \
-             lost, copy the file of that name from the data directory into it",
+             lost, copy the file of that name from the data directory into it, as the user that \
+             runs the node. Then, before the next restart, take a snapshot of every group, and \
+             repeat any that fails",
             self.disk.display(marker)
         );
         Err(Error::rejected(Code::Io, message))
@@ -335,6 +337,7 @@ fn is_block(path: &Path) -> bool {
 
 impl Storage for DirectoryStorage {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.check_marker()?;
         let path = Path::new(name);
         let folder = path.parent().unwrap_or(Path::new(""));
         self.on_disk("create", folder, self.disk.create_dir(folder))?;

@@ -191,6 +191,7 @@ fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
         let error = take_snapshot(&member.group).unwrap_err();
         assert!(error.message.contains("identity has vanished"), "{error}");
     }
+    assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 0, "a later mount would hide these");
     fs::copy(folder.node(1).join("identity"), snapshots.join("identity")).unwrap();
     eventually("a snapshot", || take_snapshot(&member.group).ok());
     member.node.close().wait().unwrap();
