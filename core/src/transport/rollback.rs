@@ -147,7 +147,7 @@ impl RollbackDetector {
 fn rollback_refusal(node_id: NodeId) -> Refuse {
     let sentence = format!(
         "the data directory of node {node_id} lacks what it had: it was replaced by an older copy, or its disk lost what \
-         was written. {}",
+         was written. If it was recovered since, it may have writes of its own: keep a copy. {}",
         Error::REPLACE_NODE
     );
     Refuse::new(Code::WrongIdentity, sentence)

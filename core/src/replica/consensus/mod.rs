@@ -245,11 +245,6 @@ impl Consensus {
     /// Offers a snapshot that is complete in the store. raft-rs decides whether it replaces the
     /// log.
     pub fn offer_snapshot(&mut self, from: RaftId, term: Term, snapshot: &SnapshotMeta) {
-        // A follower may have sent it to replace a lost state. The leader needs the answer, or it
-        // would send its own. The answer is true of its log if the last entry is of its term.
-        let is_of_leader = term == self.term() && snapshot.term == term;
-        let from =
-            Some(self.leader()).filter(|it| is_of_leader && *it != RaftId::NONE).unwrap_or(from);
         let Some(snapshot) = snapshot.to_raft() else { return };
         let mut message =
             Message { from: from.raw(), to: self.node.raft.id, term, ..Message::default() };

@@ -665,7 +665,12 @@ impl<C> Replica<C> {
             self.machine.on_offer(snapshot);
             self.accept_offered_state();
         } else if is_named {
-            consensus.offer_snapshot(from, term, &snapshot);
+            // A follower may have sent it to replace a lost state. The leader needs the answer, or
+            // it would send its own: see "lost its state" in `docs/protocol.md`.
+            let is_stored = membership.last_user_index.is_none();
+            let leader_has_it = term == consensus.term() && (is_stored || snapshot.term == term);
+            let leader = Some(consensus.leader()).filter(|it| leader_has_it && *it != RaftId::NONE);
+            consensus.offer_snapshot(leader.unwrap_or(from), term, &snapshot);
         } else if membership.next_raft_id() > self.cx.raft_id() {
             return Err("a snapshot's membership is not this replica's");
         } else if consensus.log().last_log_index() == 0 {

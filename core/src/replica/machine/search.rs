@@ -112,11 +112,11 @@ impl StateSearch {
         let in_turn = others.iter().filter(|id| **id > asked).chain(&others).copied();
         let mut in_turn = in_turn.filter(|id| *id != asked || others.len() == 1);
         let first = in_turn.clone().next();
+        // At first it waits for the leader, but it may be cut off from that.
+        let is_patience_over = asked != RaftId::NONE || clock.now() >= patience_ticks;
         let next = match self.is_refused {
             true => first,
-            false => {
-                in_turn.find(|id| roster.answers(*id)).or(first.filter(|_| asked != RaftId::NONE))
-            }
+            false => in_turn.find(|id| roster.answers(*id)).or(first.filter(|_| is_patience_over)),
         }?;
         (self.asked, self.asked_since, self.is_refused) = (next, clock.now(), false);
         self.silent_count += u32::from(may_send);

@@ -3,7 +3,7 @@
 //! [`Changes`] holds them and follows the log. [`ChangeHandler`] decides when to propose them.
 
 use super::initial_members;
-use super::readiness::{Progress, Readiness, SnapshotActivity};
+use super::readiness::{needs_snapshot, Progress, Readiness, SnapshotActivity};
 use super::removal::Removal;
 use super::roster::{Reports, Roster};
 use super::targets::Targets;
@@ -568,7 +568,11 @@ impl<C> ChangeHandler<'_, C> {
             }
             if change.deadline <= self.cx.now() {
                 let mut error = change.timeout_error(&reports, target.as_ref());
-                if let Some(warning) = snapshots.warning.as_ref().filter(|_| waits) {
+                let is_served = |id| reports.answers(id) && needs_snapshot(&reports, id);
+                let mut voters = target.iter().flat_map(Membership::voters);
+                let needs_state =
+                    waits && change.adds_voters() || voters.any(|it| is_served(it.raft_id()));
+                if let Some(warning) = snapshots.warning.as_ref().filter(|_| needs_state) {
                     error.message = format!("{}. On the leader: {warning}", error.message);
                 }
                 self.changes.pending.remove(position).fail(self.cx, error);

@@ -64,8 +64,8 @@ pub struct Forming {
     refusals: BTreeMap<NodeId, Error>,
     /// When the last conflict with a node that is not listed was seen.
     unlisted_at: Tick,
-    /// When a member last said that the group exists.
-    exists_at: Tick,
+    /// When a member last said that the group exists, unless one has tried to form it since.
+    exists_at: Option<Tick>,
 }
 
 /// Begins to form the group, or continues where the node stopped.
@@ -97,7 +97,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         next_round_at: 0,
         refusals: BTreeMap::new(),
         unlisted_at: 0,
-        exists_at: 0,
+        exists_at: None,
     };
     if is_resumed {
         cx.meta.formation = Uuid::NIL;
@@ -161,7 +161,7 @@ impl Forming {
         if cx.clock.has_lasted(self.unlisted_at) {
             self.refusals.remove(&UNLISTED);
         }
-        if cx.clock.since(self.exists_at) > cx.clock.elections(3) {
+        if self.exists_at.is_none_or(|at| cx.clock.since(at) > cx.clock.elections(3)) {
             self.refusals.retain(|_, refusal| !refusal.message.contains(GROUP_EXISTS));
         }
         if cx.now() < self.next_round_at || self.durable.is_empty() {
@@ -193,6 +193,7 @@ impl Forming {
             self.refusals.insert(peer.node_id, Error::rejected(code, reason));
             return;
         }
+        self.exists_at.take_if(|at| cx.clock.since(*at) > cx.clock.elections(3));
         let is_new = cx.meta.stored.insert(from, peer.incarnation).is_none();
         // A member that has restarted its formation may have a different version than before.
         let is_changed = cx.meta.set_version(from, *machine_version);
@@ -226,7 +227,7 @@ impl Forming {
             self.unlisted_at = cx.now();
         }
         if reason.contains(GROUP_EXISTS) {
-            self.exists_at = cx.now();
+            self.exists_at = Some(cx.now());
         }
         let key = if is_listed { peer.node_id } else { UNLISTED };
         self.refusals.insert(key, Error::rejected(Code::InitialMembersConflict, message));
@@ -307,11 +308,9 @@ impl Forming {
             }));
         }
         causes.extend(self.describe_wrong_address(&cx.options.node));
-        let exists = self.refusals.values().any(|it| it.message.contains(GROUP_EXISTS));
-        let state = if exists {
-            "this node has not joined the group"
-        } else {
-            "the group is still forming"
+        let state = match self.exists_at {
+            Some(_) => "this node has not joined the group, which a member has said exists",
+            None => "the group is still forming",
         };
         match causes.is_empty() {
             true => state.to_string(),

@@ -107,9 +107,15 @@ impl Readiness {
                 None => self.has_reported(reports, voter.raft_id()),
             }
         };
+        let is_stuck = |voter: &Member| {
+            reports.impairment_of(voter.raft_id()) == Some(Impairment::MachineStuck)
+        };
         let lasting = next.voters().filter(|voter| why_not(voter).is_some() && !is_busy(voter));
         let advice = match voters - lasting.count() >= needed {
             true => "wait until that member is ready",
+            false if next.voters().any(is_stuck) => {
+                "wait if such a member is only slow; else repair or remove it first, or force the change"
+            }
             false => "repair or remove such a member first, or force the change",
         };
         (voters - unready.len() < needed).then(|| {
@@ -142,7 +148,7 @@ impl Readiness {
         if !reports.is_up_to_date(raft_id) {
             let matched = reports.consensus.matched(raft_id).unwrap_or(0);
             let last = reports.consensus.last_index();
-            let needs_state = matched < reports.consensus.log().compacted_index().max(1);
+            let needs_state = needs_snapshot(reports, raft_id);
             let cause = match reports.own.impairment.filter(|it| it.lacks_state() && needs_state) {
                 Some(own) => {
                     format!(", and the leader, which must send its state, {}", own.description())
@@ -241,4 +247,10 @@ impl Readiness {
 
 fn new_voters<'a>(now: &'a Membership, next: &'a Membership) -> impl Iterator<Item = &'a Member> {
     next.voters().filter(|voter| !now.is_voter(voter.raft_id()))
+}
+
+/// Whether the leader's log no longer has the entries that a member lacks.
+pub(super) fn needs_snapshot(reports: &Reports<'_>, member: RaftId) -> bool {
+    let consensus = reports.consensus;
+    consensus.matched(member).unwrap_or(0) < consensus.log().compacted_index().max(1)
 }

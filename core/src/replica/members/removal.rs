@@ -45,7 +45,7 @@ impl Removal {
     /// The error with which a removed replica answers calls.
     pub fn error() -> Error {
         let message = "this replica was removed from the group; it takes part again when its node \
-                       is added again";
+                       is added again, after `raftctl forget-group` if the group was recovered since";
         Error::rejected(Code::Removed, message)
     }
 

@@ -925,7 +925,8 @@ fn a_member_that_lacks_the_wanted_state_does_not_keep_another_one_waiting() {
     world.network.clear();
     // Node 3 gives up on node 1, and asks node 2.
     world.run(&[&[2, 3]], 200);
-    world.run(&[&[1, 3], &[2, 3]], 100);
+    // Its campaigns are frequent enough for it never to seem silent.
+    world.run(&[&[1, 3], &[2, 2, 2, 2, 2, 2, 3]], 30);
     assert_eq!(world.applied(3), ["missed by node 2"]);
 }
 

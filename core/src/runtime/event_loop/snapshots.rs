@@ -28,6 +28,8 @@ pub(super) const SILENT_ELECTIONS_MAX: u32 = 2;
 /// How long a sender must have been absent to count as gone. A connection that is merely replaced
 /// is back sooner.
 const GONE_AFTER: Duration = Duration::from_millis(500);
+/// How long the data of a transfer counts as a sign of life.
+const MOVED_WITHIN: Duration = Duration::from_millis(2500);
 
 pub(super) const GROUP_STOPPED: &str = "the group has stopped on this node";
 
@@ -37,10 +39,14 @@ impl EventLoop {
     pub(super) fn check_receptions(&mut self, now: Instant) {
         let election = self.node.options.election_timeout();
         let is_crowded = self.receptions.iter().any(waits_for_thread);
+        // On a slow link, the other transfers of a peer may starve its pings.
+        let is_moving = |it: &Arc<Progress>| matches!(it.wait(), (wait, since) if wait != Wait::Thread && now < since + MOVED_WITHIN);
+        let running = self.receptions.iter().filter_map(Weak::upgrade);
+        let sending_peers = Vec::from_iter(running.filter(is_moving).map(|it| it.peer()));
         self.receptions.retain(|progress| {
             let Some(progress) = progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
-            // A state that replaces a lost one is of use in any term.
+            // A state that replaces a lost one may be of use in any term: if it ends within the log.
             let has_lost_state = |key| {
                 matches!(self.groups.get(&key).map(|hosted| &hosted.stage),
                     Some(Stage::Running(replica)) if replica.has_lost_state())
@@ -52,7 +58,8 @@ impl EventLoop {
             if wait == Wait::Peer && now >= since + election && is_over() {
                 progress.abort("the peer is silent, and does not lead in this term");
             }
-            let is_absent = !self.network.hears(progress.peer());
+            let is_absent =
+                !self.network.hears(progress.peer()) && !sending_peers.contains(&progress.peer());
             let is_gone = progress.absent.measure(is_absent, now) >= GONE_AFTER;
             if wait == Wait::Peer && now >= since + SILENT_ELECTIONS_MAX * election && is_gone {
                 progress.abort("the peer is silent on all its connections");
