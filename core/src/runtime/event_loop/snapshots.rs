@@ -46,7 +46,7 @@ impl EventLoop {
         self.receptions.retain(|progress| {
             let Some(progress) = progress.upgrade() else { return false };
             let (wait, since) = progress.wait();
-            // A state that replaces a lost one may be of use in any term: if it ends within the log.
+            // A state that replaces a lost one is of use in any term, if it ends within the log.
             let has_lost_state = |key| {
                 matches!(self.groups.get(&key).map(|hosted| &hosted.stage),
                     Some(Stage::Running(replica)) if replica.has_lost_state())
