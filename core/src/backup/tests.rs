@@ -251,7 +251,7 @@ fn of_two_clusters_whose_first_backups_overlap_one_gets_the_archive() {
 #[test]
 fn a_stray_file_among_the_drafts_does_not_stop_a_prune() {
     let storage = open(&MemoryDisk::new());
-    [10, 30].into_iter().for_each(|index| drop(back_up(&storage, index, 0).unwrap()));
+    back_up(&storage, 10, 0).and_then(|_| back_up(&storage, 30, 0)).unwrap();
     storage.put("backup-drafts/desktop-ini", b"stray").unwrap();
     remove(&*storage, GROUP, 10).unwrap();
     assert_eq!(prune(&*storage, &mut |_, _| ()).unwrap(), 2);
