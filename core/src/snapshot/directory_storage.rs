@@ -13,6 +13,8 @@ use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
+/// Part of the error of a storage whose marker is missing.
+pub(super) const VANISHED: &str = "has vanished from its directory:";
 /// The suffix of a file that is being written.
 const NEW: &str = ".new";
 /// The suffix of a block that is not durable yet. If the process dies, the next one must sync the
@@ -133,10 +135,9 @@ impl DirectoryStorage {
             return Ok(());
         }
         let message = format!(
-            "{} has vanished: check that its disk is mounted. If the content of that directory is \
+            "{} {VANISHED} check that its disk is mounted. If the content of that directory is \
              lost, copy the file of that name from the data directory into it, as the user that \
-             runs the node. Then, before the next restart, take a snapshot of every group, and \
-             repeat any that fails",
+             runs the node, and do not restart the node until `raftctl health` passes",
             self.disk.display(marker)
         );
         Err(Error::rejected(Code::Io, message))
@@ -368,8 +369,10 @@ impl Storage for DirectoryStorage {
         let was_unsynced = self.is_synced_later(path) && self.delete(&unsynced_path(path))?;
         if self.delete(path)? || was_unsynced {
             unsynced.folders.extend(path.parent().map(Path::to_path_buf));
+            return Ok(());
         }
-        Ok(())
+        // The object may only be hidden.
+        self.check_marker()
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {

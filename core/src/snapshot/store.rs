@@ -17,6 +17,7 @@ use super::block_reader::BlockReader;
 use super::block_table::BlockState;
 use super::builder::SnapshotBuilder;
 use super::catalog::Catalog;
+use super::directory_storage::VANISHED;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::opening::Unread;
 use super::running_calls::Call;
@@ -294,6 +295,11 @@ impl SnapshotStore {
 
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
         let put = self.storage().put(name, content);
+        if put.as_ref().is_err_and(|error| error.message.contains(VANISHED)) {
+            // So every group replaces its snapshot, and is unhealthy until then.
+            let blocks = self.catalog().ready_blocks();
+            let _ = self.find_lost_blocks(&blocks);
+        }
         let is_full = put.as_ref().is_err_and(|error| error.code == Code::NoSpace);
         if !is_full || !self.catalog().forget_all_partial() {
             return put;

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
     cluster_with, eventually, form_alone, group_options, keeping_nothing, listen, propose,
-    propose_many, read, reopen, same_texts, start, status, take_snapshot, Behaviour, Folder,
-    Member, TIMEOUT,
+    propose_many, read, recorder, reopen, same_texts, start, status, take_snapshot, Behaviour,
+    Folder, Member, TIMEOUT,
 };
 use libraft::{Code, GroupEvent, GroupOptions};
 
@@ -183,6 +183,11 @@ fn a_leader_whose_snapshot_is_damaged_takes_a_new_one_for_a_member_that_needs_it
 fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
     let folder = Folder::new();
     let member = with_snapshots(&folder, 1).remove(0);
+    let options = GroupOptions { group_id: 2, ..keeping_nothing(group_options(&[])) };
+    let options = form_alone(&member.node, options);
+    let idle = member.node.start_group(options.clone(), recorder(Behaviour::default()).0).unwrap();
+    idle.wait_ready(TIMEOUT).wait().unwrap();
+    propose(&idle, "idle").and_then(|_| take_snapshot(&idle)).unwrap();
     let snapshots = folder.node(1).join("snapshots");
     fs::rename(&snapshots, folder.node(9)).unwrap();
     fs::create_dir(&snapshots).unwrap();
@@ -192,10 +197,17 @@ fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
         assert!(error.message.contains("identity has vanished"), "{error}");
     }
     assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 0, "a later mount would hide these");
+    let problems = || member.node.health().unwrap().problems.concat();
+    eventually("bad health", || {
+        ["group 1", "group 2"].iter().all(|it| problems().contains(it)).then_some(())
+    });
     fs::copy(folder.node(1).join("identity"), snapshots.join("identity")).unwrap();
-    eventually("a snapshot", || take_snapshot(&member.group).ok());
+    eventually("new snapshots", || problems().is_empty().then_some(()));
     member.node.close().wait().unwrap();
     let again = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
     again.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(again.probe.texts().len(), 21);
+    let (machine, probe) = recorder(Behaviour::default());
+    again.node.start_group(options, machine).unwrap().wait_ready(TIMEOUT).wait().unwrap();
+    assert_eq!(probe.texts(), ["idle"]);
 }
