@@ -250,7 +250,10 @@ impl Consensus {
             Message { from: from.raw(), to: self.node.raft.id, term, ..Message::default() };
         message.set_msg_type(MessageType::MsgSnapshot);
         message.set_snapshot(snapshot);
+        let leader = if term > self.term() { RaftId::NONE } else { self.leader() };
         self.step(message);
+        // raft-rs takes any sender for the leader. One that is sends a heartbeat soon.
+        self.node.raft.leader_id = leader.raw();
     }
 
     /// Asks for votes without waiting for an election timeout, if this replica is a follower.
