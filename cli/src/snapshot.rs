@@ -69,9 +69,22 @@ pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64
 
 fn open(path: &Path) -> Outcome<DirectoryStorage> {
     // Its manifests may only have been moved, or not copied yet. A prune would remove all blocks.
-    if !path.join("backups").is_dir() {
-        let message = format!("{} is not an archive: it has no folder `backups`", path.display());
-        return Err(message.into());
+    match std::fs::metadata(path.join("backups")) {
+        Ok(folder) if folder.is_dir() => {}
+        Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
+            return Err(format!("cannot read {}: {error}", path.display()).into());
+        }
+        _ => {
+            let advice = match path.join("backup-blocks").is_dir() {
+                true => ". If its manifests were moved, put them back. If no backup was ever completed here, create that folder",
+                false => "",
+            };
+            return Err(format!(
+                "{} is not an archive: it has no folder `backups`{advice}",
+                path.display()
+            )
+            .into());
+        }
     }
     Ok(DirectoryStorage::open(Arc::new(FileSystem::new(path.to_path_buf())), 0)?)
 }

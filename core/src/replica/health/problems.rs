@@ -450,6 +450,10 @@ impl<C> Diagnosis<'_, C> {
                     "node {node_id} at {} is connected, but sends no heartbeats",
                     member.address
                 ),
+                false if is_up && Some(node_id) != self.health.announced.leader => format!(
+                    "{}, although it is connected: it may follow a leader that this node cannot reach",
+                    roster.describe_silence(member)
+                ),
                 false => roster.describe_silence(member),
             }
         };

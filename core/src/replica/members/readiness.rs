@@ -110,10 +110,10 @@ impl Readiness {
         let is_stuck = |voter: &Member| {
             reports.impairment_of(voter.raft_id()) == Some(Impairment::MachineStuck)
         };
-        let lasting = next.voters().filter(|voter| why_not(voter).is_some() && !is_busy(voter));
-        let advice = match voters - lasting.count() >= needed {
+        let lasting = || next.voters().filter(|voter| why_not(voter).is_some() && !is_busy(voter));
+        let advice = match voters - lasting().count() >= needed {
             true => "wait until that member is ready",
-            false if next.voters().any(is_stuck) => {
+            false if voters - lasting().filter(|voter| !is_stuck(voter)).count() >= needed => {
                 "wait if such a member is only slow; else repair or remove it first, or force the change"
             }
             false => "repair or remove such a member first, or force the change",
