@@ -182,6 +182,8 @@ fn a_leader_whose_snapshot_is_damaged_takes_a_new_one_for_a_member_that_needs_it
 #[test]
 fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
     let folder = Folder::new();
+    // A snapshot is repeated after five election timeouts.
+    folder.expect_elections();
     let member = with_snapshots(&folder, 1).remove(0);
     let options = GroupOptions { group_id: 2, ..keeping_nothing(group_options(&[])) };
     let options = form_alone(&member.node, options);
