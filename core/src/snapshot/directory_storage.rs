@@ -137,7 +137,8 @@ impl DirectoryStorage {
         let message = format!(
             "{} {VANISHED} check that its disk is mounted. If the content of that directory is \
              lost, copy the file of that name from the data directory into it, as the user that \
-             runs the node, and do not restart the node until `raftctl health` passes",
+             runs the node. Then, before the next restart, take a snapshot of every group, and \
+             repeat any that fails",
             self.disk.display(marker)
         );
         Err(Error::rejected(Code::Io, message))

@@ -296,7 +296,7 @@ impl SnapshotStore {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
         let put = self.storage().put(name, content);
         if put.as_ref().is_err_and(|error| error.message.contains(VANISHED)) {
-            // So every group replaces its snapshot, and is unhealthy until then.
+            // So the other groups replace their snapshots too.
             let blocks = self.catalog().ready_blocks();
             let _ = self.find_lost_blocks(&blocks);
         }

@@ -443,17 +443,23 @@ impl<C> Diagnosis<'_, C> {
         // A leader that has stepped down sends nothing to a replica that does not ask.
         let describe = |member: &Member| {
             let (node_id, peers) = (member.node_id, roster.peers());
-            let is_up =
-                peers.is_connected(member.raft_id()) && peers.dial_failure(node_id).is_none();
+            let is_reachable = peers.dial_failure(node_id).is_none();
+            let is_up = is_reachable && peers.is_connected(member.raft_id());
             match is_up && !is_asking {
                 true => format!(
                     "node {node_id} at {} is connected, but sends no heartbeats",
                     member.address
                 ),
-                false if is_up && Some(node_id) != self.health.announced.leader => format!(
-                    "{}, although it is connected: it may follow a leader that this node cannot reach",
-                    roster.describe_silence(member)
-                ),
+                false
+                    if is_reachable
+                        && (is_up || peers.get(member.raft_id()).is_none())
+                        && Some(node_id) != self.health.announced.leader =>
+                {
+                    format!(
+                        "{}, as when it follows a leader that this node cannot reach",
+                        roster.describe_silence(member)
+                    )
+                }
                 false => roster.describe_silence(member),
             }
         };
