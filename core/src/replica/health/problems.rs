@@ -456,7 +456,7 @@ impl<C> Diagnosis<'_, C> {
                         && Some(node_id) != self.health.announced.leader =>
                 {
                     format!(
-                        "{}, as when it follows a leader that this node cannot reach",
+                        "{}, and `raftctl health` on that node tells whether it has a leader",
                         roster.describe_silence(member)
                     )
                 }
