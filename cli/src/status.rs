@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use libraft::Code;
 use serde_json::{json, Value};
 
 use crate::arguments::Target;
@@ -145,8 +146,9 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     let status = ask(&target.directory, &["status"])?;
     let can_stop = status["health"]["can_stop"] == true;
     let needing = groups(&status).iter().filter(|group| group["status"]["can_stop"] == false);
+    let views = leader_views(&target.directory, needing.clone());
     let mut reasons: Vec<String> =
-        leader_views(&target.directory, needing).map(|group| cannot_stop_reason(&group)).collect();
+        needing.zip(views).map(|(own, view)| cannot_stop_reason(own, &view)).collect();
     if !can_stop && reasons.is_empty() {
         reasons.extend(problems(&status).into_iter().map(str::to_string));
     }
@@ -160,12 +162,17 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     Ok(if can_stop { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn cannot_stop_reason(group: &Value) -> String {
+/// `own` is the group as this node reports it, and `group` as its leader does.
+fn cannot_stop_reason(own: &Value, group: &Value) -> String {
+    let warning = &own["status"]["warning"];
     let (status, members) = (&group["status"], group["members"].as_array());
     let voters = members.into_iter().flatten().filter(|member| member["role"] != "learner").count();
     let mut member_problems = members::member_problems(group);
     member_problems.dedup();
     let why = match () {
+        () if warning["code"] == Code::Corrupted.to_string() => {
+            text(&warning["message"]).to_string()
+        }
         () if voters == 0 => "it is still starting, so its members are not known".to_string(),
         () if status["leader"].is_null() => "it has no leader that this node knows".to_string(),
         () if !text(&status["pending_change"]).is_empty() => {

@@ -216,7 +216,10 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
         std::thread::sleep(Duration::from_millis(20));
     }
     let problem = cluster.refused(1, &["health"]);
-    assert!(problem.contains("group 7: the group has no leader: node 2 at "), "{problem}");
+    assert!(
+        problem.contains("group 7: the group has no leader that this node knows: node 2 at "),
+        "{problem}"
+    );
     assert!(!problem.contains("addresses"), "no node has moved: {problem}");
     assert!(cluster.refused(1, &["remove", "3"]).contains("no leader"));
     let closed = cluster.refused(2, &["status"]);

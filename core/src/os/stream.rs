@@ -36,6 +36,14 @@ pub trait Stream: Send {
     }
     /// Writes a prefix of `bytes` and returns its length. Waits up to `timeout` for buffer space.
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize>;
+    /// Like `read`, but the bytes count neither as progress nor against a rate limit.
+    fn read_unmetered(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
+        self.read(buffer, timeout)
+    }
+    /// The same for `write`. It also works after a transfer was aborted.
+    fn write_unmetered(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
+        self.write(bytes, timeout)
+    }
     /// Whether a read would return immediately, with data or at the end of the stream.
     fn has_input(&self) -> bool;
     /// Shuts down one or both directions. A thread blocked in `read` or `write` returns

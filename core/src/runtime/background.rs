@@ -29,6 +29,8 @@ pub(in crate::runtime) struct Background {
     /// Saves snapshots, and deletes old ones. This must not wait for a peer, or the log could not
     /// be compacted.
     pub(in crate::runtime) snapshots_saved: Arc<Jobs>,
+    /// Checks that the stored snapshots still exist. This must not wait for a save.
+    pub(in crate::runtime) snapshot_audit: Arc<Jobs>,
     /// Sends snapshots.
     pub(in crate::runtime) snapshots_out: Arc<Jobs>,
     /// Receives snapshots. With a shared pool, two nodes that send to each other could deadlock.
@@ -58,6 +60,7 @@ impl Background {
             replica_openings: Jobs::new(system, "libraft-opener", 2),
             log_maintenance: Jobs::new(system, "libraft-journal", 1),
             snapshots_saved: Jobs::new(system, "libraft-save", 4),
+            snapshot_audit: Jobs::new(system, "libraft-audit", 1),
             snapshots_out: Jobs::new(system, "libraft-snap-tx", transfers_max),
             snapshots_in: Jobs::new(system, "libraft-snap-rx", transfers_max),
             backups: Jobs::new(system, "libraft-backup", 2),
@@ -74,12 +77,13 @@ impl Background {
         }
     }
 
-    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 13] {
+    pub(in crate::runtime) fn all(&self) -> [&Arc<Jobs>; 14] {
         [
             &self.log_reads,
             &self.replica_openings,
             &self.log_maintenance,
             &self.snapshots_saved,
+            &self.snapshot_audit,
             &self.snapshots_out,
             &self.snapshots_in,
             &self.backups,

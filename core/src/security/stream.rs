@@ -101,7 +101,10 @@ impl Stream for TlsStream {
         timeout: Duration,
     ) -> io::Result<Option<usize>> {
         self.check_again()?;
-        self.flush(timeout)?;
+        // The peer may have stopped reading, and said why.
+        if !self.session.to_send().is_empty() && !self.has_input() {
+            self.flush(timeout)?;
+        }
         let (wanted, mut room) = (buffer.len(), buffer);
         let mut read = self.session.read(&mut room).map_err(failed)?;
         if read == 0 && wanted > 0 && !self.session.is_closed() && self.receive(timeout)? > 0 {

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::block::{Block, BlockHash};
+use super::block::BlockHash;
 use super::block_table::BlockTable;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::running_calls::RunningCalls;
@@ -94,13 +94,13 @@ impl Catalog {
         slots.filter_map(|slot| slot.state.manifest()).map(|manifest| manifest.stream_bytes).sum()
     }
 
-    /// The blocks of all ready snapshots.
-    pub(super) fn ready_blocks(&self) -> Vec<Block> {
-        let blocks = |slot: &Slot| match &slot.state {
-            State::Ready(manifest) => manifest.blocks.to_vec(),
-            _ => Vec::new(),
+    /// The snapshots of all groups that are complete, and consistent with the log.
+    pub(super) fn ready(&self) -> Vec<Arc<Manifest>> {
+        let manifest = |slot: &Slot| match &slot.state {
+            State::Ready(manifest) => Some(manifest.clone()),
+            _ => None,
         };
-        self.groups.values().flat_map(BTreeMap::values).flat_map(blocks).collect()
+        self.groups.values().flat_map(BTreeMap::values).filter_map(manifest).collect()
     }
 
     /// The ready snapshots with a block that could not be stored, synced or read.

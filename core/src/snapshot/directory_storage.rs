@@ -13,8 +13,6 @@ use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
-/// Part of the error of a storage whose marker is missing.
-pub(super) const VANISHED: &str = "has vanished from its directory:";
 /// The suffix of a file that is being written.
 const NEW: &str = ".new";
 /// The suffix of a block that is not durable yet. If the process dies, the next one must sync the
@@ -121,9 +119,9 @@ impl DirectoryStorage {
         Ok(storage)
     }
 
-    /// Makes every put and sync fail while the node's `identity` file is missing, if it exists now.
-    /// Snapshots written in place of an unmounted disk would be hidden later, when the log no
-    /// longer has their entries.
+    /// Makes every put, sync and listing fail while the node's `identity` file is missing, if it
+    /// exists now. Snapshots written in place of an unmounted disk would be hidden later, when the
+    /// log no longer has their entries.
     pub(crate) fn marked_by(self, identity: &Path) -> Result<DirectoryStorage> {
         let exists = self.on_disk("examine", identity, self.disk.exists(identity))?;
         Ok(DirectoryStorage { marker: exists.then(|| identity.to_path_buf()), ..self })
@@ -135,10 +133,9 @@ impl DirectoryStorage {
             return Ok(());
         }
         let message = format!(
-            "{} {VANISHED} check that its disk is mounted. If the content of that directory is \
-             lost, copy the file of that name from the data directory into it, as the user that \
-             runs the node. Then, before the next restart, take a snapshot of every group, and \
-             repeat any that fails",
+            "{} has vanished from its directory: check that its disk is mounted. If the content of \
+             that directory is lost, copy the file of that name from the data directory into it, \
+             as the user that runs the node. Do not restart the node until it is healthy again",
             self.disk.display(marker)
         );
         Err(Error::rejected(Code::Io, message))
@@ -396,6 +393,7 @@ impl Storage for DirectoryStorage {
                 }
             }
         }
+        self.check_marker()?;
         names.sort_unstable();
         names.dedup();
         Ok(names)

@@ -50,6 +50,8 @@ pub struct Begin {
     pub point: SnapshotPoint,
     /// The length of the stream; 0 if it is not known yet.
     pub stream_bytes: u64,
+    /// The receiver may send pings. An earlier build would take them for an error.
+    pub accepts_pings: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,6 +135,8 @@ struct WireBegin {
     membership: Bytes,
     #[prost(uint64, tag = "10")]
     stream_bytes: u64,
+    #[prost(bool, tag = "11")]
+    accepts_pings: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -234,6 +238,7 @@ impl From<&Begin> for WireBegin {
             term: point.term,
             membership: point.membership.clone(),
             stream_bytes: begin.stream_bytes,
+            accepts_pings: begin.accepts_pings,
         }
     }
 }
@@ -252,7 +257,7 @@ impl WireBegin {
             && self.to != 0
             && self.leader_term < NUMBER_LIMIT;
         let formation = Uuid::from_slice(&self.formation).filter(|_| is_possible)?;
-        let WireBegin { from, to, leader_term, stream_bytes, .. } = self;
+        let WireBegin { from, to, leader_term, stream_bytes, accepts_pings, .. } = self;
         Some(Begin {
             formation,
             from: RaftId::new(from),
@@ -260,6 +265,7 @@ impl WireBegin {
             leader_term,
             point,
             stream_bytes,
+            accepts_pings,
         })
     }
 }

@@ -1,5 +1,8 @@
 //! Sends and receives the frames of a snapshot transfer over a blocking connection. Times out only
 //! if the connection stalls.
+//!
+//! While one end is in a callback, it can send nothing, and a proxy may close the connection as
+//! idle. So the other end, which waits for it, sends *pings*. They never count as progress.
 
 use std::fmt;
 use std::io;
@@ -8,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use crate::os::stream::{is_transient, Stream};
 use crate::types::error::{Code, Error, Result};
-use crate::wire::frame::{check_body, header, read_header, HEADER_BYTES};
+use crate::wire::frame::{check_body, encode, header, read_header, HEADER_BYTES};
 use crate::wire::{FrameKind, WireError};
 
 /// How long the end that sends the last message waits for the other end to read it.
@@ -17,6 +20,22 @@ const LINGER: Duration = Duration::from_secs(2);
 const LINGER_BYTES: usize = 64 << 10;
 /// How often a write that waits checks whether the peer has closed the connection.
 const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long an end waits for input before it sends a ping.
+const PING_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a frame that may be left out waits for buffer space.
+const BRIEFLY: Duration = Duration::from_millis(1);
+
+type Header = [u8; HEADER_BYTES];
+
+/// What a read waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Awaited {
+    /// The header of a frame, which may be a ping.
+    Header,
+    /// The same, while this end may be in the middle of sending a frame.
+    HeaderOutOfTurn,
+    Body,
+}
 
 pub(super) struct FramedStream {
     stream: Box<dyn Stream>,
@@ -26,6 +45,12 @@ pub(super) struct FramedStream {
     /// than that body.
     body: Vec<u8>,
     sent_at: Instant,
+    /// What [`FramedStream::has_input`] has read.
+    next_header: Option<Result<Header>>,
+    /// The peer is known to accept pings.
+    sends_pings: bool,
+    /// The rest of a frame for which the connection had no room.
+    unsent: Vec<u8>,
 }
 
 impl FramedStream {
@@ -35,7 +60,21 @@ impl FramedStream {
     ) -> Result<FramedStream> {
         let stream = stream.into();
         stream.prepare().map_err(|error| lost(&error))?;
-        Ok(FramedStream { sent_at: stream.now(), stream, stall_max, body: Vec::new() })
+        Ok(FramedStream {
+            sent_at: stream.now(),
+            stream,
+            stall_max,
+            body: Vec::new(),
+            next_header: None,
+            sends_pings: false,
+            unsent: Vec::new(),
+        })
+    }
+
+    /// The peer has said that it accepts pings. The first one tells it that this end does too.
+    pub(super) fn begin_pings(&mut self) {
+        self.sends_pings = true;
+        self.send_if_possible(FrameKind::Ping, &[]);
     }
 
     /// Sends one frame, whose body is `head` followed by `payload`.
@@ -43,11 +82,21 @@ impl FramedStream {
     /// **Errors**: `Timeout` if the connection stalls; `Unreachable` if it is lost.
     pub(super) fn send(&mut self, head: &[u8], payload: &[u8]) -> Result<()> {
         let header = header(FrameKind::Snapshot, 0, [head, payload].into_iter());
-        let start = [header.as_slice(), head].concat();
+        let start = [&std::mem::take(&mut self.unsent), header.as_slice(), head].concat();
         self.write_all(&start)?;
         self.write_all(payload)?;
         self.sent_at = self.stream.now();
         Ok(())
+    }
+
+    /// Sends a small frame without waiting, even after an abort. The next read or write reports a
+    /// lost connection.
+    pub(super) fn send_if_possible(&mut self, kind: FrameKind, body: &[u8]) {
+        if self.unsent.is_empty() {
+            self.unsent = encode(kind, body);
+        }
+        let written = self.stream.write_unmetered(&self.unsent, BRIEFLY);
+        self.unsent.drain(..written.unwrap_or(0));
     }
 
     /// The time since the last frame was sent.
@@ -60,8 +109,13 @@ impl FramedStream {
     /// **Errors**: `Timeout` if the connection stalls; `Unreachable` if it is lost or the peer
     /// violates the protocol.
     pub(super) fn receive(&mut self, body_bytes_max: usize) -> Result<&[u8]> {
-        let mut header = [0; HEADER_BYTES];
-        self.read_exact(&mut header)?;
+        let deadline = self.deadline();
+        let header = loop {
+            let next = self.next_header.take();
+            if let Some(header) = next.or_else(|| self.read_header(Awaited::Header, deadline)) {
+                break header?;
+            }
+        };
         let (kind, length) = read_header(&header).map_err(refused)?;
         if kind != FrameKind::Snapshot {
             return Err(broken("a frame arrived that is not part of the snapshot exchange"));
@@ -76,16 +130,29 @@ impl FramedStream {
             body.reserve_exact(length - body.len());
             body.resize(length, 0);
         }
-        let read = self.read_exact(&mut body[..length]);
+        let read = self.read_exact(&mut body[..length], Awaited::Body, self.deadline());
         self.body = body;
         read?;
         check_body(&header, &self.body[..length]).map_err(refused)?;
         Ok(&self.body[..length])
     }
 
-    /// Whether the peer has sent data out of turn or closed the connection.
-    pub(super) fn has_input(&self) -> bool {
-        self.stream.has_input()
+    /// Whether the peer has sent a message out of turn or closed the connection.
+    pub(super) fn has_input(&mut self) -> bool {
+        let deadline = self.deadline();
+        while self.next_header.is_none() && self.stream.has_input() {
+            self.next_header = self.read_header(Awaited::HeaderOutOfTurn, deadline);
+        }
+        self.next_header.is_some()
+    }
+
+    /// `None` if the frame is a ping.
+    fn read_header(&mut self, awaited: Awaited, deadline: Instant) -> Option<Result<Header>> {
+        let mut next = [0; HEADER_BYTES];
+        let read = self.read_exact(&mut next, awaited, deadline);
+        let is_ping = read.is_ok() && next == header(FrameKind::Ping, 0, std::iter::empty());
+        self.sends_pings |= is_ping;
+        (!is_ping).then(|| read.map(|()| next))
     }
 
     /// Closes the connection after the last message. If this end closed it while the peer was still
@@ -132,18 +199,35 @@ impl FramedStream {
         Ok(())
     }
 
-    fn read_exact(&mut self, mut buffer: &mut [u8]) -> Result<()> {
-        let mut deadline = self.deadline();
+    fn read_exact(
+        &mut self,
+        mut buffer: &mut [u8],
+        awaited: Awaited,
+        mut deadline: Instant,
+    ) -> Result<()> {
+        let mut ping_at = self.stream.now() + PING_INTERVAL;
         while !buffer.is_empty() {
-            let remaining = self.until(deadline)?;
-            match self.stream.read(buffer, remaining) {
+            let until_ping = ping_at.saturating_duration_since(self.stream.now());
+            let timeout = self.until(deadline)?.min(until_ping.max(BRIEFLY));
+            let read = match awaited {
+                Awaited::Body => self.stream.read(buffer, timeout),
+                _ => self.stream.read_unmetered(buffer, timeout),
+            };
+            match read {
                 Ok(0) => return Err(lost(&io::ErrorKind::UnexpectedEof.into())),
                 Ok(count) => {
                     buffer = &mut buffer[count..];
                     deadline = self.deadline();
+                    ping_at = self.stream.now() + PING_INTERVAL;
                 }
-                Err(error) if is_transient(&error) => {}
-                Err(error) => return Err(lost(&error)),
+                Err(error) if !is_transient(&error) => return Err(lost(&error)),
+                Err(_) if self.stream.now() < ping_at => {}
+                Err(_) => {
+                    if self.sends_pings && awaited != Awaited::HeaderOutOfTurn {
+                        self.send_if_possible(FrameKind::Ping, &[]);
+                    }
+                    ping_at = self.stream.now() + PING_INTERVAL;
+                }
             }
         }
         Ok(())

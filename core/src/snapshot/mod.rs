@@ -11,6 +11,7 @@ use std::io;
 
 use crate::types::error::{Code, Error};
 
+mod audit;
 mod base;
 pub mod block;
 pub mod block_reader;

@@ -16,6 +16,7 @@ use super::manifest::Manifest;
 use super::store::SnapshotStore;
 use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
+use crate::wire::FrameKind;
 
 /// Receives a snapshot over a connection whose handshake is done, and stores it in `store`. On
 /// success, the snapshot is complete, verified and durable. It is used only after
@@ -51,8 +52,10 @@ pub fn receive_snapshot(
         Err(error) => Message::Refused(error.clone()),
     };
     // Ignore errors here: the result does not depend on whether the peer receives it.
-    if framed.send(&last_word.encode(), &[]).is_ok() {
-        framed.wait_for_end();
+    match framed.send(&last_word.encode(), &[]) {
+        Ok(()) => framed.wait_for_end(),
+        // The sender would take an abort for a fault of the network.
+        Err(_) => framed.send_if_possible(FrameKind::Snapshot, &last_word.encode()),
     }
     received
 }
@@ -68,6 +71,9 @@ fn receive(
         Message::Begin(begin) => begin,
         _ => return Err(broken("the peer did not begin")),
     };
+    if begin.accepts_pings {
+        framed.begin_pings();
+    }
     accept(&begin)?;
     store.check_not_failing().map_err(not_stored)?;
     if let Some(manifest) = store.complete(&begin.point) {

@@ -76,7 +76,8 @@ pub fn send_snapshot(
     };
     if let Err(error) = sent {
         // Send the peer the reason, so that it does not wait for the rest. It may have
-        // disconnected already.
+        // disconnected already. Closing with unread pings would reset the connection.
+        sender.framed.has_input();
         let _ = sender.framed.send(&Message::Refused(error.clone()).encode(), &[]);
         return Err(error);
     }

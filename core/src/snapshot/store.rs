@@ -8,7 +8,7 @@
 //! this replica's state. After a crash before that point, the log still continues from the older
 //! snapshot, so that one must not be deleted earlier.
 
-use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -17,7 +17,6 @@ use super::block_reader::BlockReader;
 use super::block_table::BlockState;
 use super::builder::SnapshotBuilder;
 use super::catalog::Catalog;
-use super::directory_storage::VANISHED;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::opening::Unread;
 use super::running_calls::Call;
@@ -50,6 +49,8 @@ pub(super) struct Shared {
     catalog: Mutex<Catalog>,
     /// `None` once the storage has been scanned.
     unread: Mutex<Option<Unread>>,
+    /// A read has found a block missing or damaged since [`SnapshotStore::take_new_damage`].
+    has_new_damage: AtomicBool,
     pub(super) collector: OnceLock<Collector>,
     waiter: OnceLock<Waiter>,
 }
@@ -63,9 +64,10 @@ impl SnapshotStore {
         unread: Unread,
         block_sizes: BlockSizes,
     ) -> SnapshotStore {
-        let (catalog, collector, waiter) = Default::default();
+        let (catalog, has_new_damage, collector, waiter) = Default::default();
         let unread = Mutex::new(Some(unread));
-        let shared = Shared { storage, block_sizes, catalog, unread, collector, waiter };
+        let shared =
+            Shared { storage, block_sizes, catalog, unread, has_new_damage, collector, waiter };
         SnapshotStore { shared: Arc::new(shared) }
     }
 
@@ -220,6 +222,11 @@ impl SnapshotStore {
         self.catalog().with_failed_blocks()
     }
 
+    /// Whether such a block was found since the last call. Never accesses the storage.
+    pub fn take_new_damage(&self) -> bool {
+        self.shared.has_new_damage.swap(false, Ordering::AcqRel)
+    }
+
     /// Whether this node has the complete snapshot.
     pub fn holds(&self, group_id: GroupId, snapshot: Uuid) -> bool {
         self.list(group_id).iter().any(|held| held.point.snapshot == snapshot)
@@ -295,11 +302,6 @@ impl SnapshotStore {
 
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
         let put = self.storage().put(name, content);
-        if put.as_ref().is_err_and(|error| error.message.contains(VANISHED)) {
-            // So the other groups replace their snapshots too.
-            let blocks = self.catalog().ready_blocks();
-            let _ = self.find_lost_blocks(&blocks);
-        }
         let is_full = put.as_ref().is_err_and(|error| error.code == Code::NoSpace);
         if !is_full || !self.catalog().forget_all_partial() {
             return put;
@@ -323,6 +325,7 @@ impl SnapshotStore {
         };
         // A new snapshot with the same block stores it again.
         self.catalog().blocks.failed(block.hash);
+        self.shared.has_new_damage.store(true, Ordering::Release);
         let message = format!("{} {what}", self.storage().display(&name));
         Err(Error::rejected(Code::Corrupted, message))
     }
@@ -331,20 +334,6 @@ impl SnapshotStore {
     pub(super) fn read_if_intact(&self, hash: &BlockHash, content: &mut Vec<u8>) -> bool {
         let is_read = self.storage().get(&block_name(hash), content).is_ok_and(|found| found);
         is_read && BlockHash::of(content) == *hash
-    }
-
-    /// Records which of these blocks the storage has lost, for example to the expiry rule of a
-    /// bucket. Unchanged blocks would otherwise be trusted until the next start.
-    pub(super) fn find_lost_blocks(&self, blocks: &[Block]) -> Result<()> {
-        let listed = BTreeSet::from_iter(self.storage().list(BLOCKS)?);
-        // A listing may be outdated, so only a read proves the loss.
-        for block in blocks.iter().filter(|block| !listed.contains(&block_name(&block.hash))) {
-            match self.read_block(block, &mut Vec::new()) {
-                Err(error) if error.code != Code::Corrupted => return Err(error),
-                _ => {}
-            }
-        }
-        Ok(())
     }
 
     /// Makes earlier puts and removals durable.

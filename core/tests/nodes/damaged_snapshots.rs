@@ -3,14 +3,16 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
 
 use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
     cluster_with, eventually, form_alone, group_options, keeping_nothing, listen, propose,
     propose_many, read, recorder, reopen, same_texts, start, status, take_snapshot, Behaviour,
-    Folder, Member, TIMEOUT,
+    Folder, Hook, Member, TIMEOUT,
 };
-use libraft::{Code, GroupEvent, GroupOptions};
+use libraft::machine::MachineKind;
+use libraft::{Code, GroupEvent, GroupOptions, Health};
 
 /// Three members, each of which starts from a snapshot.
 fn with_snapshots(folder: &Folder, count: u64) -> Vec<Member> {
@@ -93,12 +95,11 @@ fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_continu
 }
 
 #[test]
-fn a_member_that_finds_a_block_missing_replaces_its_snapshot_by_itself() {
+fn an_idle_member_replaces_a_snapshot_whose_block_is_missing() {
     let folder = Folder::new();
     let members = with_snapshots(&folder, 1);
     let lost = &files(&folder, 1, "blocks")[0];
     fs::remove_file(lost).unwrap();
-    assert!(take_snapshot(&members[0].group).unwrap_err().retriable());
     eventually("the block is written again", || lost.exists().then_some(()));
     // This one begins only when that one is durable.
     take_snapshot(&members[0].group).unwrap();
@@ -121,7 +122,8 @@ fn a_block_that_one_group_finds_missing_is_written_again_by_another_that_shares_
     take_snapshot(&sibling.group).unwrap();
     let [shared] = &files(&folder, 1, "blocks")[..] else { panic!("the states differ") };
     fs::remove_file(shared).unwrap();
-    assert!(take_snapshot(&members[0].group).unwrap_err().retriable());
+    // It fails, unless an audit has found the loss first.
+    assert!(take_snapshot(&members[0].group).map_or_else(|error| error.retriable(), |_| true));
     // The listener also hears of the first snapshot.
     for _ in 0..2 {
         while !matches!(events.recv_timeout(TIMEOUT).unwrap(), GroupEvent::SnapshotTaken { .. }) {}
@@ -200,9 +202,7 @@ fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
     }
     assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 0, "a later mount would hide these");
     let problems = || member.node.health().unwrap().problems.concat();
-    eventually("bad health", || {
-        ["group 1", "group 2"].iter().all(|it| problems().contains(it)).then_some(())
-    });
+    eventually("bad health", || problems().contains("snapshots are unavailable").then_some(()));
     fs::copy(folder.node(1).join("identity"), snapshots.join("identity")).unwrap();
     eventually("new snapshots", || problems().is_empty().then_some(()));
     member.node.close().wait().unwrap();
@@ -212,4 +212,53 @@ fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
     let (machine, probe) = recorder(Behaviour::default());
     again.node.start_group(options, machine).unwrap().wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(probe.texts(), ["idle"]);
+}
+
+#[test]
+fn a_member_is_not_healthy_and_may_not_stop_until_it_has_replaced_a_lost_snapshot() {
+    let (folder, gate) = (Folder::new(), Arc::new(Mutex::new(())));
+    let behaviour = |_| {
+        let gate = gate.clone();
+        let hook: Hook = Box::new(move || {
+            drop(gate.lock());
+            Ok(())
+        });
+        let before_save = Some(Arc::new(Mutex::new(hook)));
+        Behaviour { kind: MachineKind::Concurrent, before_save, ..Behaviour::default() }
+    };
+    let members = cluster_with(&folder, 3, behaviour, keeping_nothing);
+    propose_many(&members[0].group, "entry", 20);
+    let member = &members[2];
+    read(&member.group).and_then(|_| take_snapshot(&member.group)).unwrap();
+    let health = || member.node.health().unwrap();
+    let await_health =
+        || eventually("health", || Some(health()).filter(|it| it.can_stop && it.healthy));
+    for kind in ["manifests", "blocks"] {
+        await_health();
+        let held = gate.lock().unwrap();
+        fs::remove_dir_all(folder.node(3).join("snapshots").join(kind)).unwrap();
+        let is_lost = |health: &Health| health.problems.concat().contains("is damaged or gone");
+        assert!(!eventually("bad health", || Some(health()).filter(is_lost)).can_stop);
+        drop(held);
+    }
+    await_health();
+    members.iter().for_each(|member| member.node.close().wait().unwrap());
+    let alone = reopen(&folder, 3, keeping_nothing(group_options(&[])), Behaviour::default());
+    eventually("its state", || (alone.probe.texts().len() == 20).then_some(()));
+}
+
+#[test]
+fn an_idle_member_says_that_its_snapshot_directory_is_unmounted_and_keeps_its_snapshot() {
+    let folder = Folder::new();
+    let members = with_snapshots(&folder, 3);
+    let (health, manifests) =
+        (|| members[2].node.health().unwrap(), || files(&folder, 3, "manifests"));
+    eventually("health", || health().can_stop.then_some(()));
+    let (before, snapshots) = (manifests(), folder.node(3).join("snapshots"));
+    fs::rename(&snapshots, folder.node(9)).unwrap();
+    let is_missed = |health: &Health| health.problems.concat().contains("identity has vanished");
+    assert!(!eventually("bad health", || Some(health()).filter(is_missed)).can_stop);
+    fs::rename(folder.node(9), &snapshots).unwrap();
+    eventually("health", || health().healthy.then_some(()));
+    assert_eq!(manifests(), before);
 }

@@ -4,16 +4,17 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex};
 
 use crate::support::file_machine::{records, FileMachine, Seen};
 use crate::support::proxy::Proxy;
 use crate::support::{
-    change, eventually, form_alone, freeze, group_options, keeping_nothing, large, members_of,
-    node_options, propose, propose_many, read, reopen, status, take_snapshot, Behaviour, Folder,
-    TIMEOUT,
+    change, eventually, form_alone, freeze, group_options, hear, keeping_nothing, large, listen,
+    members_of, node_options, propose, propose_many, read, reopen, status, take_snapshot,
+    Behaviour, Folder, TIMEOUT,
 };
-use libraft::{Change, Code, Group, GroupOptions, Node, NodeOptions, Role};
+use libraft::{Change, Code, Group, GroupEvent, GroupOptions, Node, NodeOptions, Role};
 
 struct OnDisk {
     node: Node,
@@ -449,24 +450,42 @@ fn a_lost_state_is_resumed_from_the_next_leader_if_its_sender_freezes() {
     assert!(proxy.bytes() < (48 + 17) << 20, "{} MiB were sent", proxy.bytes() >> 20);
 }
 
-#[test]
-fn a_transfer_is_not_restarted_for_the_one_that_its_sender_began_in_an_earlier_term() {
-    let folder = Folder::new();
-    let members = with_a_lost_state(&folder, 1);
-    // Since the member lags too, each new leader sends the state without being asked.
+/// Three members, the last of which has lost its state and lags too. So each new leader sends the
+/// state without being asked, but very slowly. Node 1 has begun to, and then node 2.
+fn with_transfers_of_two_terms(folder: &Folder) -> (Vec<OnDisk>, OnDisk, Receiver<GroupEvent>) {
+    let members = with_a_lost_state(folder, 1);
     propose_many(&members[0].group, "missed", 5);
     compact(&members);
     members.iter().for_each(|member| member.node.limit_snapshots(1000, 0));
-    let lost = OnDisk::reopen(&folder, 3);
-    let await_stream = |at: usize, count| {
-        let has_begun = || members[at].seen.lock().unwrap().streams >= count;
-        eventually("a transfer", || has_begun().then_some(()));
-    };
-    await_stream(0, 1);
+    let lost = OnDisk::reopen(folder, 3);
+    let events = listen(&lost.group);
+    await_stream(&members[0], 1);
     hand_over(&members, 1);
-    await_stream(1, 1);
+    await_stream(&members[1], 1);
+    (members, lost, events)
+}
+
+fn await_stream(sender: &OnDisk, count: usize) {
+    eventually("a transfer", || (sender.seen.lock().unwrap().streams >= count).then_some(()));
+}
+
+#[test]
+fn the_transfer_of_a_former_leader_ends_if_its_state_ends_beyond_the_log() {
+    let folder = Folder::new();
+    let (members, lost, events) = with_transfers_of_two_terms(&folder);
+    hear(&events, |event| {
+        matches!(event, GroupEvent::SnapshotInterrupted { node_id: 1, .. }).then_some(())
+    });
+    members[1].node.limit_snapshots(0, 0);
+    assert!(lost.ready().texts() == members[1].texts(), "the state differs");
+}
+
+#[test]
+fn a_transfer_is_not_restarted_for_the_one_that_its_sender_began_in_an_earlier_term() {
+    let folder = Folder::new();
+    let (members, lost, _) = with_transfers_of_two_terms(&folder);
     hand_over(&members, 0);
-    await_stream(0, 2);
+    await_stream(&members[0], 2);
     // The only block then takes longer than the longest pause between two attempts.
     members[0].node.limit_snapshots(200_000, 0);
     assert!(lost.ready().texts() == members[0].texts(), "the state differs");

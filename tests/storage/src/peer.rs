@@ -26,6 +26,7 @@ pub fn send(store: &SnapshotStore, point: SnapshotPoint, stream: &[u8]) -> Resul
     let reader = peer.open_reader(point.group_id, point.snapshot)?;
     let (formation, leader_term) = (Uuid([1; 16]), point.term);
     let begin = Begin {
+        accepts_pings: true,
         formation,
         from: RaftId::new(1),
         to: RaftId::new(2),

@@ -122,6 +122,9 @@ impl<C> Replica<C> {
                 self.changes.on_snapshot_sent(to, succeeded);
                 self.with_snapshots(|snapshots| snapshots.on_sent(to, succeeded));
             }
+            Event::SnapshotUnsendable { snapshot } => {
+                self.with_snapshots(|snapshots| snapshots.on_unsendable(snapshot));
+            }
             Event::SnapshotDamaged { snapshot } => {
                 self.with_snapshots(|snapshots| snapshots.on_damaged(snapshot));
             }

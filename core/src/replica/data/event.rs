@@ -154,6 +154,11 @@ pub enum Event<C> {
     SnapshotDamaged {
         snapshot: Uuid,
     },
+    /// The stored snapshot is the backup that the group began with. It names no members, so it can
+    /// be restored, but not sent.
+    SnapshotUnsendable {
+        snapshot: Uuid,
+    },
     /// `MachineWork::Stream` failed in the state machine, rather than in the connection or the
     /// receiver. `SnapshotSent` follows.
     StreamFailed {

@@ -247,6 +247,10 @@ impl<'a, C> Diagnosis<'a, C> {
         if let Some(removal) = self.phase.removal() {
             return *removal == Removal::Confirmed;
         }
+        // The other members may have lost their snapshots for the same cause.
+        if self.has_state_only_in_memory() {
+            return false;
+        }
         if reports.leads() {
             // Until a change is confirmed, members count the voters differently.
             return reports.is_membership_confirmed(None)

@@ -28,6 +28,7 @@ enum Problem {
     MachineStuck,
     StateDiffers,
     SnapshotNotStored,
+    SnapshotLost,
     SnapshotsFail,
     Stopping,
     NotAdded,
@@ -46,7 +47,7 @@ enum Problem {
 
 /// Persistent problems of the replica itself, causes before their effects. The first one present is
 /// the `warning` of its status.
-const WARNINGS: [Problem; 13] = [
+const WARNINGS: [Problem; 14] = [
     Problem::Refused,
     Problem::BackupUnavailable,
     Problem::LostState,
@@ -59,6 +60,7 @@ const WARNINGS: [Problem; 13] = [
     Problem::MachineStuck,
     Problem::StateDiffers,
     Problem::SnapshotNotStored,
+    Problem::SnapshotLost,
     Problem::SnapshotsFail,
 ];
 
@@ -168,8 +170,11 @@ impl<C> Diagnosis<'_, C> {
 
     /// A human-readable description of what calls are waiting for.
     pub fn describe_delay(&self) -> String {
-        use Problem::{ProposalsWait, Returning, SnapshotsFail, StateDiffers, Unlinked};
-        let harmless = [StateDiffers, SnapshotsFail, Unlinked, Returning, ProposalsWait];
+        use Problem::{
+            ProposalsWait, Returning, SnapshotLost, SnapshotsFail, StateDiffers, Unlinked,
+        };
+        let harmless =
+            [StateDiffers, SnapshotsFail, SnapshotLost, Unlinked, Returning, ProposalsWait];
         let causes = self.problems().filter(|problem| !harmless.contains(problem));
         let causes: Vec<String> = causes.map(|problem| self.describe(problem).message).collect();
         match self.roster().filter(|_| causes.is_empty()) {
@@ -224,6 +229,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
             Problem::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             Problem::SnapshotsFail => self.snapshots.warning().is_some(),
+            Problem::SnapshotLost => self.has_state_only_in_memory(),
             Problem::Stopping => self.health.handover.is_stopping(),
             Problem::NoLeader => !roster.hears_leader(),
             Problem::Stalled if roster.leads() => self.is_stalled(roster),
@@ -246,6 +252,10 @@ impl<C> Diagnosis<'_, C> {
             | Problem::Fetching
             | Problem::Forming => false,
         }
+    }
+
+    pub(super) fn has_state_only_in_memory(&self) -> bool {
+        self.snapshots.loss().is_some() && self.machine.has_state() && !self.machine.has_failed()
     }
 
     fn is_restoring(&self) -> bool {
@@ -307,6 +317,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::StateDiffers => machine.comparisons().warning(roster.own_id),
             Problem::SnapshotNotStored => self.snapshots.refusal(machine.applied()).cloned(),
             Problem::SnapshotsFail => self.snapshots.warning().cloned(),
+            Problem::SnapshotLost => said(Code::Corrupted, self.snapshots.loss()?),
             Problem::Stopping => said(Code::Stopped, "the group is stopping on this node"),
             Problem::NoLeader => said(Code::NoLeader, &self.describe_missing_leader(roster)),
             Problem::Stalled => said(Code::Busy, &self.describe_stall(roster)),
@@ -470,7 +481,7 @@ impl<C> Diagnosis<'_, C> {
         }
         match causes.is_empty() {
             true => "the group has no leader that this node knows".to_string(),
-            false => format!("the group has no leader: {}", causes.join("; ")),
+            false => format!("the group has no leader that this node knows: {}", causes.join("; ")),
         }
     }
 

@@ -133,10 +133,23 @@ impl<C> SnapshotHandler<'_, C> {
     /// A stored snapshot is damaged. If it is the newest, another is taken: a start and other
     /// members may need it.
     pub fn on_damaged(&mut self, snapshot: Uuid) {
-        if self.consensus.log().snapshot().is_some_and(|newest| newest.snapshot == snapshot) {
+        if self.replace(snapshot) && !self.cx.has_on_disk_machine() {
+            self.snapshots.schedule.on_lost(self.cx);
+        }
+    }
+
+    pub fn on_unsendable(&mut self, snapshot: Uuid) {
+        self.replace(snapshot);
+    }
+
+    /// Returns whether the snapshot was the newest. Others need no replacement.
+    fn replace(&mut self, snapshot: Uuid) -> bool {
+        let is_newest = self.consensus.log().snapshot().is_some_and(|it| it.snapshot == snapshot);
+        if is_newest {
             self.consensus.log_mut().drop_snapshot();
             self.snapshots.schedule.replace_damaged();
         }
+        is_newest
     }
 
     /// Compacts the log as far as the newest snapshot allows.

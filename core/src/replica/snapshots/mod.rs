@@ -36,6 +36,10 @@ use crate::types::ids::{Index, RaftId, Term, Uuid};
 /// timeouts.
 const RETRY_ELECTIONS: u64 = 5;
 
+const SNAPSHOT_LOST: &str =
+    "the stored snapshot of this node is damaged or gone, so its state may \
+                             exist only in memory: do not stop it until it has taken a new one";
+
 pub struct Snapshots<C> {
     schedule: Schedule<C>,
     pause: Pause,
@@ -100,6 +104,11 @@ impl<C> Snapshots<C> {
     /// Why this replica cannot be relied on to send a snapshot.
     pub fn warning(&self) -> Option<&Error> {
         self.schedule.failure().or(self.transfers.warning())
+    }
+
+    /// The warning that the last snapshot is damaged or gone, until another has replaced it.
+    pub fn loss(&self) -> Option<&'static str> {
+        self.schedule.is_lost().then_some(SNAPSHOT_LOST)
     }
 
     /// The warning about a snapshot that was not stored, until `applied` has reached its index.

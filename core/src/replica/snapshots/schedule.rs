@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::log_size::LogSize;
 use super::save_progress::SaveProgress;
-use super::RETRY_ELECTIONS;
+use super::{RETRY_ELECTIONS, SNAPSHOT_LOST};
 use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
@@ -38,6 +38,8 @@ pub struct Schedule<C> {
     /// The store holds a state that an on-disk state machine has taken over. A snapshot with only
     /// metadata replaces it, which frees the space.
     has_redundant_state: bool,
+    /// The last snapshot is damaged or gone.
+    is_lost: bool,
     /// Why the last snapshot that was due has failed. It is repeated until it succeeds.
     failure: Option<Error>,
     /// After a failure, no snapshot is due before this tick.
@@ -95,6 +97,7 @@ impl<C> Schedule<C> {
             expires_at: 0,
             wanted: None,
             has_redundant_state: false,
+            is_lost: false,
             failure: None,
             retry_at: 0,
             rest: 0..0,
@@ -117,6 +120,9 @@ impl<C> Schedule<C> {
     pub fn restart_from(&mut self, cx: &mut Context<C>, index: Index) {
         let interval_ms = cx.options.group.snapshot_interval_ms;
         (self.last_index, self.expires_at) = (index, cx.now() + cx.clock.ticks(interval_ms));
+        if std::mem::take(&mut self.is_lost) {
+            tracing::info!(group = cx.group_id(), "the lost snapshot has been replaced");
+        }
         if interval_ms > 0 {
             cx.meta.snapshot_unix_seconds = unix_seconds(cx);
             cx.record_meta();
@@ -222,6 +228,15 @@ impl<C> Schedule<C> {
         if let Some(taking) = &mut self.taking {
             taking.has_met_damage = true;
         }
+    }
+
+    pub fn on_lost(&mut self, cx: &Context<C>) {
+        self.is_lost = true;
+        tracing::warn!(group = cx.group_id(), "{SNAPSHOT_LOST}");
+    }
+
+    pub fn is_lost(&self) -> bool {
+        self.is_lost
     }
 
     pub fn replace_stored_state(&mut self) {

@@ -115,12 +115,18 @@ fn a_learner_notices_that_its_leader_is_gone() {
     world.crash(1);
     world.step(3, Event::ConnectionLost { node_id: 1 });
     live(&mut world, 12, &[], &[]);
-    assert_eq!(problems(&world, 3), "the group has no leader: node 1 at host1:1 does not answer");
+    assert_eq!(
+        problems(&world, 3),
+        "the group has no leader that this node knows: node 1 at host1:1 does not answer"
+    );
     // Without a leader it cannot tell whether a voter still counts on it, from before a demotion.
     assert!(!condition(&world, 3).can_stop && !condition(&world, 2).can_stop);
     live(&mut world, 12, &[], &[]);
     assert_eq!(world.status(3).leader, None, "clients are not sent to a leader that is gone");
-    assert_eq!(problems(&world, 3), "the group has no leader: node 1 at host1:1 does not answer");
+    assert_eq!(
+        problems(&world, 3),
+        "the group has no leader that this node knows: node 1 at host1:1 does not answer"
+    );
 }
 
 #[test]

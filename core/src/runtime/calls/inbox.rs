@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use raft::eraftpb::Entry;
@@ -106,6 +107,11 @@ pub(crate) enum Command {
         done: std::sync::mpsc::Sender<()>,
     },
     /// Close the node.
+    /// The result of an audit of the snapshot directory, and how long that took.
+    Audited {
+        lost: Result<Vec<(GroupId, Uuid)>>,
+        duration: Duration,
+    },
     Close,
 }
 
@@ -154,6 +160,10 @@ pub(crate) enum MachineAnswer {
     SnapshotDamaged {
         snapshot: Uuid,
     },
+    /// A stored snapshot could not be sent, because it names no members.
+    SnapshotUnsendable {
+        snapshot: Uuid,
+    },
     /// The state could not be sent to a peer, for a cause on this node.
     StreamFailed(Error),
     StreamPreparing,
@@ -180,6 +190,7 @@ impl MachineAnswer {
             | MachineAnswer::StateLost { .. }
             | MachineAnswer::RestoreDelayed(_)
             | MachineAnswer::SnapshotDamaged { .. }
+            | MachineAnswer::SnapshotUnsendable { .. }
             | MachineAnswer::StreamFailed(_)
             | MachineAnswer::StreamPreparing
             | MachineAnswer::StreamPrepared

@@ -115,6 +115,7 @@ impl EventLoop {
             }
             Command::Machine { key, answer } => self.machine_answered(key, answer),
             Command::FetchedBackup { key, fetched } => self.fetched_backup(key, fetched),
+            Command::Audited { lost, duration } => self.on_audited(lost, duration),
             Command::BackUp { key, call } => self.back_up(key, call),
             Command::SaveState { key, saving } => self.save_state(key, saving),
             Command::EntriesRead { key, low, entries } => {
@@ -176,16 +177,6 @@ impl EventLoop {
         }
     }
 
-    /// Tells every replica whose snapshot has a damaged block. Groups share blocks, so the group
-    /// that found the damage may not be the only one.
-    fn report_damaged_snapshots(&mut self) {
-        for (group_id, snapshot) in self.node.snapshots.with_damaged_blocks() {
-            if let Some(key) = self.keys.get(&group_id).copied() {
-                self.step(key, Event::SnapshotDamaged { snapshot });
-            }
-        }
-    }
-
     fn pass_on_answer(&mut self, key: GroupKey, answer: MachineAnswer) {
         let event = match answer {
             MachineAnswer::Opened(result) => return self.machine_opened(key, result),
@@ -212,6 +203,9 @@ impl EventLoop {
             MachineAnswer::StateHashed(result) => Event::StateHashed { result },
             MachineAnswer::RestoreDelayed(error) => Event::RestoreDelayed { error },
             MachineAnswer::SnapshotDamaged { snapshot } => Event::SnapshotDamaged { snapshot },
+            MachineAnswer::SnapshotUnsendable { snapshot } => {
+                Event::SnapshotUnsendable { snapshot }
+            }
             MachineAnswer::StreamPreparing => Event::StreamPreparing,
             MachineAnswer::StreamPrepared => Event::StreamPrepared,
             MachineAnswer::StreamFailed(error) => Event::StreamFailed { error },

@@ -31,7 +31,7 @@ const GONE_AFTER: Duration = Duration::from_millis(500);
 /// How long the data of a transfer counts as a sign of life.
 const MOVED_WITHIN: Duration = Duration::from_millis(2500);
 
-pub(super) const GROUP_STOPPED: &str = "the group has stopped on this node";
+pub(super) const GROUP_STOPPED: &str = "the group has stopped";
 
 impl EventLoop {
     /// Aborts the incoming transfers that wait for a sender which is gone, or has no further use:
@@ -56,16 +56,16 @@ impl EventLoop {
                 None => now >= since + (1 + SILENT_ELECTIONS_MAX) * election,
             };
             if wait == Wait::Peer && now >= since + election && is_over() {
-                progress.abort("the peer is silent, and does not lead in this term");
+                progress.abort("its sender is silent, and does not lead in this term");
             }
             let is_absent =
                 !self.network.hears(progress.peer()) && !sending_peers.contains(&progress.peer());
             let is_gone = progress.absent.measure(is_absent, now) >= GONE_AFTER;
             if wait == Wait::Peer && now >= since + SILENT_ELECTIONS_MAX * election && is_gone {
-                progress.abort("the peer is silent on all its connections");
+                progress.abort("its sender is silent on all its connections");
             }
             if progress.is_overtaken() {
-                progress.abort("the state has been restored from that of another member");
+                progress.abort("its receiver has been restored from the state of another member");
             }
             if progress
                 .group_and_staleness()

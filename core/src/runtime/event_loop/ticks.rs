@@ -57,6 +57,7 @@ impl EventLoop {
         }
         self.disk.maintenance_due();
         self.node.machine_snapshots.tick(now);
+        self.check_stored_snapshots(now);
         self.report_hanging_disk();
         if let Some(security) = &self.node.security {
             security.warn_of_expiry(self.node.system.unix_seconds());

@@ -91,6 +91,8 @@ pub(crate) struct NodeHandle {
     /// The last node that claimed, without causing a mark, that the data directory was rolled back,
     /// and when.
     rollback_claim: Mutex<Option<(NodeId, Instant)>>,
+    /// Why the last audit of the snapshot directory has failed.
+    pub(in crate::runtime) audit_failure: Mutex<Option<String>>,
     finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Arc<Control>,
     pub(crate) request_slots: RequestSlots,
@@ -189,6 +191,7 @@ impl NodeHandle {
             inbox,
             ticked_at: Mutex::new(system.now()),
             rollback_claim: Mutex::default(),
+            audit_failure: Mutex::default(),
             system,
             security,
             sync_times: Histogram::default(),
@@ -359,6 +362,8 @@ impl NodeHandle {
     /// See [`crate::Node::health`].
     pub(crate) fn health(&self) -> Health {
         let now = self.system.now();
+        // Read this first: when it ends, the groups have published what the audit has found.
+        let audit_failure = self.audit_failure.lock().clone();
         let groups = self.groups();
         let mut awaited_groups: Vec<GroupId> = self.awaited_groups.lock().iter().copied().collect();
         let runs =
@@ -377,6 +382,7 @@ impl NodeHandle {
                 .lock()
                 .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
+            audit_failure,
             checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),
             oldest_storage_call: self.storage_calls.oldest(now),

@@ -39,6 +39,8 @@ pub(super) struct NodeFacts<'a> {
     pub shortages: Vec<String>,
     /// Why the snapshot store is not open.
     pub storage_problem: Option<String>,
+    /// Why the snapshot directory cannot be listed.
+    pub audit_failure: Option<String>,
     /// The call of the program's checkpoint store that hangs.
     pub checkpoint_hang: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
@@ -52,7 +54,9 @@ pub(super) struct NodeFacts<'a> {
 
 pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
     let mut problems = facts.problems();
-    let mut can_stop = !facts.is_stuck();
+    // Its state machines may have the only copy of their states on this node.
+    let needs_memory = facts.audit_failure.is_some() && facts.status.failure.is_none();
+    let mut can_stop = !facts.is_stuck() && (facts.is_closing || !needs_memory);
     for group in groups {
         let (of_group, group_can_stop) = group.health();
         let group_id = group.options.group_id;
@@ -118,6 +122,7 @@ impl NodeFacts<'_> {
         }
         problems.extend(self.checkpoint_hang.clone());
         problems.extend(self.storage_problem.clone());
+        problems.extend(self.audit_failure.clone());
         if let Some((method, age)) =
             self.oldest_storage_call.filter(|(_, age)| *age >= STORAGE_CALL_MAX)
         {
@@ -153,6 +158,7 @@ mod tests {
             rollback_claim: None,
             shortages: Vec::new(),
             storage_problem: None,
+            audit_failure: None,
             checkpoint_hang: None,
             awaited_groups: Vec::new(),
             missed_groups: Vec::new(),

@@ -148,6 +148,20 @@ impl Stream for LimitedStream {
         Ok(written)
     }
 
+    fn read_unmetered(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
+        self.progress.check_not_aborted()?;
+        let timeout = self.begin_wait(timeout);
+        self.stream.read_or_buffer(buffer, timeout)?.ok_or_else(|| {
+            // A long TLS record is arriving.
+            self.moved(0);
+            io::ErrorKind::Interrupted.into()
+        })
+    }
+
+    fn write_unmetered(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
+        self.stream.write(bytes, timeout)
+    }
+
     fn has_input(&self) -> bool {
         self.stream.has_input()
     }

@@ -58,7 +58,9 @@ fn receive_over(
     let (mut admitted, mut reuses_state, mut received_bytes) = (None, false, 0);
     let accept = |begin: &Begin| {
         let group = accept(transfers, peer, begin)?;
-        let others = transfers.incoming.add(begin, progress, group.has_lost_state());
+        // A state that ends beyond the log must replace that too.
+        let lost_until = group.has_lost_state().then(|| group.status().last_index);
+        let others = transfers.incoming.add(begin, progress, |index| Some(index) <= lost_until);
         await_end(transfers, &others, progress, stall_max / 8);
         let place = transfers.scarcity.admit(begin.point.group_id, transfers.reading())?;
         reuses_state = group.options.snapshot_reuse_state;

@@ -85,7 +85,10 @@ impl SnapshotTransfer {
         let is_damaged =
             result.is_err() && self.transfers.store.has_damaged_block(group_id, snapshot);
         if !names_members || is_damaged {
-            let answer = MachineAnswer::SnapshotDamaged { snapshot };
+            let answer = match is_damaged {
+                true => MachineAnswer::SnapshotDamaged { snapshot },
+                false => MachineAnswer::SnapshotUnsendable { snapshot },
+            };
             // This fails only after close, when the result is no longer needed.
             let _ = self.transfers.inbox.command(Command::Machine { key: self.key, answer });
         }
@@ -109,6 +112,7 @@ impl SnapshotTransfer {
             leader_term: self.order.term,
             point,
             stream_bytes,
+            accepts_pings: true,
         }
     }
 

@@ -8,14 +8,14 @@ use super::super::calls::inbox::Inbox;
 use super::super::calls::running_groups::RunningGroups;
 use super::super::connections::BlockingConnections;
 use super::super::system::System;
-use super::progress::{Direction, Progress};
+use super::progress::{Direction, Progress, TransferStage};
 use super::rate_limit::RateLimit;
 use super::scarcity::{Reading, Scarcity};
 use crate::disk::Disk;
 use crate::os::lock::Mutex;
 use crate::snapshot::{Begin, SnapshotStore};
 use crate::types::error::{Code, Error};
-use crate::types::ids::{GroupId, NodeId, RaftId, Term};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term};
 
 pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) node_id: NodeId,
@@ -42,32 +42,38 @@ pub(in crate::runtime) struct IncomingTransfers(Mutex<Vec<Incoming>>);
 struct Incoming {
     recipient: (GroupId, RaftId),
     term: Term,
+    index: Index,
     progress: Weak<Progress>,
 }
 
 impl IncomingTransfers {
-    /// Returns the other transfers to the same replica, and aborts those that this one replaces: an
-    /// earlier one of the same sender, and one of an earlier term. Raft ignores the latter, but it
-    /// is of use if the replica `has_lost_state`.
+    /// Returns the other transfers to the same replica. Of two from one sender, it aborts the
+    /// earlier one. Of two terms, it aborts that of the earlier term, which Raft ignores, unless
+    /// the state at its index `replaces_lost_state`.
     pub(super) fn add(
         &self,
         begin: &Begin,
         progress: &Arc<Progress>,
-        has_lost_state: bool,
+        replaces_lost_state: impl Fn(Index) -> bool,
     ) -> Vec<Arc<Progress>> {
-        let (recipient, term) = ((begin.point.group_id, begin.to), begin.leader_term);
+        const STALE: &str = "a transfer of a later term has taken its place";
+        let (recipient, term, index) =
+            ((begin.point.group_id, begin.to), begin.leader_term, begin.point.index);
         let (mut running, mut others) = (self.0.lock(), Vec::new());
         running.retain(|old| old.progress.strong_count() > 0);
         for old in running.iter().filter(|old| old.recipient == recipient) {
             let Some(other) = old.progress.upgrade() else { continue };
-            if other.peer() == progress.peer() {
-                other.abort("the peer has begun another transfer in its place");
-            } else if old.term < term && !has_lost_state {
-                other.abort("a transfer of a later term has taken its place");
+            let is_running = !other.is_aborted() && other.stage() != TransferStage::Ended;
+            if term < old.term && is_running && !replaces_lost_state(index) {
+                progress.abort(STALE);
+            } else if other.peer() == progress.peer() {
+                other.abort("its sender has begun another transfer in its place");
+            } else if old.term < term && !replaces_lost_state(old.index) {
+                other.abort(STALE);
             }
             others.push(other);
         }
-        running.push(Incoming { recipient, term, progress: Arc::downgrade(progress) });
+        running.push(Incoming { recipient, term, index, progress: Arc::downgrade(progress) });
         others
     }
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{mpsc, Arc};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::*;
 use crate::disk::{Disk, MemoryDisk};
@@ -20,7 +20,8 @@ use crate::snapshot::{
     receive_snapshot, send_snapshot, BlockSizes, DirectoryStorage, Manifest, SnapshotStore, Source,
 };
 use crate::types::storage::Storage;
-use crate::wire::frame::HEADER_BYTES;
+use crate::wire::frame::{encode, HEADER_BYTES};
+use crate::wire::FrameKind;
 
 const SMALL: BlockSizes =
     BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
@@ -52,6 +53,7 @@ fn begin() -> Begin {
         leader_term: 6,
         point,
         stream_bytes,
+        accepts_pings: true,
     }
 }
 
@@ -965,4 +967,105 @@ fn a_state_of_any_length_arrives() {
     sender.join().unwrap().unwrap();
     assert_eq!(manifest.stream_bytes, mib << 20);
     assert_eq!(storage.blocks.load(Ordering::Relaxed), manifest.blocks.len() as u64);
+}
+
+/// A connection whose clock runs a thousand times as fast. Reports each ping that it sends.
+struct Hurried {
+    stream: TcpStream,
+    begun_at: Instant,
+    pinged: mpsc::Sender<()>,
+}
+
+fn hurried(stream: TcpStream) -> (Box<dyn Stream>, mpsc::Receiver<()>) {
+    let (pinged, pings) = mpsc::channel();
+    (Box::new(Hurried { stream, begun_at: Instant::now(), pinged }), pings)
+}
+
+impl Stream for Hurried {
+    fn prepare(&self) -> std::io::Result<()> {
+        self.stream.prepare()
+    }
+
+    fn now(&self) -> Instant {
+        self.begun_at + 1000 * self.begun_at.elapsed()
+    }
+
+    fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> std::io::Result<usize> {
+        Stream::read(&mut self.stream, buffer, (timeout / 1000).max(Duration::from_micros(1)))
+    }
+
+    fn write(&mut self, bytes: &[u8], timeout: Duration) -> std::io::Result<usize> {
+        if bytes == encode(FrameKind::Ping, &[]) {
+            self.pinged.send(()).unwrap_or_default();
+        }
+        Stream::write(&mut self.stream, bytes, timeout)
+    }
+
+    fn has_input(&self) -> bool {
+        self.stream.has_input()
+    }
+
+    fn shut_down(&self, how: Shutdown) -> std::io::Result<()> {
+        self.stream.shut_down(how)
+    }
+
+    fn try_clone(&self) -> std::io::Result<Box<dyn Stream>> {
+        Stream::try_clone(&self.stream)
+    }
+}
+
+fn await_pings(pings: &mpsc::Receiver<()>) {
+    pings.try_iter().for_each(drop);
+    (0..3).for_each(|_| pings.recv_timeout(STALL_MAX).expect("the connection is not idle"));
+}
+
+#[test]
+fn a_connection_is_not_idle_while_either_end_is_in_a_callback() {
+    struct Pausing(mpsc::Receiver<()>);
+    impl PreparedSnapshot for Pausing {
+        fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+            for piece in content(9000).chunks(3000) {
+                await_pings(&self.0);
+                writer.write_all(piece)?;
+            }
+            Ok(())
+        }
+    }
+    // Only one that has blocks answers every offer.
+    let (_, used) = empty_store();
+    let mut writer = used.begin(SnapshotPoint { group_id: 4, ..point() }).unwrap();
+    writer.write_all(b"other").unwrap();
+    writer.finish(Ok(())).unwrap();
+    for store in [empty_store().1, used] {
+        let (ours, theirs) = connection();
+        let ((ours, of_sender), (theirs, of_receiver)) = (hurried(ours), hurried(theirs));
+        let (source, stall_max) = (live_from(Pausing(of_receiver)), 1000 * STALL_MAX);
+        let sender = thread::spawn(move || send_snapshot(ours, &begin(), source, stall_max, drop));
+        let mut pings_of_sender = Some(of_sender);
+        // After the last block, the sender waits for the acknowledgement.
+        let progress = |bytes| {
+            pings_of_sender.take_if(|_| bytes == 9000).inspect(await_pings);
+        };
+        receive_snapshot(theirs, &store, |_| Ok(()), u64::MAX, stall_max, progress).unwrap();
+        sender.join().unwrap().unwrap();
+        assert!(read(&store) == content(9000));
+    }
+}
+
+#[test]
+fn pings_are_no_progress_and_an_earlier_build_gets_none() {
+    for accepts_pings in [true, false] {
+        let (ours, theirs) = connection();
+        let ((theirs, pings), mut raw) = (hurried(theirs), Stream::try_clone(&ours).unwrap());
+        let mut framed = FramedStream::new(ours, STALL_MAX).unwrap();
+        framed.send(&Message::Begin(Begin { accepts_pings, ..begin() }).encode(), &[]).unwrap();
+        let receiver = thread::spawn(move || {
+            receive_snapshot(theirs, &empty_store().1, |_| Ok(()), u64::MAX, 10 * STALL_MAX, drop)
+        });
+        while accepts_pings && !receiver.is_finished() {
+            let _ = raw.write(&encode(FrameKind::Ping, &[]), STALL_MAX);
+        }
+        assert_eq!(receiver.join().unwrap().unwrap_err().code, Code::Timeout);
+        assert_eq!(pings.try_recv().is_ok(), accepts_pings);
+    }
 }
