@@ -66,6 +66,8 @@ bugs! {
     TrustBlocksFoundAtTheStart,
     /// A failed deletion is not retried until the next snapshot, which an idle group never takes.
     LeaveWhatCouldNotBeDeleted,
+    /// A running node does not notice that files of its snapshots were deleted.
+    NeverAuditSnapshots,
     /// A block is not checked against its name when it is read.
     ReadDamagedBlocks,
     /// A block is deleted with the first of the snapshots that use it.

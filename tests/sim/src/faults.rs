@@ -128,7 +128,7 @@ impl World {
             FaultEnd::Backup { node } if !self.is_healed() => self.set_back(node),
             FaultEnd::Backup { .. } => {}
             FaultEnd::Volume { node } => self.mount_volume(node),
-            FaultEnd::OldImage { node } if self.nodes[node].set_back => self.empty(node),
+            FaultEnd::OldImage { node } if self.nodes[node].set_back => self.end_rollback(node),
             FaultEnd::OldImage { .. } => {}
             FaultEnd::Kill { node, run } => {
                 if self.nodes[node].in_run(run).is_some() {

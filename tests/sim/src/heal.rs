@@ -80,6 +80,9 @@ impl World {
         if self.random.once_in(4) && !self.is_broken() {
             self.disturb_receiver(node, judge);
         }
+        if self.random.once_in(4) && !self.is_broken() {
+            self.delete_snapshots(judge);
+        }
         if !self.is_broken() {
             self.delete_later(judge);
         }
@@ -183,7 +186,7 @@ impl World {
     }
 
     /// Reports a node that has not restarted.
-    fn not_restarted(&mut self, last_run: RunId) -> Option<String> {
+    pub fn not_restarted(&mut self, last_run: RunId) -> Option<String> {
         let survives = |node: &&Node| node.run().is_none_or(|run| run.id <= last_run);
         let node = self.nodes.iter().find(survives)?;
         Some(format!("node {} does not restart", node.index + 1))

@@ -58,6 +58,8 @@ pub struct Node {
     /// An older image of its directory was restored. The directory counts as lost, and
     /// will be emptied.
     pub set_back: bool,
+    /// The runs of the nodes that remember a later state than that image has.
+    pub witnesses: Vec<RunId>,
     /// A bit in its files will be flipped when it is closed gracefully.
     pub flip: bool,
     /// An older image of the directory.

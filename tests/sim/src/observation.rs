@@ -96,6 +96,8 @@ pub enum Observation<'a> {
     Lost { place: Place },
     /// A member has told a node that its directory is an older image.
     ToldOfRollback { place: Place },
+    /// The operator has lifted the mark of such a node by force, so it runs until it is told again.
+    MarkLifted { place: Place },
     /// The operator has made a stopped node the only member of a group, with these records. `held`
     /// is its log afterwards.
     Recovered { place: Place, records: Vec<Record>, held: Held },

@@ -2,7 +2,7 @@
 
 use libraft::ids::Index;
 
-use crate::event::SECOND;
+use crate::event::{Time, SECOND};
 use crate::node::Node;
 use crate::observation::Judge;
 use crate::persistent_faults::Damage;
@@ -10,6 +10,8 @@ use crate::world::{Plan, World};
 
 /// What an entry counts toward `snapshot_log_bytes` in addition to its data.
 const ENTRY_OVERHEAD_BYTES: u64 = 32;
+/// The pause between two audits of a small snapshot directory, and a margin.
+const AUDITED_WITHIN: Time = 3 * SECOND / 2;
 
 impl World {
     /// Reports a member whose log exceeds a limit. Every node has just been restarted, so this
@@ -58,6 +60,35 @@ impl World {
         self.crash(node, false, SECOND);
         self.damage_snapshots(node, &[Damage::Lost]);
         self.nodes[node].stores.clear();
+        self.wait_until_equal(judge);
+    }
+
+    /// Deletes files of the snapshots of all running nodes. Once all say that they are healthy, the
+    /// power fails, and the groups must still have their states.
+    pub fn delete_snapshots(&mut self, judge: &mut dyn Judge) {
+        self.hub.count("snapshots deleted under running nodes");
+        let audited = self.nodes.iter().filter(|node| node.storage.is_none());
+        for node in Vec::from_iter(audited.map(|node| node.index)) {
+            self.damage_snapshots(node, &[Damage::None, Damage::Lost]);
+        }
+        self.run_for(AUDITED_WITHIN, judge);
+        self.wait_for(&|world| world.not_healthy(), judge);
+        if self.is_broken() {
+            return;
+        }
+        let (members, last_run) = (self.replicas(), self.last_run);
+        (0..self.nodes.len()).for_each(|node| self.crash(node, true, SECOND));
+        self.are_repairs_paused = true;
+        self.wait_for(&|world| world.not_restarted(last_run), judge);
+        let lacks_state = |world: &mut World| {
+            let (group, node) = members.iter().find(|(group, node)| {
+                let status = world.status_on(*node, world.groups[*group].options.group_id);
+                !status.is_some_and(|status| status.healthy)
+            })?;
+            Some(format!("node {} does not get the state of group {} back", node + 1, group + 1))
+        };
+        self.wait_for(&lacks_state, judge);
+        self.are_repairs_paused = false;
         self.wait_until_equal(judge);
     }
 

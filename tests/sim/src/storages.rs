@@ -84,8 +84,11 @@ impl World {
     }
 
     /// The operator deletes the states of a node's state machines, and some files of its snapshots,
-    /// but not its log.
+    /// but not its log. Or only those files, while the node runs.
     pub fn lose_state(&mut self, node: usize) {
+        if self.random.once_in(4) {
+            return self.lose_objects(node, Fault::LostObject);
+        }
         if self.begin_loss(node) {
             self.hub.count("states deleted");
             self.crash(node, false, SECOND);

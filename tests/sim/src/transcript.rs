@@ -70,6 +70,7 @@ impl fmt::Display for Observation<'_> {
                 write!(f, "{place} opens: {}", held.join("; "))
             }
             Observation::ToldOfRollback { place } => write!(f, "{place} is told of its rollback"),
+            Observation::MarkLifted { place } => write!(f, "the mark of {place} is lifted"),
             Observation::Recovered { place, held, .. } => {
                 write!(f, "{place} is made the only member of {held}")
             }

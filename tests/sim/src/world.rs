@@ -56,6 +56,8 @@ pub struct World {
     pub healed_at: Option<Time>,
     /// The operator repairs nothing for now.
     pub are_repairs_paused: bool,
+    /// All nodes have once moved at the same time.
+    pub has_moved_whole: bool,
     /// Clients make no more calls.
     pub quiet: bool,
 }
@@ -159,6 +161,7 @@ impl World {
             last_run: 0,
             healed_at: None,
             are_repairs_paused: false,
+            has_moved_whole: false,
             quiet: false,
             hub,
         };
@@ -316,8 +319,10 @@ impl World {
     }
 
     fn start_group(&mut self, node: usize, run: RunId, group: usize) {
+        let moved = self.list_after_move(node, self.groups[group].options.group_id);
         let (plan, known) = (&self.groups[group], &mut self.nodes[node]);
         let mut options = plan.options_on(node, &self.hub.core().net);
+        options.initial_members = moved.unwrap_or(options.initial_members);
         options.machine_version = options.machine_version.max(known.machine_version);
         let group_id = options.group_id;
         let (timeout, is_set_back) = (options.proposal_timeout_ms * MS, known.set_back);
@@ -531,6 +536,7 @@ impl Node {
             down_since: 0,
             damaged: false,
             set_back: false,
+            witnesses: Vec::new(),
             flip: false,
             image: None,
             image_of: None,

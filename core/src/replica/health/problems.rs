@@ -519,7 +519,7 @@ impl<C> Diagnosis<'_, C> {
             let is_served = self.snapshots.recipients().any(|recipient| recipient == raft_id);
             let problem = problem?;
             let waits = match is_served && roster.answers(raft_id) {
-                true if problem.ends_with("waits for a snapshot") => " from this node",
+                true if problem.ends_with(Impairment::LostState.description()) => " from this node",
                 true => ", and waits for a snapshot from this node",
                 false => "",
             };

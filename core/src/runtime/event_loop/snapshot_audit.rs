@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use super::super::background::catch_panic;
 use super::super::calls::inbox::Command;
 use super::EventLoop;
+use crate::deliberate::{is_on, Bug};
 use crate::replica::Event;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};
@@ -38,7 +39,10 @@ impl EventLoop {
             self.report_damaged_snapshots();
         }
         let is_due = matches!(self.audit, Audit::DueAt(at) if now >= at);
-        if !is_due || self.node.options.snapshot_storage.is_some() {
+        if !is_due
+            || self.node.options.snapshot_storage.is_some()
+            || is_on(Bug::NeverAuditSnapshots)
+        {
             return;
         }
         self.audit = Audit::Running;

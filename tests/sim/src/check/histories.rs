@@ -148,6 +148,10 @@ impl Histories {
         self.rolled_back.insert(place);
     }
 
+    pub fn mark_lifted(&mut self, place: Place) {
+        self.rolled_back.remove(&place);
+    }
+
     /// A member that has forgotten its votes never participates again under the same raft id.
     pub fn require_votes_retained(
         &self,

@@ -290,6 +290,10 @@ impl Judge for Checks {
                 self.histories.rolled_back(*place);
                 Ok(())
             }
+            Observation::MarkLifted { place } => {
+                self.histories.mark_lifted(*place);
+                Ok(())
+            }
             Observation::Recovered { place, records, held } => {
                 self.recovered(*place, records, held)
             }

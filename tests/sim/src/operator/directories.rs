@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use libraft::directory::Mark;
 use libraft::disk::MemoryDisk;
 use libraft::error::{Code, Error, Result};
 use libraft::ids::{GroupId, Uuid};
@@ -174,10 +175,32 @@ impl World {
         let Some(image) = known.image.take() else { return };
         ((known.disk, known.stores), known.image_of, known.set_back) = (image, None, true);
         known.views.clear();
+        known.witnesses = witnesses;
         self.may_lose_blocks(node, false);
+        self.face_witnesses(node);
+    }
+
+    /// The operator deals with a directory that was rolled back: empties it, or does what `raftctl
+    /// lift-mark --force` does, whether or not it is marked. Its witnesses must mark it again.
+    pub fn end_rollback(&mut self, node: usize) {
+        if self.is_healed() || self.random.once_in(2) {
+            return self.empty(node);
+        }
+        self.halt(node);
+        let (place, data) =
+            (self.nodes[node].place(), Folder::new(&self.hub, &self.nodes[node].disk, ""));
+        if data.is_ok_and(|data| Mark::lift(&data).is_ok()) {
+            self.hub.count("marks lifted");
+        }
+        // Even a failed command may have deleted the file.
+        self.hub.observe(move |see| see(&Observation::MarkLifted { place }));
+        self.face_witnesses(node);
+    }
+
+    fn face_witnesses(&mut self, node: usize) {
         let lasts = 3 * SECOND + 2 * self.swarm.lasts(&mut self.random);
         let mut core = self.hub.core();
-        core.net.witnesses.insert(node, witnesses);
+        core.net.witnesses.insert(node, self.nodes[node].witnesses.clone());
         core.after(lasts, Event::FaultEnd(FaultEnd::OldImage { node }));
     }
 

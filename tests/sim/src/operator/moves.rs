@@ -1,7 +1,8 @@
-//! A node restarts at another address, and the operator sets that address some time later. All
-//! other faults and actions continue in between.
+//! A node restarts at another address, or all do, and the operator sets the addresses some time
+//! later. All other faults and actions continue in between.
 
-use libraft::{Change, Member};
+use libraft::ids::GroupId;
+use libraft::{Change, InitialMember, Member};
 
 use crate::world::World;
 
@@ -22,7 +23,26 @@ impl World {
         if !(0..self.groups.len() * nodes).map(|at| (at / nodes, at % nodes)).all(lists_all) {
             return;
         }
+        if self.random.once_in(4) {
+            self.hub.count("clusters that move");
+            self.has_moved_whole = true;
+            return (0..nodes).for_each(|node| self.rename(node));
+        }
         self.hub.count("nodes that move");
+        self.rename(node);
+    }
+
+    /// After all nodes have moved, the manual has each pass the new addresses as `initial_members`
+    /// of the groups that it holds. The programs keep doing so.
+    pub fn list_after_move(&self, node: usize, group_id: GroupId) -> Option<Vec<InitialMember>> {
+        let member =
+            |node: usize| InitialMember { node_id: node as u64 + 1, address: self.address(node) };
+        let originals = self.nodes.iter().filter(|node| !node.is_copy).map(|node| node.index);
+        (self.has_moved_whole && self.nodes[node].views.contains_key(&group_id))
+            .then(|| originals.map(member).collect())
+    }
+
+    fn rename(&mut self, node: usize) {
         self.halt(node);
         self.hub.core().net.rename(node);
         let address = self.address(node);

@@ -236,6 +236,7 @@ pub const TABLE: &[Row] = &[
         )],
     ),
     row(Bug::LeaveWhatCouldNotBeDeleted, &[worlds(40)]),
+    row(Bug::NeverAuditSnapshots, &[worlds(200)]),
     row(
         Bug::ReadDamagedBlocks,
         &[
