@@ -511,6 +511,24 @@ fn a_restore_keeps_the_version_of_the_state_machine_and_refuses_an_older_program
     }
 }
 
+#[test]
+fn a_restored_group_replaces_its_copy_of_the_backup_if_that_is_deleted() {
+    let (old, new) = (Folder::new(), Folder::new());
+    let archive = open_archive(&old.node(9));
+    let member = cluster(&old, 1, |_| Behaviour::default()).remove(0);
+    propose(&member.group, "kept").and_then(|_| back_up(&member.group, &archive)).unwrap();
+    let restore = |options| restoring(&archive, options);
+    let member = cluster_with(&new, 1, |_| Behaviour::default(), restore).remove(0);
+    let manifests = new.node(1).join("snapshots/manifests");
+    std::fs::remove_dir_all(&manifests).unwrap();
+    let is_replaced = || manifests.exists() && member.node.health().unwrap().healthy;
+    eventually("a new snapshot", || is_replaced().then_some(()));
+    member.node.close().wait().unwrap();
+    let again = again(&new, 1);
+    again.group.wait_ready(TIMEOUT).wait().unwrap();
+    assert_eq!(again.probe.texts(), ["kept"]);
+}
+
 fn again(folder: &Folder, node_id: u64) -> Member {
     reopen(folder, node_id, group_options(&[]), Behaviour::default())
 }

@@ -322,6 +322,8 @@ impl World {
         let moved = self.list_after_move(node, self.groups[group].options.group_id);
         let (plan, known) = (&self.groups[group], &mut self.nodes[node]);
         let mut options = plan.options_on(node, &self.hub.core().net);
+        // A group of one needs no addresses, and must still refuse to grow.
+        let moved = moved.filter(|_| options.initial_members.len() != 1);
         options.initial_members = moved.unwrap_or(options.initial_members);
         options.machine_version = options.machine_version.max(known.machine_version);
         let group_id = options.group_id;

@@ -133,23 +133,29 @@ impl<C> SnapshotHandler<'_, C> {
     /// A stored snapshot is damaged. If it is the newest, another is taken: a start and other
     /// members may need it.
     pub fn on_damaged(&mut self, snapshot: Uuid) {
-        if self.replace(snapshot) && !self.cx.has_on_disk_machine() {
+        let is_in_memory = !self.cx.has_on_disk_machine();
+        let is_newest = match self.consensus.log().snapshot() {
+            Some(newest) => newest.snapshot == snapshot,
+            // The log knows only those that can be sent, and not the backup that it begins with.
+            None => is_in_memory && self.machine.has_state() && !self.snapshots.schedule.is_lost(),
+        };
+        if is_newest {
+            self.replace();
+        }
+        if is_newest && is_in_memory {
             self.snapshots.schedule.on_lost(self.cx);
         }
     }
 
     pub fn on_unsendable(&mut self, snapshot: Uuid) {
-        self.replace(snapshot);
+        if self.consensus.log().snapshot().is_some_and(|newest| newest.snapshot == snapshot) {
+            self.replace();
+        }
     }
 
-    /// Returns whether the snapshot was the newest. Others need no replacement.
-    fn replace(&mut self, snapshot: Uuid) -> bool {
-        let is_newest = self.consensus.log().snapshot().is_some_and(|it| it.snapshot == snapshot);
-        if is_newest {
-            self.consensus.log_mut().drop_snapshot();
-            self.snapshots.schedule.replace_damaged();
-        }
-        is_newest
+    fn replace(&mut self) {
+        self.consensus.log_mut().drop_snapshot();
+        self.snapshots.schedule.replace_damaged();
     }
 
     /// Compacts the log as far as the newest snapshot allows.
