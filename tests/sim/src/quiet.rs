@@ -67,7 +67,10 @@ impl World {
     /// power fails, and the groups must still have their states.
     pub fn delete_snapshots(&mut self, judge: &mut dyn Judge) {
         self.hub.count("snapshots deleted under running nodes");
-        let audited = self.nodes.iter().filter(|node| node.storage.is_none());
+        let (members, groups) = (self.replicas(), self.groups.len());
+        // A removed replica takes no snapshots.
+        let is_member = |node| (0..groups).all(|group| members.contains(&(group, node)));
+        let audited = self.nodes.iter().filter(|it| it.storage.is_none() && is_member(it.index));
         for node in Vec::from_iter(audited.map(|node| node.index)) {
             self.damage_snapshots(node, &[Damage::None, Damage::Lost]);
         }
@@ -76,7 +79,7 @@ impl World {
         if self.is_broken() {
             return;
         }
-        let (members, last_run) = (self.replicas(), self.last_run);
+        let last_run = self.last_run;
         (0..self.nodes.len()).for_each(|node| self.crash(node, true, SECOND));
         self.are_repairs_paused = true;
         self.wait_for(&|world| world.not_restarted(last_run), judge);

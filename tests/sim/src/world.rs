@@ -56,8 +56,8 @@ pub struct World {
     pub healed_at: Option<Time>,
     /// The operator repairs nothing for now.
     pub are_repairs_paused: bool,
-    /// All nodes have once moved at the same time.
-    pub has_moved_whole: bool,
+    /// The directories that have moved at the same time as all others.
+    pub moved_together: BTreeSet<Place>,
     /// Clients make no more calls.
     pub quiet: bool,
 }
@@ -161,7 +161,7 @@ impl World {
             last_run: 0,
             healed_at: None,
             are_repairs_paused: false,
-            has_moved_whole: false,
+            moved_together: BTreeSet::new(),
             quiet: false,
             hub,
         };

@@ -4,6 +4,7 @@
 use libraft::ids::GroupId;
 use libraft::{Change, InitialMember, Member};
 
+use crate::node::Node;
 use crate::world::World;
 
 impl World {
@@ -25,7 +26,7 @@ impl World {
         }
         if self.random.once_in(4) {
             self.hub.count("clusters that move");
-            self.has_moved_whole = true;
+            self.moved_together.extend(self.nodes.iter().map(Node::place));
             return (0..nodes).for_each(|node| self.rename(node));
         }
         self.hub.count("nodes that move");
@@ -38,7 +39,9 @@ impl World {
         let member =
             |node: usize| InitialMember { node_id: node as u64 + 1, address: self.address(node) };
         let originals = self.nodes.iter().filter(|node| !node.is_copy).map(|node| node.index);
-        (self.has_moved_whole && self.nodes[node].views.contains_key(&group_id))
+        let known = &self.nodes[node];
+        let has_formed = known.views.get(&group_id).is_some_and(|view| view.commit > 1);
+        (has_formed && self.moved_together.contains(&known.place()))
             .then(|| originals.map(member).collect())
     }
 
