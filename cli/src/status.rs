@@ -149,8 +149,12 @@ pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
     let views = leader_views(&target.directory, needing.clone());
     let mut reasons: Vec<String> =
         needing.zip(views).map(|(own, view)| cannot_stop_reason(own, &view)).collect();
-    if !can_stop && reasons.is_empty() {
-        reasons.extend(problems(&status).into_iter().map(str::to_string));
+    if !can_stop {
+        // Those of the node itself may be a reason too.
+        let is_explained = !reasons.is_empty();
+        let own =
+            problems(&status).into_iter().filter(|it| !(is_explained && it.starts_with("group ")));
+        reasons.extend(own.map(str::to_string));
     }
     if target.json {
         println!("{}", json!({ "can_stop": can_stop, "reasons": reasons }));

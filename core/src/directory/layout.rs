@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use super::identity::{Identity, CLUSTER_BYTES_MAX, FORMAT_VERSION, NEW_FILE};
+use super::identity::{Identity, CLUSTER_BYTES_MAX, FILE, FORMAT_VERSION, NEW_FILE};
 use crate::deliberate::{is_on, Bug};
 use crate::disk::Disk;
 use crate::types::error::{Code, Error, Result};
@@ -37,7 +37,7 @@ pub fn claim(
             Some(log) => Part { name: "log", if_lost: LOG_LOST, disk: log, folder: root },
             None => Part { name: "log", if_lost: LOG_LOST, disk: data, folder: Path::new("log") },
         },
-        Part { name: "snapshot", if_lost: SNAPSHOTS_LOST, disk: snapshots, folder: root },
+        Part::of_snapshots(snapshots),
     ];
     let stored = Identity::load(data, root)?;
     match &stored {
@@ -66,6 +66,26 @@ pub fn claim(
     Ok(identity)
 }
 
+/// Checks that the snapshot directory of a running node is still the one that it has claimed.
+pub fn check_snapshot_owner(
+    snapshots: &dyn Disk,
+    identity: &Identity,
+    data: &dyn Disk,
+) -> Result<()> {
+    let part = Part::of_snapshots(snapshots);
+    if let Some(owner) = Identity::load(snapshots, part.folder)? {
+        return part.check_owner(&owner, identity, data);
+    }
+    let message = format!(
+        "{} has vanished from its directory: check that its disk is mounted. If the content of \
+         that directory is lost, create it if need be, and copy the file of that name from the \
+         data directory into it, as the user that runs the node. An in-memory state may have no \
+         other copy until the node is healthy again",
+        snapshots.display(Path::new(FILE))
+    );
+    Err(Error::rejected(Code::Io, message))
+}
+
 const LOG_LOST: [&str; 2] =
     ["the node must not vote, because it has lost its votes and entries", Error::REPLACE_NODE];
 /// This repair is not automatic. If the disk were merely unmounted, the node would write snapshots
@@ -86,6 +106,10 @@ struct Part<'a> {
 }
 
 impl Part<'_> {
+    fn of_snapshots(disk: &dyn Disk) -> Part<'_> {
+        Part { name: "snapshot", if_lost: SNAPSHOTS_LOST, disk, folder: Path::new("") }
+    }
+
     /// Whether the folder holds its copy of the identity. Fails if a copy that should exist is
     /// missing, or if the folder holds another identity.
     fn is_marked(&self, identity: &Identity, data: &dyn Disk) -> Result<bool> {

@@ -32,9 +32,8 @@ mod mark;
 mod presence;
 mod receipt;
 
-pub(crate) use identity::FILE as IDENTITY_FILE;
 pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX};
-pub use layout::{claim, Claim};
+pub use layout::{check_snapshot_owner, claim, Claim};
 pub use mark::Mark;
 pub(crate) use presence::Presence;
 pub use receipt::{Receipt, Secret};

@@ -16,6 +16,8 @@ use crate::types::error::{Code, Error, Result};
 const WAITING_MAX: usize = 16;
 /// Limit on scheduled backups and prunes in progress, including those whose archive hangs.
 pub(in crate::runtime) const SCHEDULED_JOBS_MAX: usize = 64;
+/// How long a node that closes waits for an audit of its snapshots.
+const AUDIT_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The background jobs of a node, by kind. Kinds that could wait for each other have separate
 /// threads.
@@ -29,7 +31,8 @@ pub(in crate::runtime) struct Background {
     /// Saves snapshots, and deletes old ones. This must not wait for a peer, or the log could not
     /// be compacted.
     pub(in crate::runtime) snapshots_saved: Arc<Jobs>,
-    /// Checks that the stored snapshots still exist. This must not wait for a save.
+    /// Checks that the stored snapshots still exist. This must not wait for a save. Its thread
+    /// has a system of its own, so that the node can close without it.
     pub(in crate::runtime) snapshot_audit: Arc<Jobs>,
     /// Sends snapshots.
     pub(in crate::runtime) snapshots_out: Arc<Jobs>,
@@ -54,13 +57,17 @@ pub(in crate::runtime) struct Background {
 }
 
 impl Background {
-    pub(in crate::runtime) fn new(system: &Arc<dyn System>, transfers_max: usize) -> Background {
+    pub(in crate::runtime) fn new(
+        system: &Arc<dyn System>,
+        audit_system: &Arc<dyn System>,
+        transfers_max: usize,
+    ) -> Background {
         Background {
             log_reads: Jobs::new(system, "libraft-reader", 1),
             replica_openings: Jobs::new(system, "libraft-opener", 2),
             log_maintenance: Jobs::new(system, "libraft-journal", 1),
             snapshots_saved: Jobs::new(system, "libraft-save", 4),
-            snapshot_audit: Jobs::new(system, "libraft-audit", 1),
+            snapshot_audit: Jobs::new(audit_system, "libraft-audit", 1),
             snapshots_out: Jobs::new(system, "libraft-snap-tx", transfers_max),
             snapshots_in: Jobs::new(system, "libraft-snap-rx", transfers_max),
             backups: Jobs::new(system, "libraft-backup", 2),
@@ -74,6 +81,20 @@ impl Background {
                 "libraft-remote",
                 request_slots::THREADS_OF_PEERS_MAX,
             ),
+        }
+    }
+
+    /// Stops all jobs, and blocks until they have ended. An audit that hangs is abandoned, since it
+    /// only reads.
+    pub(in crate::runtime) fn stop(&self) {
+        let audit = &self.snapshot_audit;
+        self.all()
+            .into_iter()
+            .filter(|jobs| !Arc::ptr_eq(jobs, audit))
+            .for_each(|jobs| jobs.stop());
+        match audit.stop_within(AUDIT_WAIT_MAX) {
+            true => audit.system.join(),
+            false => tracing::warn!("the snapshot directory hangs; the node closes without it"),
         }
     }
 
@@ -309,4 +330,28 @@ pub(in crate::runtime) fn catch_panic<T>(
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
         Err(Error::unknown(Code::Panicked, format!("{what} panicked; what it did is not known")))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::super::system::OperatingSystem;
+    use super::*;
+
+    #[test]
+    fn a_node_closes_without_an_audit_that_hangs() {
+        let [system, of_audit]: [Arc<dyn System>; 2] =
+            [(); 2].map(|()| Arc::new(OperatingSystem::default()) as _);
+        let background = Background::new(&system, &of_audit, 1);
+        let ((begun, has_begun), (_release, released)) = (mpsc::channel(), mpsc::channel::<()>());
+        background.snapshot_audit.run(move || {
+            begun.send(()).unwrap();
+            let _ = released.recv_timeout(Duration::from_secs(60));
+        });
+        has_begun.recv().unwrap();
+        background.stop();
+        system.join();
+        assert!(!background.snapshot_audit.is_idle());
+    }
 }

@@ -1,7 +1,6 @@
 //! Opens a node's stored data: its log and its snapshots.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::Arc;
 
 use super::snapshots::program_storage::{prefix_of, ProgramStorages};
@@ -9,7 +8,7 @@ use super::snapshots::watched_storage::{StorageCalls, WatchedStorage};
 use super::system::random::Random;
 use super::watched_store::WatchedStore;
 use crate::deliberate::{is_on, Bug};
-use crate::directory::{Identity, Mark, Opening, Presence, IDENTITY_FILE};
+use crate::directory::{check_snapshot_owner, Identity, Mark, Opening, Presence};
 use crate::disk::Disk;
 use crate::log::{
     check_journal_exists, CheckpointPlace, Log, LogOptions, ProgramStore, Record, RecoveredGroup,
@@ -103,8 +102,10 @@ impl Storage {
                 // Snapshots free space in the log, so they may use some of the space that the log
                 // leaves free.
                 let free_bytes_min = log.free_bytes_min() / 2;
+                let (disk, identity, data) =
+                    (disks.snapshots.clone(), identity.clone(), data.clone());
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?
-                    .marked_by(Path::new(IDENTITY_FILE))?;
+                    .owned(move || check_snapshot_owner(&*disk, &identity, &*data));
                 SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
             }
         };

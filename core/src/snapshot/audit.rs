@@ -5,6 +5,7 @@
 //! proves a loss.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use super::block::Block;
 use super::manifest::{Manifest, SnapshotPoint};
@@ -15,12 +16,52 @@ use crate::types::ids::{GroupId, Uuid};
 /// The names of objects.
 type Listing = BTreeSet<String>;
 
+/// Listing a name costs about as much as reading this many bytes, and opening an object as much as
+/// listing this many names.
+const BYTES_PER_NAME: u64 = 1024;
+const NAMES_PER_OBJECT: u64 = 16;
+
+/// The result of an audit.
+pub struct Audit {
+    /// The snapshots in use whose manifest, or one of whose blocks, is missing.
+    pub lost: Vec<(GroupId, Uuid)>,
+    /// How many objects were listed.
+    pub object_count: usize,
+}
+
 impl SnapshotStore {
-    /// Returns the snapshots in use whose manifest, or one of whose blocks, is missing. Does not
-    /// verify the content of the others.
+    /// Checks that the snapshots in use still exist. Does not verify their content.
     ///
     /// **Errors**: any error from the storage.
-    pub fn audit(&self) -> Result<Vec<(GroupId, Uuid)>> {
+    pub fn audit(&self) -> Result<Audit> {
+        let audit = self.find_lost_snapshots();
+        if !audit.as_ref().is_ok_and(|audit| audit.lost.is_empty()) {
+            self.shared.audit_alarms.fetch_add(1, Ordering::AcqRel);
+        }
+        audit
+    }
+
+    /// Grows whenever an audit fails, or finds a loss.
+    pub(super) fn audit_alarms(&self) -> u64 {
+        self.shared.audit_alarms.load(Ordering::Acquire)
+    }
+
+    /// Whether a state machine would start from one of the snapshots. Never accesses the storage.
+    pub fn is_needed(&self) -> bool {
+        !self.catalog().ready().is_empty()
+    }
+
+    /// Records which of these blocks the storage has lost, for example to the expiry rule of a
+    /// bucket.
+    pub(super) fn find_lost_blocks(&self, blocks: &[Block]) -> Result<()> {
+        let cost = |block: &Block| NAMES_PER_OBJECT + u64::from(block.bytes) / BYTES_PER_NAME;
+        // Thousands of small groups must not each list the blocks of all.
+        let is_small = blocks.iter().map(cost).sum::<u64>() < self.catalog().blocks.len() as u64;
+        let listed = if is_small { Vec::new() } else { self.storage().list(BLOCKS)? };
+        self.has_lost_any(unlisted(blocks, &Listing::from_iter(listed))).map(drop)
+    }
+
+    fn find_lost_snapshots(&self) -> Result<Audit> {
         let ready = self.catalog().ready();
         let mut listed = Listing::from_iter(self.storage().list(MANIFESTS)?);
         if ready.iter().any(|manifest| !manifest.blocks.is_empty()) {
@@ -32,14 +73,7 @@ impl SnapshotStore {
                 lost.push((manifest.point.group_id, manifest.point.snapshot));
             }
         }
-        Ok(lost)
-    }
-
-    /// Records which of these blocks the storage has lost, for example to the expiry rule of a
-    /// bucket.
-    pub(super) fn find_lost_blocks(&self, blocks: &[Block]) -> Result<()> {
-        let listed = Listing::from_iter(self.storage().list(BLOCKS)?);
-        self.has_lost_any(unlisted(blocks, &listed)).map(drop)
+        Ok(Audit { lost, object_count: listed.len() })
     }
 
     fn is_lost(&self, manifest: &Manifest, listed: &Listing) -> Result<bool> {

@@ -15,6 +15,8 @@ pub(super) struct BlockTable {
     unsynced: Vec<BlockHash>,
     /// How many syncs have failed.
     failed_syncs: u64,
+    /// How many blocks were found with a wrong content.
+    damage_count: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -23,6 +25,8 @@ struct Entry {
     state: BlockState,
     /// The length of the block; 0 if it is not known yet.
     bytes: u32,
+    /// The table's `damage_count` when the block was last stored or verified.
+    trusted_at: u64,
 }
 
 /// The known state of a block in the storage.
@@ -32,12 +36,25 @@ pub(super) enum BlockState {
     Missing,
     /// Storing, syncing or reading it failed: store it again.
     Failed,
-    /// It was found at startup: verify it before relying on it.
+    /// It was found at startup, or another block was found damaged since: verify it before relying on it.
     Found,
     Stored,
 }
 
+impl Entry {
+    fn state_at(&self, damage_count: u64) -> BlockState {
+        match self.state {
+            BlockState::Stored if self.trusted_at < damage_count => BlockState::Found,
+            state => state,
+        }
+    }
+}
+
 impl BlockTable {
+    pub(super) fn len(&self) -> usize {
+        self.blocks.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.blocks.is_empty()
     }
@@ -46,7 +63,7 @@ impl BlockTable {
     pub(super) fn found(&mut self, hash: BlockHash) {
         let is_trusted = is_on(Bug::TrustBlocksFoundAtTheStart);
         let state = if is_trusted { BlockState::Stored } else { BlockState::Found };
-        let new = Entry { uses: 0, state, bytes: 0 };
+        let new = Entry { uses: 0, state, bytes: 0, trusted_at: 0 };
         if self.blocks.entry(hash).or_insert(new).uses == 0 {
             self.unused.insert(hash);
         }
@@ -69,7 +86,7 @@ impl BlockTable {
 
     /// Adds a reference to a block. The block is kept until every reference is released.
     pub(super) fn add_use(&mut self, hash: BlockHash) {
-        let new = Entry { uses: 0, state: BlockState::Missing, bytes: 0 };
+        let new = Entry { uses: 0, state: BlockState::Missing, bytes: 0, trusted_at: 0 };
         self.blocks.entry(hash).or_insert(new).uses += 1;
         self.unused.remove(&hash);
     }
@@ -81,7 +98,7 @@ impl BlockTable {
         if entry.bytes == 0 {
             entry.bytes = block.bytes;
         }
-        (entry.bytes == block.bytes).then_some(entry.state)
+        (entry.bytes == block.bytes).then_some(entry.state_at(self.damage_count))
     }
 
     pub(super) fn release(&mut self, hashes: &[BlockHash]) {
@@ -124,11 +141,15 @@ impl BlockTable {
 
     /// Records that a block was read and is intact.
     pub(super) fn verified(&mut self, hash: BlockHash) {
-        if let Some(entry) = self.blocks.get_mut(&hash) {
-            if entry.state == BlockState::Found {
-                entry.state = BlockState::Stored;
-            }
+        if self.may_be_intact(&hash) {
+            self.set_state(hash, BlockState::Stored);
         }
+    }
+
+    /// Records that a block has a wrong content. Its cause may have damaged any other block.
+    pub(super) fn damaged(&mut self, hash: BlockHash) {
+        self.damage_count += 1;
+        self.failed(hash);
     }
 
     pub(super) fn failed(&mut self, hash: BlockHash) {
@@ -143,9 +164,14 @@ impl BlockTable {
         self.blocks.get(hash).is_some_and(|entry| entry.state == BlockState::Stored)
     }
 
+    /// Whether a block was stored or verified since any other was found damaged.
+    pub(super) fn is_trusted(&self, hash: &BlockHash) -> bool {
+        self.blocks.get(hash).is_some_and(|it| it.state_at(self.damage_count) == BlockState::Stored)
+    }
+
     fn set_state(&mut self, hash: BlockHash, state: BlockState) {
         if let Some(entry) = self.blocks.get_mut(&hash) {
-            entry.state = state;
+            (entry.state, entry.trusted_at) = (state, self.damage_count);
         }
     }
 

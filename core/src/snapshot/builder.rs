@@ -25,6 +25,8 @@ pub struct SnapshotBuilder {
     reuses_blocks: bool,
     /// The number of failed syncs when the snapshot began.
     failed_syncs: u64,
+    /// See [`SnapshotStore::audit_alarms`].
+    audit_alarms: u64,
     is_finished: bool,
 }
 
@@ -42,6 +44,7 @@ impl SnapshotBuilder {
         let failed_syncs = store.catalog().blocks.failed_syncs();
         let (blocks, stream_bytes, is_finished) = (Vec::new(), 0, false);
         let builder = SnapshotBuilder {
+            audit_alarms: store.audit_alarms(),
             store,
             point,
             is_received,
@@ -93,7 +96,8 @@ impl SnapshotBuilder {
     /// **Errors**: any error from the storage; `Stopped` if the snapshot was removed in
     /// the meantime.
     pub(crate) fn finish(mut self) -> Result<Arc<Manifest>> {
-        if self.reuses_blocks {
+        // Whatever has deleted other snapshots meanwhile may have deleted new blocks too.
+        if self.reuses_blocks || self.store.audit_alarms() != self.audit_alarms {
             self.store.find_lost_blocks(&self.blocks)?;
         }
         self.sync()?;

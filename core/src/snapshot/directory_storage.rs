@@ -33,8 +33,8 @@ pub struct DirectoryStorage {
     /// A power cut may tear an unsynced block, but that is detected, because a block's name is the
     /// hash of its content.
     is_exclusive: bool,
-    /// A file without which the folder is not the one that was opened.
-    marker: Option<PathBuf>,
+    /// Fails if the folder is not the one that was opened.
+    check_owner: Box<dyn Fn() -> Result<()> + Send + Sync>,
     /// Makes temporary file names unique: two threads may put the same object concurrently.
     next_file: AtomicU64,
     unsynced: Mutex<Unsynced>,
@@ -93,7 +93,7 @@ impl DirectoryStorage {
             disk,
             free_bytes_min,
             is_exclusive: false,
-            marker: None,
+            check_owner: Box::new(|| Ok(())),
             next_file,
             unsynced,
         })
@@ -107,7 +107,9 @@ impl DirectoryStorage {
         let storage = DirectoryStorage { is_exclusive: true, ..storage };
         for folder in FOLDERS.map(Path::new) {
             storage.check_not_linked(folder)?;
-            for name in storage.list_folder(folder)? {
+            let listed = storage.list_folder(folder)?;
+            storage.sync_later(folder, &listed);
+            for name in listed {
                 let path = folder.join(&name);
                 if name.ends_with(NEW) {
                     storage.on_disk("delete", &path, storage.disk.delete(&path))?;
@@ -119,26 +121,21 @@ impl DirectoryStorage {
         Ok(storage)
     }
 
-    /// Makes every put, sync and listing fail while the node's `identity` file is missing, if it
-    /// exists now. Snapshots written in place of an unmounted disk would be hidden later, when the
-    /// log no longer has their entries.
-    pub(crate) fn marked_by(self, identity: &Path) -> Result<DirectoryStorage> {
-        let exists = self.on_disk("examine", identity, self.disk.exists(identity))?;
-        Ok(DirectoryStorage { marker: exists.then(|| identity.to_path_buf()), ..self })
+    /// Makes every put, removal, sync and listing fail while `check` does. Snapshots written in
+    /// place of an unmounted disk would be hidden later, when the log no longer has their entries.
+    pub(crate) fn owned(
+        self,
+        check: impl Fn() -> Result<()> + Send + Sync + 'static,
+    ) -> DirectoryStorage {
+        DirectoryStorage { check_owner: Box::new(check), ..self }
     }
 
-    fn check_marker(&self) -> Result<()> {
-        let Some(marker) = &self.marker else { return Ok(()) };
-        if self.on_disk("examine", marker, self.disk.exists(marker))? {
-            return Ok(());
+    /// The process that put the `listed` objects may have died before syncing their names, and the
+    /// caller may rely on them.
+    fn sync_later(&self, folder: &Path, listed: &[String]) {
+        if !listed.is_empty() {
+            self.unsynced.lock().folders.insert(folder.to_path_buf());
         }
-        let message = format!(
-            "{} has vanished from its directory: check that its disk is mounted. If the content of \
-             that directory is lost, copy the file of that name from the data directory into it, \
-             as the user that runs the node. Do not restart the node until it is healthy again",
-            self.disk.display(marker)
-        );
-        Err(Error::rejected(Code::Io, message))
     }
 
     /// Syncs an unsynced block and gives it its final name, unless a power cut has torn it. An
@@ -336,7 +333,7 @@ fn is_block(path: &Path) -> bool {
 
 impl Storage for DirectoryStorage {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
-        self.check_marker()?;
+        (self.check_owner)()?;
         let path = Path::new(name);
         let folder = path.parent().unwrap_or(Path::new(""));
         self.on_disk("create", folder, self.disk.create_dir(folder))?;
@@ -360,6 +357,7 @@ impl Storage for DirectoryStorage {
     }
 
     fn remove(&self, name: &str) -> Result<()> {
+        (self.check_owner)()?;
         let path = Path::new(name);
         let mut unsynced = self.unsynced.lock();
         // Its space is freed only when the file is closed.
@@ -370,7 +368,7 @@ impl Storage for DirectoryStorage {
             return Ok(());
         }
         // The object may only be hidden.
-        self.check_marker()
+        (self.check_owner)()
     }
 
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
@@ -379,10 +377,8 @@ impl Storage for DirectoryStorage {
         let mut folders = vec![prefix.trim_end_matches('/').to_string()];
         while let Some(folder) = folders.pop() {
             let listed = self.list_folder(Path::new(&folder))?;
-            if !listed.is_empty() {
-                // The process that put them may have died before syncing their names, and the
-                // caller may rely on them.
-                self.unsynced.lock().folders.insert(PathBuf::from(&folder));
+            if !self.is_exclusive {
+                self.sync_later(Path::new(&folder), &listed);
             }
             for name in listed {
                 let name = if folder.is_empty() { name } else { format!("{folder}/{name}") };
@@ -393,7 +389,7 @@ impl Storage for DirectoryStorage {
                 }
             }
         }
-        self.check_marker()?;
+        (self.check_owner)()?;
         names.sort_unstable();
         names.dedup();
         Ok(names)
@@ -405,7 +401,7 @@ impl Storage for DirectoryStorage {
         let mut unsynced = self.unsynced.lock();
         let earlier = unsynced.failure.take();
         let synced = self.sync_blocks(&mut unsynced);
-        self.check_marker().and(earlier.map_or(synced, Err))?;
+        (self.check_owner)().and(earlier.map_or(synced, Err))?;
         let mut result = Ok(());
         while let Some(folder) = unsynced.folders.first() {
             match self.disk.sync_dir(folder) {

@@ -31,6 +31,7 @@ pub mod sender;
 pub mod store;
 pub mod writer;
 
+pub use audit::Audit;
 pub use block::{Block, BlockSizes};
 pub use block_reader::BlockReader;
 pub(crate) use builder::SnapshotBuilder;

@@ -8,7 +8,7 @@
 //! this replica's state. After a crash before that point, the log still continues from the older
 //! snapshot, so that one must not be deleted earlier.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -51,6 +51,8 @@ pub(super) struct Shared {
     unread: Mutex<Option<Unread>>,
     /// A read has found a block missing or damaged since [`SnapshotStore::take_new_damage`].
     has_new_damage: AtomicBool,
+    /// How many audits have failed, or found a loss.
+    pub(super) audit_alarms: AtomicU64,
     pub(super) collector: OnceLock<Collector>,
     waiter: OnceLock<Waiter>,
 }
@@ -64,10 +66,18 @@ impl SnapshotStore {
         unread: Unread,
         block_sizes: BlockSizes,
     ) -> SnapshotStore {
-        let (catalog, has_new_damage, collector, waiter) = Default::default();
+        let (catalog, has_new_damage, audit_alarms, collector, waiter) = Default::default();
         let unread = Mutex::new(Some(unread));
-        let shared =
-            Shared { storage, block_sizes, catalog, unread, has_new_damage, collector, waiter };
+        let shared = Shared {
+            storage,
+            block_sizes,
+            catalog,
+            unread,
+            has_new_damage,
+            audit_alarms,
+            collector,
+            waiter,
+        };
         SnapshotStore { shared: Arc::new(shared) }
     }
 
@@ -275,7 +285,7 @@ impl SnapshotStore {
     /// interrupted transfers.
     pub(super) fn put_block(&self, hash: &BlockHash, content: &[u8]) -> Result<()> {
         let mut catalog = self.catalog();
-        if catalog.blocks.is_stored(hash) {
+        if catalog.blocks.is_trusted(hash) {
             return Ok(());
         }
         // Even if the put fails, the storage may have the block, so it must be removed eventually.
@@ -312,19 +322,24 @@ impl SnapshotStore {
         self.storage().put(name, content)
     }
 
-    /// Reads a block into `content` and verifies its hash.
+    /// Reads a block into `content` and verifies its hash. If that fails, a new snapshot with the
+    /// same block stores it again.
     pub(super) fn read_block(&self, block: &Block, content: &mut Vec<u8>) -> Result<()> {
         let name = block_name(&block.hash);
         let what = match self.storage().get(&name, content)? {
-            false => "is missing",
+            false => {
+                self.catalog().blocks.failed(block.hash);
+                "is missing"
+            }
             true if Block::of(content) == *block || is_on(Bug::ReadDamagedBlocks) => {
                 self.catalog().blocks.verified(block.hash);
                 return Ok(());
             }
-            true => "is damaged: its content does not match the hash in its name",
+            true => {
+                self.catalog().blocks.damaged(block.hash);
+                "is damaged: its content does not match the hash in its name"
+            }
         };
-        // A new snapshot with the same block stores it again.
-        self.catalog().blocks.failed(block.hash);
         self.shared.has_new_damage.store(true, Ordering::Release);
         let message = format!("{} {what}", self.storage().display(&name));
         Err(Error::rejected(Code::Corrupted, message))

@@ -258,6 +258,16 @@ fn an_idle_member_says_that_its_snapshot_directory_is_unmounted_and_keeps_its_sn
     fs::rename(&snapshots, folder.node(9)).unwrap();
     let is_missed = |health: &Health| health.problems.concat().contains("identity has vanished");
     assert!(!eventually("bad health", || Some(health()).filter(is_missed)).can_stop);
+    let is_marked = |it: &Member| it.group.members().unwrap()[2].problem.contains("snapshots");
+    eventually("the leader's diagnosis", || members.iter().any(is_marked).then_some(()));
+    fs::create_dir(&snapshots).unwrap();
+    fs::copy(folder.node(2).join("identity"), snapshots.join("identity")).unwrap();
+    eventually("its cause", || {
+        health().problems.concat().contains("belongs to node 2").then_some(())
+    });
+    take_snapshot(&members[2].group).unwrap_err();
+    assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 1, "it wrote into the wrong directory");
+    fs::remove_dir_all(&snapshots).unwrap();
     fs::rename(folder.node(9), &snapshots).unwrap();
     eventually("health", || health().healthy.then_some(()));
     assert_eq!(manifests(), before);

@@ -130,22 +130,23 @@ impl World {
 
     /// Whether every group keeps a majority with its log and state if this node loses its own.
     pub fn can_lose(&self, node: usize) -> bool {
-        let place = self.nodes[node].place();
-        let created = self.groups.iter().enumerate();
-        let mut created = created.filter(|(_, plan)| plan.created_at <= self.now());
-        !self.lost.contains(&place)
-            && created.all(|(group, plan)| {
-                let kept = self.kept_formation(group);
-                let views = self.holders(plan.options.group_id).map(|(_, view)| view);
-                let mut views = views.filter(|view| Some(view.formation) == kept);
-                let stays = |view: &View, raft_id, voter: Place| {
-                    let node = &self.nodes[voter.node_id as usize - 1];
-                    let may_be_lost = voter == place || node.damaged || node.lost_state.is_some();
-                    !may_be_lost && !self.is_gone(view.formation, raft_id, voter)
-                };
-                kept.is_some()
-                    && views.all(|view| view.has_majority(|id, voter| stays(view, id, voter)))
-            })
+        let mut created =
+            (0..self.groups.len()).filter(|at| self.groups[*at].created_at <= self.now());
+        !self.lost.contains(&self.nodes[node].place())
+            && created.all(|group| self.can_lose_replica(group, node))
+    }
+
+    /// The same for one group.
+    pub fn can_lose_replica(&self, group: usize, node: usize) -> bool {
+        let (place, kept) = (self.nodes[node].place(), self.kept_formation(group));
+        let views = self.holders(self.groups[group].options.group_id).map(|(_, view)| view);
+        let mut views = views.filter(|view| Some(view.formation) == kept);
+        let stays = |view: &View, raft_id, voter: Place| {
+            let node = &self.nodes[voter.node_id as usize - 1];
+            let may_be_lost = voter == place || node.damaged || node.lost_state.is_some();
+            !may_be_lost && !self.is_gone(view.formation, raft_id, voter)
+        };
+        kept.is_some() && views.all(|view| view.has_majority(|id, voter| stays(view, id, voter)))
     }
 
     /// Whether a group cannot make progress by itself. The remaining voters may need a majority of

@@ -33,7 +33,7 @@ fn unconnected(directory: &Path, error: &io::Error) -> Error {
     let message = match (error.kind(), holder) {
         (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, Some(process_id)) => format!(
             "process {process_id} uses the data directory {directory}, but has no socket `{}` \
-             there: a node creates it once it has opened",
+             there: the node is still opening, or is closing",
             control_socket::FILE
         ),
         (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, _) => {

@@ -91,6 +91,7 @@ impl<C> Replica<C> {
             Event::LogLimit { bytes } => self.cx.options.group.snapshot_log_bytes = bytes,
             Event::Shortage { is_short } => self.health.on_shortage(is_short, self.cx.now()),
             Event::ReadHangs { does_hang } => self.health.on_read_hangs(does_hang),
+            Event::AuditFails { does_fail } => self.health.on_audit_fails(does_fail),
             Event::StorageFailed { error } => return Err(error),
 
             // The state machine.

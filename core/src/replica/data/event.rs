@@ -223,6 +223,10 @@ pub enum Event<C> {
     ReadHangs {
         does_hang: bool,
     },
+    /// The snapshot directory has become unavailable, or is available again.
+    AuditFails {
+        does_fail: bool,
+    },
     /// Storage failed permanently: the replica no longer votes or acknowledges.
     StorageFailed {
         error: Error,

@@ -52,6 +52,7 @@ struct Symptoms {
     /// Since when the node has lacked descriptors, threads or memory.
     short_since: Option<Tick>,
     does_read_hang: bool,
+    does_audit_fail: bool,
     /// The first index of a read for which a follower waits, and since when.
     running_read: Option<(Index, Tick)>,
     /// When a read that had stalled the group was last seen running.
@@ -82,6 +83,10 @@ impl<C> Health<C> {
 
     pub fn on_read_hangs(&mut self, does_hang: bool) {
         self.symptoms.does_read_hang = does_hang;
+    }
+
+    pub fn on_audit_fails(&mut self, does_fail: bool) {
+        self.symptoms.does_audit_fail = does_fail;
     }
 
     pub fn on_shortage(&mut self, is_short: bool, now: Tick) {

@@ -161,6 +161,7 @@ impl<C> Diagnosis<'_, C> {
             (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
             (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
+            (self.health.symptoms.does_audit_fail, Impairment::SnapshotsFail),
             (self.lacks_resources(), Impairment::Shortage),
             (self.has(Problem::SnapshotNotStored), Impairment::SnapshotNotStored),
             (self.roster().is_some_and(is_behind), Impairment::Lags),

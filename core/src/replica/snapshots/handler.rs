@@ -137,12 +137,15 @@ impl<C> SnapshotHandler<'_, C> {
         let is_newest = match self.consensus.log().snapshot() {
             Some(newest) => newest.snapshot == snapshot,
             // The log knows only those that can be sent, and not the backup that it begins with.
-            None => is_in_memory && self.machine.has_state() && !self.snapshots.schedule.is_lost(),
+            None => {
+                let relies_on_it = self.machine.has_state() || self.machine.is_restoring();
+                is_in_memory && relies_on_it && !self.snapshots.schedule.is_lost()
+            }
         };
         if is_newest {
             self.replace();
         }
-        if is_newest && is_in_memory {
+        if is_newest && is_in_memory && !self.machine.has_failed() {
             self.snapshots.schedule.on_lost(self.cx);
         }
     }

@@ -38,7 +38,8 @@ pub struct Schedule<C> {
     /// The store holds a state that an on-disk state machine has taken over. A snapshot with only
     /// metadata replaces it, which frees the space.
     has_redundant_state: bool,
-    /// The last snapshot is damaged or gone.
+    /// The last snapshot is damaged or gone. Only a save that begins afterwards replaces it, since
+    /// the same cause may have hit one that is under way, or one that is being restored.
     is_lost: bool,
     /// Why the last snapshot that was due has failed. It is repeated until it succeeds.
     failure: Option<Error>,
@@ -120,9 +121,6 @@ impl<C> Schedule<C> {
     pub fn restart_from(&mut self, cx: &mut Context<C>, index: Index) {
         let interval_ms = cx.options.group.snapshot_interval_ms;
         (self.last_index, self.expires_at) = (index, cx.now() + cx.clock.ticks(interval_ms));
-        if std::mem::take(&mut self.is_lost) {
-            tracing::info!(group = cx.group_id(), "the lost snapshot has been replaced");
-        }
         if interval_ms > 0 {
             cx.meta.snapshot_unix_seconds = unix_seconds(cx);
             cx.record_meta();
@@ -231,8 +229,9 @@ impl<C> Schedule<C> {
     }
 
     pub fn on_lost(&mut self, cx: &Context<C>) {
-        self.is_lost = true;
-        tracing::warn!(group = cx.group_id(), "{SNAPSHOT_LOST}");
+        if !std::mem::replace(&mut self.is_lost, true) {
+            tracing::warn!(group = cx.group_id(), "{SNAPSHOT_LOST}");
+        }
     }
 
     pub fn is_lost(&self) -> bool {
@@ -267,7 +266,10 @@ impl<C> Schedule<C> {
         if self.is_backing_off(cx.now()) {
             return None;
         }
-        if self.has_redundant_state || self.wanted.is_some_and(|wanted| wanted <= index) {
+        if self.is_lost
+            || self.has_redundant_state
+            || self.wanted.is_some_and(|wanted| wanted <= index)
+        {
             return Some(Need::Immediate);
         }
         let (entries, repeat) =
@@ -353,6 +355,9 @@ impl<C> Schedule<C> {
                 if self.failure.take().is_some() {
                     tracing::info!(group, "snapshots succeed again");
                 }
+                if !has_met_damage && std::mem::take(&mut self.is_lost) {
+                    tracing::info!(group, "the lost snapshot has been replaced");
+                }
                 cx.outbox.emit(GroupEvent::SnapshotTaken { index: meta.index, bytes: taken.bytes });
                 return Some(Taken::Saved(meta));
             }
@@ -362,6 +367,9 @@ impl<C> Schedule<C> {
             tracing::warn!(group, "a snapshot could not be taken: {error}");
         }
         self.want(wanted);
+        // The first replacement of a lost snapshot may find further damage, which the next repairs.
+        let has_met_damage =
+            has_met_damage || self.is_lost && self.failure.is_none() && error.code == Code::Busy;
         if was_due || wanted.is_some() {
             let message = format!("snapshots fail, so the log is not compacted: {}", error.message);
             self.failure = Some(Error::rejected(error.code, message));

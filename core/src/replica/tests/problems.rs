@@ -785,3 +785,23 @@ fn a_learner_that_is_heard_but_not_reached_is_not_promoted() {
     (0..80).for_each(|_| tick_without_reaching_third(&mut world));
     assert!(world.outcome(promoted).is_err());
 }
+
+#[test]
+fn a_save_that_began_before_a_snapshot_was_lost_does_not_replace_it() {
+    let mut world = World::formed(1);
+    world.propose(1, "first");
+    world.settle();
+    world.snapshot_all();
+    let snapshot = *world.node(1).store.keys().next().unwrap();
+    world.propose(1, "second");
+    world.settle();
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    world.step(1, Event::SnapshotDamaged { snapshot });
+    while !world.is_done(completion) {
+        assert!(world.work(1));
+    }
+    assert_says(&world, 1, "is damaged or gone");
+    world.settle();
+    assert_eq!(problems(&world, 1), "");
+}

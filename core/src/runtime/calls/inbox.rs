@@ -2,7 +2,6 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use raft::eraftpb::Entry;
@@ -18,6 +17,7 @@ use crate::os::lock::Mutex;
 use crate::replica::{
     Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
 };
+use crate::snapshot::Audit;
 use crate::transport::{CallId, DialRequest, SuppliedSocket};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
@@ -107,11 +107,8 @@ pub(crate) enum Command {
         done: std::sync::mpsc::Sender<()>,
     },
     /// Close the node.
-    /// The result of an audit of the snapshot directory, and how long that took.
-    Audited {
-        lost: Result<Vec<(GroupId, Uuid)>>,
-        duration: Duration,
-    },
+    /// An audit of the snapshot directory has ended.
+    Audited(Result<Audit>),
     Close,
 }
 

@@ -115,7 +115,7 @@ impl EventLoop {
             }
             Command::Machine { key, answer } => self.machine_answered(key, answer),
             Command::FetchedBackup { key, fetched } => self.fetched_backup(key, fetched),
-            Command::Audited { lost, duration } => self.on_audited(lost, duration),
+            Command::Audited(audit) => self.on_audited(audit),
             Command::BackUp { key, call } => self.back_up(key, call),
             Command::SaveState { key, saving } => self.save_state(key, saving),
             Command::EntriesRead { key, low, entries } => {

@@ -54,7 +54,7 @@ use messages::Peers;
 use missed_groups::MissedGroups;
 use shortages::Shortages;
 use shutdown::Shutdown;
-use snapshot_audit::Audit;
+use snapshot_audit::Audits;
 use ticks::Ticks;
 
 /// How many times a turn picks up the calls made by its own completions before it reads the sockets
@@ -99,7 +99,7 @@ pub(super) struct EventLoop {
     sendings: Vec<Sending>,
     turns: Turns,
     receptions: Vec<Weak<Progress>>,
-    audit: Audit,
+    audits: Audits,
     peers: Peers,
     /// Groups with commit updates to send at the end of the turn.
     with_commit_updates: Vec<GroupKey>,
@@ -157,7 +157,7 @@ impl EventLoop {
             sendings: Vec::new(),
             turns,
             receptions: Vec::new(),
-            audit: Audit::first(now),
+            audits: Audits::new(now),
             peers: Peers::default(),
             with_commit_updates: Vec::new(),
             ticks: Ticks::new(now),

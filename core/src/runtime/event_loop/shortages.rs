@@ -25,6 +25,8 @@ pub(super) struct Shortages {
     is_short: bool,
     /// Whether a read of the log hangs, as they were last told.
     does_read_hang: bool,
+    /// Whether the audit of the snapshot directory fails, as they were last told.
+    does_audit_fail: bool,
 }
 
 struct DelayedStart {
@@ -81,9 +83,10 @@ impl EventLoop {
         // A read that is slow, or waits for other reads, makes progress, and does not count.
         let does_read_hang = self.node.background.log_reads.running_for() >= CALL_MAX
             || self.node.checkpoint_store.as_ref().is_some_and(|it| it.is_unreadable());
-        let told = &mut self.shortages;
-        if (told.is_short, told.does_read_hang) != (is_short, does_read_hang) {
-            (told.is_short, told.does_read_hang) = (is_short, does_read_hang);
+        let does_audit_fail = self.node.audit_failure.lock().is_some();
+        let (told, current) = (&mut self.shortages, (is_short, does_read_hang, does_audit_fail));
+        if (told.is_short, told.does_read_hang, told.does_audit_fail) != current {
+            (told.is_short, told.does_read_hang, told.does_audit_fail) = current;
             for key in self.keys_of_running_groups() {
                 self.tell_of_shortages(key);
             }
@@ -93,6 +96,7 @@ impl EventLoop {
     pub(super) fn tell_of_shortages(&mut self, key: GroupKey) {
         self.step(key, Event::Shortage { is_short: self.shortages.is_short });
         self.step(key, Event::ReadHangs { does_hang: self.shortages.does_read_hang });
+        self.step(key, Event::AuditFails { does_fail: self.shortages.does_audit_fail });
     }
 
     fn retry_log(&mut self, now: Instant) {

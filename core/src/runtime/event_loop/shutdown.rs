@@ -82,10 +82,7 @@ impl EventLoop {
         if let Some(calls) = &self.connector_calls {
             calls.close();
         }
-        let node = &self.node;
-        for jobs in node.background.all() {
-            jobs.stop();
-        }
+        self.node.background.stop();
         // The threads that would have deleted old snapshots have ended.
         self.node.snapshots.collect_quietly();
         self.node.program_storages.close();

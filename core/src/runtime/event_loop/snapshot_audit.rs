@@ -12,60 +12,61 @@ use super::super::calls::inbox::Command;
 use super::EventLoop;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::Event;
+use crate::snapshot::Audit;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};
 
-/// The pause after an audit is this many times as long as the audit, within the limits below.
-const PAUSE_PER_AUDIT: u32 = 50;
+/// The pause after an audit is about 100 times as long as it takes to list the objects.
+const PAUSE_PER_OBJECT: Duration = Duration::from_micros(250);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-pub(super) enum Audit {
-    DueAt(Instant),
-    Running,
+pub(super) struct Audits {
+    /// `None` while one is running.
+    due_at: Option<Instant>,
+    /// A snapshot had a damaged block at the last report, which its replica may have ignored.
+    has_damage: bool,
 }
 
-impl Audit {
+impl Audits {
     /// The store has just been scanned.
-    pub(super) fn first(now: Instant) -> Audit {
-        Audit::DueAt(now + PAUSE_MIN)
+    pub(super) fn new(now: Instant) -> Audits {
+        Audits { due_at: Some(now + PAUSE_MIN), has_damage: false }
     }
 }
 
 impl EventLoop {
     /// Called at every tick.
     pub(super) fn check_stored_snapshots(&mut self, now: Instant) {
-        if self.node.snapshots.take_new_damage() {
+        let is_due = self.audits.due_at.take_if(|at| now >= *at).is_some();
+        if self.node.snapshots.take_new_damage() || is_due && self.audits.has_damage {
             self.report_damaged_snapshots();
         }
-        let is_due = matches!(self.audit, Audit::DueAt(at) if now >= at);
-        if !is_due
-            || self.node.options.snapshot_storage.is_some()
-            || is_on(Bug::NeverAuditSnapshots)
-        {
+        if !is_due {
             return;
         }
-        self.audit = Audit::Running;
-        let node = self.node.clone();
+        if self.node.options.snapshot_storage.is_some() || is_on(Bug::NeverAuditSnapshots) {
+            self.audits.due_at = Some(now + PAUSE_MIN);
+            return;
+        }
+        let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
         self.node.background.snapshot_audit.run(move || {
-            let begun_at = node.system.now();
-            let lost = catch_panic("the audit of the snapshots", || node.snapshots.audit());
-            let duration = node.system.now().saturating_duration_since(begun_at);
+            let audit = catch_panic("the audit of the snapshots", || store.audit());
             // This fails only after close, when the result is no longer needed.
-            let _ = node.inbox.command(Command::Audited { lost, duration });
+            let _ = inbox.command(Command::Audited(audit));
         });
     }
 
-    pub(super) fn on_audited(&mut self, lost: Result<Vec<(GroupId, Uuid)>>, duration: Duration) {
-        // The repair of a failure is to be noticed soon.
-        let pause = if lost.is_ok() { PAUSE_PER_AUDIT * duration } else { Duration::ZERO };
-        self.audit = Audit::DueAt(self.now() + pause.clamp(PAUSE_MIN, PAUSE_MAX));
-        let failure = match lost {
+    pub(super) fn on_audited(&mut self, audit: Result<Audit>) {
+        let count = audit.as_ref().map_or(0, |audit| audit.object_count);
+        let pause = PAUSE_PER_OBJECT.mul_f64(count as f64).clamp(PAUSE_MIN, PAUSE_MAX);
+        self.audits.due_at = Some(self.now() + pause);
+        let failure = match audit {
             // This says nothing about the directory.
             Err(error) if error.code == Code::ResourceExhausted => return,
             Err(error) => Some(format!("the stored snapshots are unavailable: {}", error.message)),
-            Ok(lost) => {
-                self.report_damage(lost);
+            Ok(audit) => {
+                self.report_damage(audit.lost);
                 // The replicas must publish their problems before that of the node ends.
                 self.execute_effects();
                 None
@@ -82,7 +83,9 @@ impl EventLoop {
     /// Tells every replica whose snapshot has a damaged block. Groups share blocks, so the group
     /// that found the damage may not be the only one.
     pub(super) fn report_damaged_snapshots(&mut self) {
-        self.report_damage(self.node.snapshots.with_damaged_blocks());
+        let damaged = self.node.snapshots.with_damaged_blocks();
+        self.audits.has_damage = !damaged.is_empty();
+        self.report_damage(damaged);
     }
 
     fn report_damage(&mut self, snapshots: Vec<(GroupId, Uuid)>) {

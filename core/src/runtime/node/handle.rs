@@ -148,7 +148,11 @@ impl NodeHandle {
             address: advertised_address.clone(),
             ..NodeStatus::default()
         };
-        let background = Background::new(&system, options.snapshot_transfers_max as usize);
+        let background = Background::new(
+            &system,
+            &program_storages.new_system(),
+            options.snapshot_transfers_max as usize,
+        );
         let completions = Arc::<Completions>::default();
         let events = Arc::new(Events::new(completions.clone(), system.clone()));
         let connections = Arc::new(BlockingConnections::new(inbox.clone(), system.clone()));
@@ -382,6 +386,7 @@ impl NodeHandle {
                 .lock()
                 .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
+            misses_snapshots: audit_failure.is_some() && self.snapshots.is_needed(),
             audit_failure,
             checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),

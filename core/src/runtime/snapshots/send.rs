@@ -101,7 +101,17 @@ impl SnapshotTransfer {
     fn send_live(self, point: SnapshotPoint, source: Result<Source>) {
         let begin = self.begin(point, 0);
         let result = source.and_then(|source| self.send(&begin, source));
-        self.report(result);
+        // A callback fails when it is cancelled.
+        let stop = self.transfers.groups.get(self.group_id).map_or_else(
+            || Some(Error::rejected(Code::Stopped, "the group has stopped")),
+            |group| {
+                group
+                    .check_in_service()
+                    .err()
+                    .filter(|it| matches!(it.code, Code::Stopped | Code::Closed))
+            },
+        );
+        self.report(result.map_err(|error| stop.unwrap_or(error)));
     }
 
     fn begin(&self, point: SnapshotPoint, stream_bytes: u64) -> Begin {

@@ -864,3 +864,39 @@ fn a_damaged_snapshot_does_not_hide_the_last_resort_of_a_recovery() {
     drop(store);
     assert_eq!(newest_index(&try_open(disk, &[log_with_skip(5, true)]).unwrap()), Some(15));
 }
+
+#[test]
+fn the_snapshot_that_replaces_a_damaged_one_reuses_none_of_its_damaged_blocks() {
+    let (disk, state) = (MemoryDisk::new(), content(2000));
+    let store = open(&disk);
+    put(&store, 1, 10, &state).unwrap();
+    blocks(&disk).iter().for_each(|block| disk.damage(block, 5, 0).unwrap());
+    read(&store, 1).unwrap_err();
+    put(&store, 2, 10, &state).unwrap();
+    assert!(read(&store, 2).unwrap() == state);
+}
+
+#[test]
+fn a_save_fails_if_its_new_blocks_were_deleted_with_those_that_an_audit_misses() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    put(&store, 1, 10, b"old").unwrap();
+    let mut writer = store.begin(point(2, 20)).unwrap();
+    writer.write_all(&content(9000)).unwrap();
+    store.sync().unwrap();
+    blocks(&disk).iter().for_each(|block| disk.delete(block).unwrap());
+    assert_eq!(store.audit().unwrap().lost, [(GROUP, uuid(1))]);
+    writer.finish(Ok(())).unwrap_err();
+}
+
+#[test]
+fn an_audit_does_not_make_the_next_snapshot_fail_for_a_folder_that_is_deleted() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    put(&store, 1, 10, b"state").unwrap();
+    assert_eq!(store.audit().unwrap().lost, []);
+    disk.delete(Path::new(&manifest_name(GROUP, uuid(1)))).unwrap();
+    disk.delete_dir(Path::new("manifests")).unwrap();
+    assert_eq!(store.audit().unwrap().lost, [(GROUP, uuid(1))]);
+    put(&store, 2, 10, b"state").unwrap();
+}

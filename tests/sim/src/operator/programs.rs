@@ -108,7 +108,7 @@ impl World {
             if is_passed
                 && !is_skipped
                 && (self.random.once_in(100) || is_overdue)
-                && (self.can_lose(node) || !self.voters(group).contains(&node))
+                && (self.can_lose_replica(group, node) || !self.voters(group).contains(&node))
             {
                 self.forget(group, node);
                 continue;
