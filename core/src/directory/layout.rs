@@ -37,7 +37,7 @@ pub fn claim(
             Some(log) => Part { name: "log", if_lost: LOG_LOST, disk: log, folder: root },
             None => Part { name: "log", if_lost: LOG_LOST, disk: data, folder: Path::new("log") },
         },
-        Part::of_snapshots(snapshots),
+        Part { name: "snapshot", if_lost: SNAPSHOTS_LOST, disk: snapshots, folder: root },
     ];
     let stored = Identity::load(data, root)?;
     match &stored {
@@ -67,23 +67,31 @@ pub fn claim(
 }
 
 /// Checks that the snapshot directory of a running node is still the one that it has claimed.
-pub fn check_snapshot_owner(
-    snapshots: &dyn Disk,
-    identity: &Identity,
-    data: &dyn Disk,
-) -> Result<()> {
-    let part = Part::of_snapshots(snapshots);
-    if let Some(owner) = Identity::load(snapshots, part.folder)? {
-        return part.check_owner(&owner, identity, data);
-    }
-    let message = format!(
-        "{} has vanished from its directory: check that its disk is mounted. If the content of \
-         that directory is lost, create it if need be, and copy the file of that name from the \
-         data directory into it, as the user that runs the node. An in-memory state may have no \
-         other copy until the node is healthy again",
-        snapshots.display(Path::new(FILE))
-    );
-    Err(Error::rejected(Code::Io, message))
+pub fn check_snapshot_owner(snapshots: &dyn Disk, identity: &Identity) -> Result<()> {
+    const COPY: &str = "copy the file of that name from the data directory into it, as the user that runs the node";
+    let what = match Identity::load(snapshots, Path::new("")) {
+        Ok(Some(owner)) if is_same(&owner, identity) => return Ok(()),
+        Ok(Some(Identity { node_id, cluster, incarnation, .. })) => format!(
+            "belongs to node {node_id} of cluster '{cluster}' (incarnation {incarnation}): mount \
+             the right disk. If the directory is the right one, {COPY}"
+        ),
+        Ok(None) => format!(
+            "has vanished from its directory: check that its disk is mounted. If the content of \
+             that directory is lost, create it if need be, and {COPY}"
+        ),
+        Err(error) if error.code == Code::Corrupted => {
+            format!("is damaged: if its directory is the right one, {COPY}")
+        }
+        Err(error) => return Err(error),
+    };
+    let file = snapshots.display(Path::new(FILE));
+    let risk = "An in-memory state may have no other copy until the node is healthy again";
+    Err(Error::rejected(Code::Io, format!("{file} {what}. {risk}")))
+}
+
+fn is_same(one: &Identity, other: &Identity) -> bool {
+    (&one.cluster, one.node_id, one.incarnation)
+        == (&other.cluster, other.node_id, other.incarnation)
 }
 
 const LOG_LOST: [&str; 2] =
@@ -106,10 +114,6 @@ struct Part<'a> {
 }
 
 impl Part<'_> {
-    fn of_snapshots(disk: &dyn Disk) -> Part<'_> {
-        Part { name: "snapshot", if_lost: SNAPSHOTS_LOST, disk, folder: Path::new("") }
-    }
-
     /// Whether the folder holds its copy of the identity. Fails if a copy that should exist is
     /// missing, or if the folder holds another identity.
     fn is_marked(&self, identity: &Identity, data: &dyn Disk) -> Result<bool> {
@@ -122,10 +126,7 @@ impl Part<'_> {
     }
 
     fn check_owner(&self, owner: &Identity, identity: &Identity, data: &dyn Disk) -> Result<()> {
-        let same = identity.cluster == owner.cluster
-            && identity.node_id == owner.node_id
-            && identity.incarnation == owner.incarnation;
-        if same {
+        if is_same(identity, owner) {
             return Ok(());
         }
         Err(Error::rejected(

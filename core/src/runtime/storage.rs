@@ -102,10 +102,9 @@ impl Storage {
                 // Snapshots free space in the log, so they may use some of the space that the log
                 // leaves free.
                 let free_bytes_min = log.free_bytes_min() / 2;
-                let (disk, identity, data) =
-                    (disks.snapshots.clone(), identity.clone(), data.clone());
+                let (disk, identity) = (disks.snapshots.clone(), identity.clone());
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?
-                    .owned(move || check_snapshot_owner(&*disk, &identity, &*data));
+                    .owned(move || check_snapshot_owner(&*disk, &identity));
                 SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
             }
         };

@@ -5,7 +5,6 @@
 //! proves a loss.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 
 use super::block::Block;
 use super::manifest::{Manifest, SnapshotPoint};
@@ -34,34 +33,6 @@ impl SnapshotStore {
     ///
     /// **Errors**: any error from the storage.
     pub fn audit(&self) -> Result<Audit> {
-        let audit = self.find_lost_snapshots();
-        if !audit.as_ref().is_ok_and(|audit| audit.lost.is_empty()) {
-            self.shared.audit_alarms.fetch_add(1, Ordering::AcqRel);
-        }
-        audit
-    }
-
-    /// Grows whenever an audit fails, or finds a loss.
-    pub(super) fn audit_alarms(&self) -> u64 {
-        self.shared.audit_alarms.load(Ordering::Acquire)
-    }
-
-    /// Whether a state machine would start from one of the snapshots. Never accesses the storage.
-    pub fn is_needed(&self) -> bool {
-        !self.catalog().ready().is_empty()
-    }
-
-    /// Records which of these blocks the storage has lost, for example to the expiry rule of a
-    /// bucket.
-    pub(super) fn find_lost_blocks(&self, blocks: &[Block]) -> Result<()> {
-        let cost = |block: &Block| NAMES_PER_OBJECT + u64::from(block.bytes) / BYTES_PER_NAME;
-        // Thousands of small groups must not each list the blocks of all.
-        let is_small = blocks.iter().map(cost).sum::<u64>() < self.catalog().blocks.len() as u64;
-        let listed = if is_small { Vec::new() } else { self.storage().list(BLOCKS)? };
-        self.has_lost_any(unlisted(blocks, &Listing::from_iter(listed))).map(drop)
-    }
-
-    fn find_lost_snapshots(&self) -> Result<Audit> {
         let ready = self.catalog().ready();
         let mut listed = Listing::from_iter(self.storage().list(MANIFESTS)?);
         if ready.iter().any(|manifest| !manifest.blocks.is_empty()) {
@@ -74,6 +45,16 @@ impl SnapshotStore {
             }
         }
         Ok(Audit { lost, object_count: listed.len() })
+    }
+
+    /// Records which of these blocks the storage has lost, for example to the expiry rule of a
+    /// bucket.
+    pub(super) fn find_lost_blocks(&self, blocks: &[Block]) -> Result<()> {
+        let cost = |block: &Block| NAMES_PER_OBJECT + u64::from(block.bytes) / BYTES_PER_NAME;
+        // Thousands of small groups must not each list the blocks of all.
+        let is_small = blocks.iter().map(cost).sum::<u64>() < self.catalog().blocks.len() as u64;
+        let listed = if is_small { Vec::new() } else { self.storage().list(BLOCKS)? };
+        self.has_lost_any(unlisted(blocks, &Listing::from_iter(listed))).map(drop)
     }
 
     fn is_lost(&self, manifest: &Manifest, listed: &Listing) -> Result<bool> {

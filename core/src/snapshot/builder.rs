@@ -21,12 +21,8 @@ pub struct SnapshotBuilder {
     keeps_blocks: bool,
     blocks: Vec<Block>,
     stream_bytes: u64,
-    /// Whether it relies on blocks that were stored earlier.
-    reuses_blocks: bool,
     /// The number of failed syncs when the snapshot began.
     failed_syncs: u64,
-    /// See [`SnapshotStore::audit_alarms`].
-    audit_alarms: u64,
     is_finished: bool,
 }
 
@@ -44,14 +40,12 @@ impl SnapshotBuilder {
         let failed_syncs = store.catalog().blocks.failed_syncs();
         let (blocks, stream_bytes, is_finished) = (Vec::new(), 0, false);
         let builder = SnapshotBuilder {
-            audit_alarms: store.audit_alarms(),
             store,
             point,
             is_received,
             keeps_blocks: is_received && !is_on(Bug::DeleteWhatHasArrived),
             blocks,
             stream_bytes,
-            reuses_blocks: false,
             failed_syncs,
             is_finished,
         };
@@ -77,7 +71,7 @@ impl SnapshotBuilder {
         }
         self.blocks.push(block);
         self.stream_bytes += u64::from(block.bytes);
-        self.store.use_block(&block).inspect(|is_stored| self.reuses_blocks |= is_stored)
+        self.store.use_block(&block)
     }
 
     /// Stores the content of a block that was added.
@@ -86,6 +80,10 @@ impl SnapshotBuilder {
         if put.as_ref().is_err_and(|error| error.code == Code::NoSpace) {
             // The log may need the space too.
             self.keeps_blocks = false;
+        } else if put.as_ref().is_err_and(|error| error.code == Code::Io) {
+            // A storage may report the failure again at its next sync, which is not to be that of a
+            // later snapshot.
+            let _ = self.store.sync();
         }
         put
     }
@@ -96,11 +94,10 @@ impl SnapshotBuilder {
     /// **Errors**: any error from the storage; `Stopped` if the snapshot was removed in
     /// the meantime.
     pub(crate) fn finish(mut self) -> Result<Arc<Manifest>> {
-        // Whatever has deleted other snapshots meanwhile may have deleted new blocks too.
-        if self.reuses_blocks || self.store.audit_alarms() != self.audit_alarms {
-            self.store.find_lost_blocks(&self.blocks)?;
-        }
         self.sync()?;
+        // The log is about to be compacted, so this is the last moment at which a loss is harmless.
+        self.store.find_lost_blocks(&self.blocks)?;
+        self.check_blocks()?;
         let manifest = Arc::new(Manifest {
             point: self.point.clone(),
             stream_bytes: self.stream_bytes,
@@ -125,6 +122,10 @@ impl SnapshotBuilder {
         if !(self.is_received && is_on(Bug::AnnounceASnapshotBeforeItIsDurable)) {
             self.store.sync()?;
         }
+        self.check_blocks()
+    }
+
+    fn check_blocks(&self) -> Result<()> {
         let catalog = self.store.catalog();
         if catalog.blocks.failed_syncs() != self.failed_syncs {
             let message = "a sync of the snapshots failed while this one was written; it is not \
@@ -133,8 +134,7 @@ impl SnapshotBuilder {
         }
         if !self.blocks.iter().all(|block| catalog.blocks.is_stored(&block.hash)) {
             let message =
-                "a block that the snapshot has in common with an older one is damaged or \
-                           missing; the next snapshot writes it again";
+                "a block of the snapshot is damaged or missing; the next snapshot writes it again";
             return Err(Error::rejected(Code::Busy, message));
         }
         Ok(())

@@ -8,7 +8,7 @@
 //! this replica's state. After a crash before that point, the log still continues from the older
 //! snapshot, so that one must not be deleted earlier.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -51,8 +51,6 @@ pub(super) struct Shared {
     unread: Mutex<Option<Unread>>,
     /// A read has found a block missing or damaged since [`SnapshotStore::take_new_damage`].
     has_new_damage: AtomicBool,
-    /// How many audits have failed, or found a loss.
-    pub(super) audit_alarms: AtomicU64,
     pub(super) collector: OnceLock<Collector>,
     waiter: OnceLock<Waiter>,
 }
@@ -66,18 +64,10 @@ impl SnapshotStore {
         unread: Unread,
         block_sizes: BlockSizes,
     ) -> SnapshotStore {
-        let (catalog, has_new_damage, audit_alarms, collector, waiter) = Default::default();
+        let (catalog, has_new_damage, collector, waiter) = Default::default();
         let unread = Mutex::new(Some(unread));
-        let shared = Shared {
-            storage,
-            block_sizes,
-            catalog,
-            unread,
-            has_new_damage,
-            audit_alarms,
-            collector,
-            waiter,
-        };
+        let shared =
+            Shared { storage, block_sizes, catalog, unread, has_new_damage, collector, waiter };
         SnapshotStore { shared: Arc::new(shared) }
     }
 

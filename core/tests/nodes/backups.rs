@@ -309,6 +309,20 @@ fn a_group_gets_its_backup_once_a_shortage_has_ended() {
     assert!(status(&group).applied_index >= backup.index);
 }
 
+#[test]
+fn a_restore_outlasts_a_failed_read_of_its_archive() {
+    let (old, new) = (Folder::new(), Folder::new());
+    let archive = open_archive(&old.node(9));
+    let member = cluster(&old, 1, |_| Behaviour::default()).remove(0);
+    propose(&member.group, "kept").and_then(|_| back_up(&member.group, &archive)).unwrap();
+    let failure = Mutex::new(Some(Error::rejected(Code::Io, "503 Service Unavailable")));
+    let flaky = hooked(&archive, move |_, name| {
+        failure.lock().unwrap().take_if(|_| name.contains("blocks/")).map_or(Ok(()), Err)
+    });
+    let restored = cluster_with(&new, 1, |_| Behaviour::default(), |it| restoring(&flaky, it));
+    assert_eq!(restored[0].probe.texts(), ["kept"]);
+}
+
 /// Applications often stop the group and shut down its archive at the same time.
 #[test]
 fn a_group_that_is_stopped_says_so_although_its_archive_fails_then() {

@@ -257,8 +257,9 @@ fn an_idle_member_says_that_its_snapshot_directory_is_unmounted_and_keeps_its_sn
     let (before, snapshots) = (manifests(), folder.node(3).join("snapshots"));
     fs::rename(&snapshots, folder.node(9)).unwrap();
     let is_missed = |health: &Health| health.problems.concat().contains("identity has vanished");
-    assert!(!eventually("bad health", || Some(health()).filter(is_missed)).can_stop);
-    let is_marked = |it: &Member| it.group.members().unwrap()[2].problem.contains("snapshots");
+    eventually("bad health", || Some(health()).filter(|it| is_missed(it) && !it.can_stop));
+    let is_marked =
+        |it: &Member| it.group.members().unwrap()[2].problem.contains("no usable snapshot");
     eventually("the leader's diagnosis", || members.iter().any(is_marked).then_some(()));
     fs::create_dir(&snapshots).unwrap();
     fs::copy(folder.node(2).join("identity"), snapshots.join("identity")).unwrap();

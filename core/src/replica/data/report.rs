@@ -34,6 +34,8 @@ pub enum Impairment {
     /// Its node lacks descriptors, threads or memory.
     Shortage = 16,
     SnapshotNotStored = 17,
+    /// The snapshot from which it would start again is lost or unavailable.
+    SnapshotLost = 18,
     /// A reason that only a newer libraft knows.
     Other = 127,
 }
@@ -59,6 +61,7 @@ impl Impairment {
             LogUnreadable,
             Shortage,
             SnapshotNotStored,
+            SnapshotLost,
         ];
         let found = known.into_iter().find(|impairment| *impairment as u64 == number);
         found.or((number != 0).then_some(Other))
@@ -75,7 +78,13 @@ impl Impairment {
         use Impairment::*;
         matches!(
             self,
-            LogUnreadable | StateDiffers | Lags | SnapshotsFail | Shortage | SnapshotNotStored
+            LogUnreadable
+                | StateDiffers
+                | Lags
+                | SnapshotsFail
+                | Shortage
+                | SnapshotNotStored
+                | SnapshotLost
         )
     }
 
@@ -99,6 +108,9 @@ impl Impairment {
             Impairment::LogUnreadable => "cannot read its log",
             Impairment::Shortage => "lacks file descriptors, threads or memory",
             Impairment::SnapshotNotStored => "cannot store the snapshot that it needs",
+            Impairment::SnapshotLost => {
+                "has no usable snapshot, so its state may be only in memory"
+            }
             Impairment::Other => "reports a problem that this version of libraft does not know",
         }
     }

@@ -248,7 +248,7 @@ impl<'a, C> Diagnosis<'a, C> {
             return *removal == Removal::Confirmed;
         }
         // The other members may have lost their snapshots for the same cause.
-        if self.has_state_only_in_memory() {
+        if self.has_state_only_in_memory() && !self.is_out_of_service() {
             return false;
         }
         if reports.leads() {

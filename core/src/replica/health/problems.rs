@@ -8,6 +8,7 @@ use crate::replica::calls::{overload, WAIT_SAMPLES};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::report::Impairment;
+use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
@@ -160,6 +161,7 @@ impl<C> Diagnosis<'_, C> {
             // The mild ones come last, so that they mask no other.
             (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
+            (self.has_state_only_in_memory(), Impairment::SnapshotLost),
             (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
             (self.health.symptoms.does_audit_fail, Impairment::SnapshotsFail),
             (self.lacks_resources(), Impairment::Shortage),
@@ -230,7 +232,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::StateDiffers => machine.comparisons().different_at(roster.own_id) > 0,
             Problem::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             Problem::SnapshotsFail => self.snapshots.warning().is_some(),
-            Problem::SnapshotLost => self.has_state_only_in_memory(),
+            Problem::SnapshotLost => self.snapshots.loss().is_some() && machine.has_state(),
             Problem::Stopping => self.health.handover.is_stopping(),
             Problem::NoLeader => !roster.hears_leader(),
             Problem::Stalled if roster.leads() => self.is_stalled(roster),
@@ -255,8 +257,14 @@ impl<C> Diagnosis<'_, C> {
         }
     }
 
+    /// Whether the snapshot from which it would start again is lost or unavailable.
     pub(super) fn has_state_only_in_memory(&self) -> bool {
-        self.snapshots.loss().is_some() && self.machine.has_state() && !self.machine.has_failed()
+        let needs_snapshot =
+            !self.cx.has_on_disk_machine() && self.snapshots.last_index() > FORMATION_INDEX;
+        let is_unavailable = self.health.symptoms.does_audit_fail && needs_snapshot;
+        (self.snapshots.loss().is_some() || is_unavailable)
+            && self.machine.has_state()
+            && !self.machine.has_failed()
     }
 
     fn is_restoring(&self) -> bool {

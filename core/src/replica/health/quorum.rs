@@ -66,13 +66,15 @@ impl Quorum<'_> {
     }
 
     /// Whether the other voters are a majority that stores entries, and one of them can lead and be
-    /// elected. For that, it and its electors must be linked.
+    /// elected. For that, it and its electors must be linked, and it must have its state durably.
     pub fn survives_without(&self, reports: &Reports<'_>, member: RaftId) -> bool {
         let membership = reports.membership();
         let remains = |voter| voter != member && self.stores_entries(voter);
         let can_lead = |candidate| {
             remains(candidate)
-                && reports.impairment_of(candidate).is_none_or(Impairment::is_mild)
+                && reports
+                    .impairment_of(candidate)
+                    .is_none_or(|it| it.is_mild() && it != Impairment::SnapshotLost)
                 && membership
                     .is_majority(|voter| remains(voter) && self.are_linked(voter, candidate))
         };

@@ -805,3 +805,19 @@ fn a_save_that_began_before_a_snapshot_was_lost_does_not_replace_it() {
     world.settle();
     assert_eq!(problems(&world, 1), "");
 }
+
+#[test]
+fn the_only_voter_that_has_its_state_durably_may_not_stop() {
+    let mut world = World::formed(3);
+    world.propose(1, "kept");
+    world.settle();
+    world.snapshot_all();
+    let can_stop = |world: &World| {
+        [1, 2, 3].map(|id| world.node(id).replica.as_ref().unwrap().condition().can_stop)
+    };
+    for (node_id, expected) in [(1, [false, true, true]), (2, [false; 3])] {
+        world.step(node_id, Event::AuditFails { does_fail: true });
+        live(&mut world, 5, &[], &[]);
+        assert_eq!(can_stop(&world), expected);
+    }
+}

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use super::super::calls::GroupKey;
+use super::super::node::health::STORAGE_CALL_MAX;
 use super::super::watched_store::CALL_MAX;
 use super::groups::Stage;
 use super::EventLoop;
@@ -25,7 +26,7 @@ pub(super) struct Shortages {
     is_short: bool,
     /// Whether a read of the log hangs, as they were last told.
     does_read_hang: bool,
-    /// Whether the audit of the snapshot directory fails, as they were last told.
+    /// Whether the audit of the snapshot directory fails or hangs, as they were last told.
     does_audit_fail: bool,
 }
 
@@ -83,7 +84,8 @@ impl EventLoop {
         // A read that is slow, or waits for other reads, makes progress, and does not count.
         let does_read_hang = self.node.background.log_reads.running_for() >= CALL_MAX
             || self.node.checkpoint_store.as_ref().is_some_and(|it| it.is_unreadable());
-        let does_audit_fail = self.node.audit_failure.lock().is_some();
+        let does_audit_fail = self.node.audit_failure.lock().is_some()
+            || self.node.background.snapshot_audit.running_for() >= STORAGE_CALL_MAX;
         let (told, current) = (&mut self.shortages, (is_short, does_read_hang, does_audit_fail));
         if (told.is_short, told.does_read_hang, told.does_audit_fail) != current {
             (told.is_short, told.does_read_hang, told.does_audit_fail) = current;

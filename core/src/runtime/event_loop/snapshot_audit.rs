@@ -17,7 +17,7 @@ use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};
 
 /// The pause after an audit is about 100 times as long as it takes to list the objects.
-const PAUSE_PER_OBJECT: Duration = Duration::from_micros(250);
+const PAUSE_PER_OBJECT: Duration = Duration::from_millis(1);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 

@@ -386,7 +386,6 @@ impl NodeHandle {
                 .lock()
                 .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
-            misses_snapshots: audit_failure.is_some() && self.snapshots.is_needed(),
             audit_failure,
             checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),

@@ -10,7 +10,7 @@ use crate::types::ids::{GroupId, NodeId};
 use crate::types::status::{Health, NodeStatus};
 
 /// A snapshot storage call counts as hanging after this long. Objects are a few megabytes at most.
-const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
+pub(in crate::runtime) const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
 
 /// How long a rollback claim affects this node's health. The claiming node repeats it at every
 /// dial.
@@ -41,8 +41,6 @@ pub(super) struct NodeFacts<'a> {
     pub storage_problem: Option<String>,
     /// Why the snapshot directory cannot be listed.
     pub audit_failure: Option<String>,
-    /// A state machine would start from a snapshot in such a directory.
-    pub misses_snapshots: bool,
     /// The call of the program's checkpoint store that hangs.
     pub checkpoint_hang: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
@@ -56,9 +54,7 @@ pub(super) struct NodeFacts<'a> {
 
 pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
     let mut problems = facts.problems();
-    // Its state machines may have the only copy of their states on this node.
-    let needs_memory = facts.misses_snapshots && facts.status.failure.is_none();
-    let mut can_stop = !facts.is_stuck() && (facts.is_closing || !needs_memory);
+    let mut can_stop = !facts.is_stuck();
     for group in groups {
         let (of_group, group_can_stop) = group.health();
         let group_id = group.options.group_id;
@@ -161,7 +157,6 @@ mod tests {
             shortages: Vec::new(),
             storage_problem: None,
             audit_failure: None,
-            misses_snapshots: false,
             checkpoint_hang: None,
             awaited_groups: Vec::new(),
             missed_groups: Vec::new(),

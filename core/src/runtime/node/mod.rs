@@ -1,7 +1,7 @@
 //! An open node: it owns the parts below the event loop, and knows their health.
 
 mod handle;
-mod health;
+pub(super) mod health;
 
 pub(crate) use handle::NodeHandle;
 pub(super) use handle::{Parts, FRAME_BYTES_MAX};

@@ -21,10 +21,12 @@ use crate::types::storage::Storage;
 /// The maximum wait until the copy can begin.
 const BEGIN_WAIT_MAX: Duration = Duration::from_secs(60);
 const BEGIN_AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// The retries take about five seconds. A wrong path or password must end with its error.
+const FAULTS_MAX: u32 = 7;
 
 /// Copies the backup named in the group's options into the snapshot store, skipping blocks that an
 /// interrupted call has already copied. Blocks until that is done or the group stops, and waits
-/// for a shortage to end.
+/// for a shortage to end. A fault of a storage is retried a few times.
 pub(in crate::runtime) fn fetch_backup(
     backups: &Backups,
     group: &GroupHandle,
@@ -34,7 +36,10 @@ pub(in crate::runtime) fn fetch_backup(
     let mut failures = 0;
     let fetched = loop {
         match try_fetch(backups, group, archive, kind) {
-            Err(error) if error.code == Code::ResourceExhausted => {
+            Err(error)
+                if error.code == Code::ResourceExhausted
+                    || is_fault(&error) && failures < FAULTS_MAX =>
+            {
                 backups.delayed_fetches.lock().insert(group.key, error);
                 failures += 1;
                 backups.system.sleep(retry_delay(failures));
@@ -47,6 +52,10 @@ pub(in crate::runtime) fn fetch_backup(
     };
     backups.delayed_fetches.lock().remove(&group.key);
     fetched
+}
+
+fn is_fault(error: &Error) -> bool {
+    matches!(error.code, Code::Io | Code::PermissionDenied)
 }
 
 fn try_fetch(
@@ -71,6 +80,7 @@ fn try_fetch(
             Code::Corrupted => {
                 ". If the old group is gone, choose another backup with `restore_index`"
             }
+            _ if is_fault(&error) => ". If that lasts, repair it and start the group again",
             _ => "",
         };
         let message = format!(

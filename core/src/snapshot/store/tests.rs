@@ -877,15 +877,13 @@ fn the_snapshot_that_replaces_a_damaged_one_reuses_none_of_its_damaged_blocks() 
 }
 
 #[test]
-fn a_save_fails_if_its_new_blocks_were_deleted_with_those_that_an_audit_misses() {
+fn a_save_fails_if_its_new_blocks_were_deleted_meanwhile() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
-    put(&store, 1, 10, b"old").unwrap();
     let mut writer = store.begin(point(2, 20)).unwrap();
     writer.write_all(&content(9000)).unwrap();
     store.sync().unwrap();
     blocks(&disk).iter().for_each(|block| disk.delete(block).unwrap());
-    assert_eq!(store.audit().unwrap().lost, [(GROUP, uuid(1))]);
     writer.finish(Ok(())).unwrap_err();
 }
 
@@ -899,4 +897,17 @@ fn an_audit_does_not_make_the_next_snapshot_fail_for_a_folder_that_is_deleted() 
     disk.delete_dir(Path::new("manifests")).unwrap();
     assert_eq!(store.audit().unwrap().lost, [(GROUP, uuid(1))]);
     put(&store, 2, 10, b"state").unwrap();
+}
+
+#[test]
+fn the_failure_of_a_batch_of_blocks_does_not_fail_a_later_snapshot() {
+    let disk = MemoryDisk::new();
+    let store = open(&disk);
+    let mut writer = store.begin(point(1, 10)).unwrap();
+    let state = content(50_000);
+    writer.write_all(&state[..3000]).unwrap();
+    disk.delete(&blocks(&disk)[0]).unwrap();
+    writer.write_all(&state[3000..]).unwrap_err();
+    drop(writer);
+    put(&store, 2, 10, b"another state").unwrap();
 }
