@@ -908,15 +908,15 @@ fn a_sender_leaves_out_the_blocks_that_a_receiver_does_not_want() {
     }
 }
 
-/// Counts the blocks, and discards their content.
+/// Keeps the names of the blocks, and discards their content.
 #[derive(Default)]
 struct Forgetful {
-    blocks: AtomicU64,
+    blocks: std::sync::Mutex<Vec<String>>,
 }
 
 impl Storage for Forgetful {
     fn put(&self, name: &str, _: &[u8]) -> Result<()> {
-        self.blocks.fetch_add(u64::from(name.starts_with("blocks/")), Ordering::Relaxed);
+        self.blocks.lock().unwrap().extend(name.starts_with("blocks/").then(|| name.to_string()));
         Ok(())
     }
 
@@ -928,8 +928,15 @@ impl Storage for Forgetful {
         Ok(())
     }
 
-    fn list(&self, _: &str) -> Result<Vec<String>> {
-        Ok(Vec::new())
+    fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        Ok(self
+            .blocks
+            .lock()
+            .unwrap()
+            .iter()
+            .filter(|it| it.starts_with(prefix))
+            .cloned()
+            .collect())
     }
 }
 
@@ -966,7 +973,7 @@ fn a_state_of_any_length_arrives() {
         receive_snapshot(theirs, &store, accept, 1 << 50, STALL_MAX, |_| {}).unwrap();
     sender.join().unwrap().unwrap();
     assert_eq!(manifest.stream_bytes, mib << 20);
-    assert_eq!(storage.blocks.load(Ordering::Relaxed), manifest.blocks.len() as u64);
+    assert_eq!(storage.blocks.lock().unwrap().len(), manifest.blocks.len());
 }
 
 /// A connection whose clock runs a thousand times as fast. Reports each ping that it sends.

@@ -31,8 +31,9 @@ impl System for OneThread {
         Ok(())
     }
 
-    fn sleep(&self, length: Duration) {
-        self.0.sleep(length);
+    /// A restore is retried after each fault, and the tests cause hundreds.
+    fn sleep(&self, _: Duration) {
+        std::thread::yield_now();
     }
 
     fn spin(&self, _: Duration, came: &dyn Fn() -> bool) -> bool {
