@@ -310,17 +310,24 @@ fn a_group_gets_its_backup_once_a_shortage_has_ended() {
 }
 
 #[test]
-fn a_restore_outlasts_a_failed_read_of_its_archive() {
+fn a_restore_outlasts_a_failed_read_of_each_block() {
     let (old, new) = (Folder::new(), Folder::new());
     let archive = open_archive(&old.node(9));
     let member = cluster(&old, 1, |_| Behaviour::default()).remove(0);
-    propose(&member.group, "kept").and_then(|_| back_up(&member.group, &archive)).unwrap();
-    let failure = Mutex::new(Some(Error::rejected(Code::Io, "503 Service Unavailable")));
-    let flaky = hooked(&archive, move |_, name| {
-        failure.lock().unwrap().take_if(|_| name.contains("blocks/")).map_or(Ok(()), Err)
+    (0..48).for_each(|seed| drop(propose(&member.group, &large(seed)).unwrap()));
+    back_up(&member.group, &archive).unwrap();
+    let failed = Arc::new(Mutex::new(std::collections::BTreeSet::new()));
+    let of_hook = failed.clone();
+    let flaky = hooked(&archive, move |method, name| {
+        let is_block = method == "get" && name.contains("blocks/");
+        match is_block && of_hook.lock().unwrap().insert(name.to_string()) {
+            true => Err(Error::rejected(Code::Io, "503 Service Unavailable")),
+            false => Ok(()),
+        }
     });
     let restored = cluster_with(&new, 1, |_| Behaviour::default(), |it| restoring(&flaky, it));
-    assert_eq!(restored[0].probe.texts(), ["kept"]);
+    assert!(restored[0].probe.texts() == member.probe.texts(), "the state differs");
+    assert!(failed.lock().unwrap().len() > 8, "there are too few blocks");
 }
 
 /// Applications often stop the group and shut down its archive at the same time.

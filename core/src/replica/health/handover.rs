@@ -174,7 +174,8 @@ impl<C> Handover<C> {
             let Some(impairment) = roster.report_of_peer(id).map(|it| it.impairment) else {
                 continue;
             };
-            if let Some(Impairment::LogUnreadable | Impairment::SnapshotsFail) = impairment {
+            use Impairment::{LogUnreadable, SnapshotLost, SnapshotsFail};
+            if let Some(LogUnreadable | SnapshotLost | SnapshotsFail) = impairment {
                 let relapses = self.relapses.entry(id).or_default();
                 let is_new = relapses.last_term != term && !relapses.is_lasting;
                 let count = relapses.count.saturating_add(is_new.into());

@@ -159,9 +159,9 @@ impl<C> Diagnosis<'_, C> {
             (self.is_saving(), Impairment::Saving),
             (self.has(Problem::MachineStuck), Impairment::MachineStuck),
             // The mild ones come last, so that they mask no other.
-            (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.has(Problem::StateDiffers), Impairment::StateDiffers),
             (self.has_state_only_in_memory(), Impairment::SnapshotLost),
+            (self.is_log_unreadable(), Impairment::LogUnreadable),
             (self.has(Problem::SnapshotsFail), Impairment::SnapshotsFail),
             (self.health.symptoms.does_audit_fail, Impairment::SnapshotsFail),
             (self.lacks_resources(), Impairment::Shortage),

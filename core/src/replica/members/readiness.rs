@@ -97,6 +97,14 @@ impl Readiness {
         if let Some(why) = new_voters(reports.membership(), next).find_map(why_not) {
             return Some(why);
         }
+        let is_volatile =
+            |voter: &Member| reports.impairment_of(id(voter)) == Some(Impairment::SnapshotLost);
+        if next.voters().all(is_volatile) && !reports.membership().voters().all(is_volatile) {
+            let why = "none of the voters that the group would have has a usable snapshot, so its \
+                       state may be only in memory: `raftctl health` on them says why. Repair one \
+                       first, or force the change";
+            return Some(why.to_string());
+        }
         let unready: Vec<String> = next.voters().filter_map(why_not).collect();
         let voters = next.voters().count();
         let needed = voters / 2 + 1;

@@ -807,7 +807,7 @@ fn a_save_that_began_before_a_snapshot_was_lost_does_not_replace_it() {
 }
 
 #[test]
-fn the_only_voter_that_has_its_state_durably_may_not_stop() {
+fn the_only_voter_that_has_its_state_durably_may_neither_stop_nor_be_removed() {
     let mut world = World::formed(3);
     world.propose(1, "kept");
     world.settle();
@@ -820,4 +820,8 @@ fn the_only_voter_that_has_its_state_durably_may_not_stop() {
         live(&mut world, 5, &[], &[]);
         assert_eq!(can_stop(&world), expected);
     }
+    let removal = world.change(1, vec![crate::Change::remove(3)]);
+    live(&mut world, 100, &[], &[]);
+    let error = world.outcome(removal).clone().unwrap_err();
+    assert!(error.message.contains("has a usable snapshot"), "{error}");
 }

@@ -84,8 +84,11 @@ impl EventLoop {
         // A read that is slow, or waits for other reads, makes progress, and does not count.
         let does_read_hang = self.node.background.log_reads.running_for() >= CALL_MAX
             || self.node.checkpoint_store.as_ref().is_some_and(|it| it.is_unreadable());
-        let does_audit_fail = self.node.audit_failure.lock().is_some()
-            || self.node.background.snapshot_audit.running_for() >= STORAGE_CALL_MAX;
+        let oldest_call = || self.node.storage_calls.oldest(self.now()).map(|(_, age)| age);
+        // Only if the node's health names a call that hangs.
+        let does_audit_hang = self.node.background.snapshot_audit.running_for() >= STORAGE_CALL_MAX
+            && oldest_call() >= Some(STORAGE_CALL_MAX);
+        let does_audit_fail = does_audit_hang || self.node.audit_failure.lock().is_some();
         let (told, current) = (&mut self.shortages, (is_short, does_read_hang, does_audit_fail));
         if (told.is_short, told.does_read_hang, told.does_audit_fail) != current {
             (told.is_short, told.does_read_hang, told.does_audit_fail) = current;

@@ -21,33 +21,39 @@ use crate::types::storage::Storage;
 /// The maximum wait until the copy can begin.
 const BEGIN_WAIT_MAX: Duration = Duration::from_secs(60);
 const BEGIN_AGAIN_AFTER: Duration = Duration::from_millis(200);
-/// The retries take about five seconds. A wrong path or password must end with its error.
+/// The pauses add up to about five seconds. A wrong path or password must end with its error.
 const FAULTS_MAX: u32 = 7;
 
 /// Copies the backup named in the group's options into the snapshot store, skipping blocks that an
 /// interrupted call has already copied. Blocks until that is done or the group stops, and waits
-/// for a shortage to end. A fault of a storage is retried a few times.
+/// for a shortage to end. A fault of a storage is retried until the copy gets no further.
 pub(in crate::runtime) fn fetch_backup(
     backups: &Backups,
     group: &GroupHandle,
     archive: &Arc<dyn Storage>,
     kind: MachineKind,
 ) -> Result<InitialState> {
-    let mut failures = 0;
+    // Of the attempts since one has got further than all before it.
+    let (mut failures, mut faults, mut furthest) = (0, 0, 0);
     let fetched = loop {
-        match try_fetch(backups, group, archive, kind) {
-            Err(error)
-                if error.code == Code::ResourceExhausted
-                    || is_fault(&error) && failures < FAULTS_MAX =>
-            {
-                backups.delayed_fetches.lock().insert(group.key, error);
-                failures += 1;
-                backups.system.sleep(retry_delay(failures));
-                if let Err(error) = check_backup_needed(group) {
-                    break Err(error);
-                }
-            }
+        let mut copied_count = 0;
+        let error = match try_fetch(backups, group, archive, kind, &mut copied_count) {
+            Err(error) if error.code == Code::ResourceExhausted || is_fault(&error) => error,
             fetched => break fetched,
+        };
+        if copied_count > furthest {
+            (failures, faults, furthest) = (0, 0, copied_count);
+        }
+        (failures, faults) = (failures + 1, faults + u32::from(is_fault(&error)));
+        if faults > FAULTS_MAX {
+            let message = format!("{}. Repair that, and start the group again", error.message);
+            break Err(Error { message, ..error });
+        }
+        let message = format!("{}. It tries again", error.message);
+        backups.delayed_fetches.lock().insert(group.key, Error { message, ..error });
+        backups.system.sleep(retry_delay(failures));
+        if let Err(error) = check_backup_needed(group) {
+            break Err(error);
         }
     };
     backups.delayed_fetches.lock().remove(&group.key);
@@ -55,14 +61,16 @@ pub(in crate::runtime) fn fetch_backup(
 }
 
 fn is_fault(error: &Error) -> bool {
-    matches!(error.code, Code::Io | Code::PermissionDenied)
+    matches!(error.code, Code::Io | Code::PermissionDenied | Code::Timeout | Code::Busy)
 }
 
+/// `copied_count` is how many blocks of the backup the store has.
 fn try_fetch(
     backups: &Backups,
     group: &GroupHandle,
     archive: &Arc<dyn Storage>,
     kind: MachineKind,
+    copied_count: &mut usize,
 ) -> Result<InitialState> {
     let group_id = group.options.group_id;
     catch_panic("reading the archive", || {
@@ -73,14 +81,13 @@ fn try_fetch(
         check_version(&manifest, group.options.machine_version)?;
         let index = manifest.snapshot.point.index;
         tracing::info!(group = group_id, index, "a new group gets the state of a backup");
-        copy(backups, group, archive, manifest)
+        copy(backups, group, archive, manifest, copied_count)
     })
     .map_err(|error| {
         let advice = match error.code {
             Code::Corrupted => {
                 ". If the old group is gone, choose another backup with `restore_index`"
             }
-            _ if is_fault(&error) => ". If that lasts, repair it and start the group again",
             _ => "",
         };
         let message = format!(
@@ -151,6 +158,7 @@ fn copy(
     group: &GroupHandle,
     archive: Archive<'_>,
     manifest: BackupManifest,
+    copied_count: &mut usize,
 ) -> Result<InitialState> {
     let SnapshotPoint { snapshot, index, term, membership, .. } = manifest.snapshot.point.clone();
     let snapshot = restored_snapshot_id(snapshot);
@@ -169,6 +177,7 @@ fn copy(
             archive.read_block(block, &mut content)?;
             builder.put(&block.hash, &content)?;
         }
+        *copied_count += 1;
     }
     builder.finish()?;
     Ok(initial_state)
