@@ -36,7 +36,8 @@ pub(super) enum BlockState {
     Missing,
     /// Storing, syncing or reading it failed: store it again.
     Failed,
-    /// It was found at startup, or another block was found damaged since: verify it before relying on it.
+    /// It was found at startup, or another block was found damaged since: verify it before
+    /// relying on it.
     Found,
     Stored,
 }

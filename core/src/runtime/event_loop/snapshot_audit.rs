@@ -1,9 +1,9 @@
 //! Tells the replicas that their stored snapshots are damaged or gone, while their state machines
 //! still have the state.
 //!
-//! Any read may find a damaged block. In addition, the snapshot directory is *audited* periodically,
-//! since an idle node reads nothing. A storage of the program is not: its listings may be slow and
-//! cost money.
+//! Any read may find a damaged block. In addition, the snapshot directory is *audited*
+//! periodically, since an idle node reads nothing. A storage of the program is not: its listings
+//! may be slow and cost money.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::snapshot::Audit;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};
 
-/// The pause after an audit is about 100 times as long as it takes to list the objects.
+/// The pause after an audit is at least 100 times as long as it takes to list the objects.
 const PAUSE_PER_OBJECT: Duration = Duration::from_millis(1);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
