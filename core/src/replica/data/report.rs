@@ -73,6 +73,12 @@ impl Impairment {
         matches!(self, MachineFailed | LostState | RestoreDelayed | Restoring | Opening)
     }
 
+    /// Whether the member has lost its snapshot, or would report this impairment instead if it had.
+    pub fn may_lack_snapshot(self) -> bool {
+        use Impairment::*;
+        !matches!(self, LogUnreadable | SnapshotsFail | Shortage | SnapshotNotStored | Lags)
+    }
+
     /// Whether the member could still serve as the leader if there is no better candidate.
     pub fn is_mild(self) -> bool {
         use Impairment::*;

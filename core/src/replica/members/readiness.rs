@@ -97,14 +97,6 @@ impl Readiness {
         if let Some(why) = new_voters(reports.membership(), next).find_map(why_not) {
             return Some(why);
         }
-        let is_volatile =
-            |voter: &Member| reports.impairment_of(id(voter)) == Some(Impairment::SnapshotLost);
-        if next.voters().all(is_volatile) && !reports.membership().voters().all(is_volatile) {
-            let why = "none of the voters that the group would have has a usable snapshot, so its \
-                       state may be only in memory: `raftctl health` on them says why. Repair one \
-                       first, or force the change";
-            return Some(why.to_string());
-        }
         let unready: Vec<String> = next.voters().filter_map(why_not).collect();
         let voters = next.voters().count();
         let needed = voters / 2 + 1;
@@ -126,13 +118,41 @@ impl Readiness {
             }
             false => "repair or remove such a member first, or force the change",
         };
-        (voters - unready.len() < needed).then(|| {
+        let lacks_majority = (voters - unready.len() < needed).then(|| {
             format!(
                 "{needed} of the {voters} voters that the group would have must be ready, but {}: \
                  {advice}",
                 unready.join(", and ")
             )
-        })
+        });
+        lacks_majority.or_else(|| self.risk_to_state(reports, next))
+    }
+
+    /// Why the voters that leave may have the last durable copy of the state.
+    fn risk_to_state(&self, reports: &Reports<'_>, next: &Membership) -> Option<String> {
+        use Impairment::{Saving, SnapshotLost};
+        let impairment = |voter: &Member| reports.impairment_of(voter.raft_id());
+        let has_snapshot = |voter: &Member| {
+            self.has_reported(reports, voter.raft_id())
+                && !impairment(voter).is_some_and(Impairment::may_lack_snapshot)
+        };
+        // A save may be the replacement of a lost snapshot.
+        let doubted =
+            next.voters().find(|it| matches!(impairment(it), Some(SnapshotLost | Saving)))?;
+        if next.voters().any(has_snapshot) {
+            return None;
+        }
+        let may_have_it = |voter: &&Member| {
+            !next.is_voter(voter.raft_id()) && impairment(voter) != Some(SnapshotLost)
+        };
+        let leaving = reports.membership().voters().find(may_have_it)?;
+        Some(format!(
+            "node {} may have the last usable snapshot: none of the voters that the group would have \
+             is known to have one, and node {} {}. Wait until one is healthy, or force the change",
+            leaving.node_id,
+            doubted.node_id,
+            impairment(doubted)?.description()
+        ))
     }
 
     fn unready_reason(&self, reports: &Reports<'_>, member: &Member) -> Option<String> {

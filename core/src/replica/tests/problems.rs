@@ -823,5 +823,19 @@ fn the_only_voter_that_has_its_state_durably_may_neither_stop_nor_be_removed() {
     let removal = world.change(1, vec![crate::Change::remove(3)]);
     live(&mut world, 100, &[], &[]);
     let error = world.outcome(removal).clone().unwrap_err();
-    assert!(error.message.contains("has a usable snapshot"), "{error}");
+    assert!(error.message.contains("node 3 may have the last usable snapshot"), "{error}");
+}
+
+#[test]
+fn a_voter_that_is_down_does_not_count_as_the_one_that_keeps_a_snapshot() {
+    let mut world = World::formed(4);
+    world.propose(1, "kept");
+    world.settle();
+    world.snapshot_all();
+    world.crash(4);
+    (1..=2).for_each(|node_id| world.step(node_id, Event::AuditFails { does_fail: true }));
+    let removal = world.change(1, vec![crate::Change::remove(3)]);
+    live(&mut world, 100, &[], &[]);
+    let error = world.outcome(removal).clone().unwrap_err();
+    assert!(error.message.contains("node 3 may have the last usable snapshot"), "{error}");
 }
