@@ -73,12 +73,6 @@ impl Impairment {
         matches!(self, MachineFailed | LostState | RestoreDelayed | Restoring | Opening)
     }
 
-    /// Whether the member has lost its snapshot, or would report this impairment instead if it had.
-    pub fn may_lack_snapshot(self) -> bool {
-        use Impairment::*;
-        !matches!(self, LogUnreadable | SnapshotsFail | Shortage | SnapshotNotStored | Lags)
-    }
-
     /// Whether the member could still serve as the leader if there is no better candidate.
     pub fn is_mild(self) -> bool {
         use Impairment::*;
@@ -163,6 +157,9 @@ pub struct SnapshotOutlook {
     pub pause: PauseLength,
     /// How far the member is on the way from its last snapshot to the next, from 0 to 100.
     pub due_percent: u8,
+    /// The last one is lost or unavailable. Another impairment may mask
+    /// [`Impairment::SnapshotLost`].
+    pub is_lost: bool,
 }
 
 /// The outlook shares a field with the feature level, which has the lower bits.
@@ -170,7 +167,10 @@ const FEATURE_LEVEL_BITS: u32 = 32;
 
 impl SnapshotOutlook {
     fn to_bits(self) -> u64 {
-        u64::from(self.due_percent) | (self.pause as u64) << 8 | u64::from(self.wants_turn) << 10
+        u64::from(self.due_percent)
+            | (self.pause as u64) << 8
+            | u64::from(self.wants_turn) << 10
+            | u64::from(self.is_lost) << 11
     }
 
     fn from_bits(bits: u64) -> SnapshotOutlook {
@@ -179,7 +179,12 @@ impl SnapshotOutlook {
             2 => PauseLength::Long,
             _ => PauseLength::Unknown,
         };
-        SnapshotOutlook { wants_turn: bits >> 10 & 1 != 0, pause, due_percent: bits as u8 }
+        SnapshotOutlook {
+            wants_turn: bits >> 10 & 1 != 0,
+            pause,
+            due_percent: bits as u8,
+            is_lost: bits >> 11 & 1 != 0,
+        }
     }
 }
 

@@ -202,7 +202,10 @@ impl<'a, C> Diagnosis<'a, C> {
                 0
             },
             machine_version: Some(options.group.machine_version),
-            outlook: SnapshotOutlook::default(),
+            outlook: SnapshotOutlook {
+                is_lost: self.has_state_only_in_memory(),
+                ..SnapshotOutlook::default()
+            },
         }
     }
 

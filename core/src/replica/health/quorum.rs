@@ -72,15 +72,16 @@ impl Quorum<'_> {
         let remains = |voter| voter != member && self.stores_entries(voter);
         let can_lead = |candidate| {
             remains(candidate)
-                && reports
-                    .impairment_of(candidate)
-                    .is_none_or(|it| it.is_mild() && it != Impairment::SnapshotLost)
+                && reports.impairment_of(candidate).is_none_or(Impairment::is_mild)
+                && !reports.has_lost_snapshot(candidate)
                 && membership
                     .is_majority(|voter| remains(voter) && self.are_linked(voter, candidate))
         };
-        !membership.is_voter(member)
-            || self.spare_voters(Some(member)).is_some()
-                && membership.voters().any(|voter| can_lead(voter.raft_id()))
+        if !membership.is_voter(member) {
+            return !membership.voters().all(|voter| reports.has_lost_snapshot(voter.raft_id()));
+        }
+        self.spare_voters(Some(member)).is_some()
+            && membership.voters().any(|voter| can_lead(voter.raft_id()))
     }
 
     /// This leader's diagnosis of a member, worded to follow "node 3".

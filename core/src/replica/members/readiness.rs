@@ -86,12 +86,13 @@ impl Readiness {
         self.attempts.get(&member).is_some_and(|it| it.wasted_ticks() >= timeout_ticks)
     }
 
-    /// Why the change to `next` may not begin yet. A change that keeps the voters always may.
+    /// Why the change to `next` may not begin yet. One that keeps the voters needs none of them
+    /// to be ready.
     pub fn obstacle(&self, reports: &Reports<'_>, next: &Membership) -> Option<String> {
         let id = |voter: &Member| voter.raft_id();
         let keeps_voters = next.voters().map(id).eq(reports.membership().voters().map(id));
         if keeps_voters || is_on(Bug::CountVotersThatAreAway) {
-            return None;
+            return self.risk_to_state(reports, next);
         }
         let why_not = |voter: &Member| self.unready_reason(reports, voter);
         if let Some(why) = new_voters(reports.membership(), next).find_map(why_not) {
@@ -128,30 +129,31 @@ impl Readiness {
         lacks_majority.or_else(|| self.risk_to_state(reports, next))
     }
 
-    /// Why the voters that leave may have the last durable copy of the state.
+    /// Why the members that leave may have the last durable copy of the state.
     fn risk_to_state(&self, reports: &Reports<'_>, next: &Membership) -> Option<String> {
-        use Impairment::{Saving, SnapshotLost};
+        let is_lost = |voter: &Member| reports.has_lost_snapshot(voter.raft_id());
         let impairment = |voter: &Member| reports.impairment_of(voter.raft_id());
         let has_snapshot = |voter: &Member| {
             self.has_reported(reports, voter.raft_id())
-                && !impairment(voter).is_some_and(Impairment::may_lack_snapshot)
+                && !is_lost(voter)
+                && !impairment(voter).is_some_and(Impairment::lacks_state)
         };
-        // A save may be the replacement of a lost snapshot.
-        let doubted =
-            next.voters().find(|it| matches!(impairment(it), Some(SnapshotLost | Saving)))?;
+        let loser = next.voters().find(|voter| is_lost(voter))?;
         if next.voters().any(has_snapshot) {
             return None;
         }
-        let may_have_it = |voter: &&Member| {
-            !next.is_voter(voter.raft_id()) && impairment(voter) != Some(SnapshotLost)
+        let may_have_it = |member: &&Member| {
+            let has_none = is_lost(member) || impairment(member) == Some(Impairment::LostState);
+            let id = member.raft_id();
+            let is_demoted = reports.membership().is_voter(id) && !next.is_voter(id);
+            (is_demoted || next.get(id).is_none()) && !has_none
         };
-        let leaving = reports.membership().voters().find(may_have_it)?;
+        let leaving = reports.membership().members.iter().find(may_have_it)?;
         Some(format!(
-            "node {} may have the last usable snapshot: none of the voters that the group would have \
-             is known to have one, and node {} {}. Wait until one is healthy, or force the change",
-            leaving.node_id,
-            doubted.node_id,
-            impairment(doubted)?.description()
+            "node {} may have the last usable snapshot: node {} has none, and no other voter that \
+             the group would have is known to have one. Wait until one is healthy, or force the \
+             change",
+            leaving.node_id, loser.node_id
         ))
     }
 

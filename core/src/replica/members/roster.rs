@@ -182,6 +182,11 @@ impl Reports<'_> {
         self.report_of(raft_id)?.impairment
     }
 
+    /// Whether a member reports that the snapshot from which it would start is lost.
+    pub fn has_lost_snapshot(&self, raft_id: RaftId) -> bool {
+        self.report_of(raft_id).is_some_and(|report| report.outlook.is_lost)
+    }
+
     /// Whether a member is known to support a feature level. All do once the group uses it.
     pub fn understands(&self, member: RaftId, feature_level: u32) -> bool {
         let reported = self.last_report_of(member).feature_level;

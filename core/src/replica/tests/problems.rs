@@ -839,3 +839,33 @@ fn a_voter_that_is_down_does_not_count_as_the_one_that_keeps_a_snapshot() {
     let error = world.outcome(removal).clone().unwrap_err();
     assert!(error.message.contains("node 3 may have the last usable snapshot"), "{error}");
 }
+
+#[test]
+fn a_slow_state_machine_does_not_hide_that_a_voter_has_lost_its_snapshot() {
+    let mut world = World::formed(3);
+    world.propose(1, "kept");
+    world.settle();
+    world.snapshot_all();
+    (2..=3).for_each(|node_id| world.step(node_id, Event::AuditFails { does_fail: true }));
+    live(&mut world, 5, &[], &[]);
+    let removal = world.change(1, vec![crate::Change::remove(1)]);
+    world.propose(1, "slow");
+    live(&mut world, 100, &[], &[2, 3]);
+    let error = world.outcome(removal).clone().unwrap_err();
+    assert!(error.message.contains("node 1 may have the last usable snapshot"), "{error}");
+}
+
+#[test]
+fn a_learner_that_has_the_last_snapshot_may_neither_stop_nor_be_removed() {
+    let mut world = World::formed(3);
+    world.change(1, vec![crate::Change::demote(3)]);
+    live(&mut world, 20, &[], &[]);
+    world.snapshot_all();
+    (1..=2).for_each(|node_id| world.step(node_id, Event::AuditFails { does_fail: true }));
+    live(&mut world, 5, &[], &[]);
+    assert!(!world.node(3).replica.as_ref().unwrap().condition().can_stop);
+    let removal = world.change(1, vec![crate::Change::remove(3)]);
+    live(&mut world, 100, &[], &[]);
+    let error = world.outcome(removal).clone().unwrap_err();
+    assert!(error.message.contains("node 3 may have the last usable snapshot"), "{error}");
+}
