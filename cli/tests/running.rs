@@ -245,7 +245,7 @@ fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
         let output = cluster.until(node_id, &["health", "--can-stop"], "no group needs this node");
         assert!(output.status.success());
     }
-    assert!(cluster.raftctl(follower, &["status"]).contains("3         1\n"));
+    cluster.until(follower, &["status"], "3         1\n");
     cluster.members[dead as usize - 1].0.close().wait().expect("it closes");
     for node_id in [leader, follower] {
         let needed = format!("group 7 needs this node: node {dead} does not answer");
