@@ -182,7 +182,9 @@ fn cannot_stop_reason(own: &Value, group: &Value) -> String {
         () if !text(&status["pending_change"]).is_empty() => {
             format!("its members are changing: {}", text(&status["pending_change"]))
         }
-        () if voters < 3 => format!("a group of {voters} needs all of its voters"),
+        () if voters < 3 && own["status"]["role"] != "learner" => {
+            format!("a group of {voters} needs all of its voters")
+        }
         () if !member_problems.is_empty() => member_problems.join("; "),
         () => {
             "its leader has not confirmed that the other voters are a working majority".to_string()

@@ -203,7 +203,7 @@ impl<'a, C> Diagnosis<'a, C> {
             },
             machine_version: Some(options.group.machine_version),
             outlook: SnapshotOutlook {
-                is_lost: self.has_state_only_in_memory(),
+                is_lost: self.lacks_snapshot(),
                 ..SnapshotOutlook::default()
             },
         }

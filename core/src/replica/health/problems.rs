@@ -258,13 +258,14 @@ impl<C> Diagnosis<'_, C> {
     }
 
     /// Whether the snapshot from which it would start again is lost or unavailable.
-    pub(super) fn has_state_only_in_memory(&self) -> bool {
+    pub(super) fn lacks_snapshot(&self) -> bool {
         let needs_snapshot =
             !self.cx.has_on_disk_machine() && self.snapshots.last_index() > FORMATION_INDEX;
-        let is_unavailable = self.health.symptoms.does_audit_fail && needs_snapshot;
-        (self.snapshots.loss().is_some() || is_unavailable)
-            && self.machine.has_state()
-            && !self.machine.has_failed()
+        self.snapshots.loss().is_some() || self.health.symptoms.does_audit_fail && needs_snapshot
+    }
+
+    pub(super) fn has_state_only_in_memory(&self) -> bool {
+        self.lacks_snapshot() && self.machine.has_state() && !self.machine.has_failed()
     }
 
     fn is_restoring(&self) -> bool {

@@ -78,7 +78,9 @@ impl Quorum<'_> {
                     .is_majority(|voter| remains(voter) && self.are_linked(voter, candidate))
         };
         if !membership.is_voter(member) {
-            return !membership.voters().all(|voter| reports.has_lost_snapshot(voter.raft_id()));
+            let voters = || membership.voters().map(Member::raft_id);
+            return !voters().any(|voter| reports.has_lost_snapshot(voter))
+                || voters().any(|voter| reports.has_durable_state(voter));
         }
         self.spare_voters(Some(member)).is_some()
             && membership.voters().any(|voter| can_lead(voter.raft_id()))

@@ -178,7 +178,7 @@ impl<C> Diagnosis<'_, C> {
             wants_turn: self.health.turns.is_waiting(),
             pause: self.snapshots.pause_length(self.cx),
             due_percent: self.snapshots.due_percent(self.cx, self.machine.submitted()),
-            is_lost: self.has_state_only_in_memory(),
+            is_lost: self.lacks_snapshot(),
         }
     }
 

@@ -132,21 +132,18 @@ impl Readiness {
     /// Why the members that leave may have the last durable copy of the state.
     fn risk_to_state(&self, reports: &Reports<'_>, next: &Membership) -> Option<String> {
         let is_lost = |voter: &Member| reports.has_lost_snapshot(voter.raft_id());
-        let impairment = |voter: &Member| reports.impairment_of(voter.raft_id());
         let has_snapshot = |voter: &Member| {
             self.has_reported(reports, voter.raft_id())
-                && !is_lost(voter)
-                && !impairment(voter).is_some_and(Impairment::lacks_state)
+                && reports.has_durable_state(voter.raft_id())
         };
         let loser = next.voters().find(|voter| is_lost(voter))?;
         if next.voters().any(has_snapshot) {
             return None;
         }
         let may_have_it = |member: &&Member| {
-            let has_none = is_lost(member) || impairment(member) == Some(Impairment::LostState);
             let id = member.raft_id();
             let is_demoted = reports.membership().is_voter(id) && !next.is_voter(id);
-            (is_demoted || next.get(id).is_none()) && !has_none
+            (is_demoted || next.get(id).is_none()) && !is_lost(member)
         };
         let leaving = reports.membership().members.iter().find(may_have_it)?;
         Some(format!(

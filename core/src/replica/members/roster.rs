@@ -182,9 +182,21 @@ impl Reports<'_> {
         self.report_of(raft_id)?.impairment
     }
 
-    /// Whether a member reports that the snapshot from which it would start is lost.
+    /// Whether a member reports that it has lost the snapshot from which it would start, or even
+    /// its state.
     pub fn has_lost_snapshot(&self, raft_id: RaftId) -> bool {
-        self.report_of(raft_id).is_some_and(|report| report.outlook.is_lost)
+        use Impairment::{LostState, SnapshotLost};
+        self.report_of(raft_id).is_some_and(|report| {
+            report.outlook.is_lost || matches!(report.impairment, Some(LostState | SnapshotLost))
+        })
+    }
+
+    /// Whether a member answers, and has its state durably.
+    pub fn has_durable_state(&self, raft_id: RaftId) -> bool {
+        self.report_of(raft_id).is_some_and(|report| {
+            !self.has_lost_snapshot(raft_id)
+                && !report.impairment.is_some_and(Impairment::lacks_state)
+        })
     }
 
     /// Whether a member is known to support a feature level. All do once the group uses it.

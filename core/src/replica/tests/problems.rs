@@ -857,12 +857,14 @@ fn a_slow_state_machine_does_not_hide_that_a_voter_has_lost_its_snapshot() {
 
 #[test]
 fn a_learner_that_has_the_last_snapshot_may_neither_stop_nor_be_removed() {
-    let mut world = World::formed(3);
+    let mut world = World::formed(4);
     world.change(1, vec![crate::Change::demote(3)]);
     live(&mut world, 20, &[], &[]);
     world.snapshot_all();
+    // A voter that is down is not known to have one.
+    world.crash(4);
     (1..=2).for_each(|node_id| world.step(node_id, Event::AuditFails { does_fail: true }));
-    live(&mut world, 5, &[], &[]);
+    live(&mut world, 30, &[], &[]);
     assert!(!world.node(3).replica.as_ref().unwrap().condition().can_stop);
     let removal = world.change(1, vec![crate::Change::remove(3)]);
     live(&mut world, 100, &[], &[]);
