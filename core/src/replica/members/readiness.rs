@@ -136,7 +136,7 @@ impl Readiness {
             self.has_reported(reports, voter.raft_id())
                 && reports.has_durable_state(voter.raft_id())
         };
-        let loser = next.voters().find(|voter| is_lost(voter))?;
+        let lacking = next.voters().find(|voter| is_lost(voter))?;
         if next.voters().any(has_snapshot) {
             return None;
         }
@@ -150,7 +150,7 @@ impl Readiness {
             "node {} may have the last usable snapshot: node {} has none, and no other voter that \
              the group would have is known to have one. Wait until one is healthy, or force the \
              change",
-            leaving.node_id, loser.node_id
+            leaving.node_id, lacking.node_id
         ))
     }
 

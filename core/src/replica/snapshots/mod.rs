@@ -37,8 +37,8 @@ use crate::types::ids::{Index, RaftId, Term, Uuid};
 const RETRY_ELECTIONS: u64 = 5;
 
 const SNAPSHOT_LOST: &str =
-    "the stored snapshot of this node is damaged or gone, so its state may \
-                             exist only in memory: do not stop it until it has taken a new one";
+    "the stored snapshot of this node is damaged or gone, so its state may exist only in memory: \
+     do not stop it until it has taken a new one";
 
 pub struct Snapshots<C> {
     schedule: Schedule<C>,

@@ -106,9 +106,9 @@ pub(crate) enum Command {
         key: GroupKey,
         done: std::sync::mpsc::Sender<()>,
     },
-    /// Close the node.
     /// An audit of the snapshot directory has ended.
     Audited(Result<Audit>),
+    /// Close the node.
     Close,
 }
 

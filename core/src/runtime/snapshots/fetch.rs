@@ -33,7 +33,7 @@ pub(in crate::runtime) fn fetch_backup(
     archive: &Arc<dyn Storage>,
     kind: MachineKind,
 ) -> Result<InitialState> {
-    // Of the attempts since one has got further than all before it.
+    // Both counts restart when an attempt copies more blocks than any before it.
     let (mut failures, mut faults, mut furthest) = (0, 0, 0);
     let fetched = loop {
         let mut copied_count = 0;
