@@ -170,7 +170,9 @@
  *   libraft_node_free     frees the handle; begins to close the node if it is still open
  *
  * If a process has opened a node, a child that it forks can neither use that node nor open another
- * one (LIBRAFT_ERR_FORKED). Fork before you open a node, or call exec in the child.
+ * one (LIBRAFT_ERR_FORKED), unless one of the two has a `checkpoint_store`. Fork before you open a
+ * node, or call exec in the child. The child holds none of the node's locks and sockets, so it may
+ * outlive its parent.
  *
  *
  * COMPLETIONS

@@ -93,7 +93,7 @@ pub use {
     api::control,
     diagnostics::printable,
     machine::folder,
-    os::{lock, stream},
+    os::{fork, lock, process_local, stream},
     types::{cancellation, chain, error, ids, message, storage},
 };
 

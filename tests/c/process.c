@@ -82,6 +82,80 @@ static void a_child_of_a_process_that_opened_no_node_may_open_one(void) {
   libraft_queue_free(queue);
 }
 
+/* Opens a node, forks a worker that lives until `lifeline` ends, and is killed. */
+static void run_and_be_killed(const libraft_node_options *options, int lifeline) {
+  libraft_node *node = NULL;
+  int started[2];
+  char byte = 0;
+  alarm(300);
+  OK(libraft_node_open(options, &node, &failure));
+  CHECK(pipe(started) == 0);
+  pid_t worker = fork();
+  CHECK(worker >= 0);
+  if (worker == 0) {
+    CHECK(write(started[1], &byte, 1) == 1);
+    CHECK(read(lifeline, &byte, 1) == 0);
+  } else {
+    CHECK(read(started[0], &byte, 1) == 1);
+  }
+  raise(SIGKILL);
+}
+
+/* Runs in a child, so that the test's own process has still opened no node afterwards. */
+static void reopen_beside_an_orphan(world *parent) {
+  libraft_node *node = NULL;
+  libraft_node_options options = node_options(1, fresh_directory());
+  int lifeline[2], status = 0;
+  (void)parent;
+  options.listen_address = fresh_address();
+  CHECK(pipe(lifeline) == 0);
+  pid_t killed = fork();
+  CHECK(killed >= 0);
+  if (killed == 0) {
+    close(lifeline[1]);
+    run_and_be_killed(&options, lifeline[0]);
+  }
+  CHECK(waitpid(killed, &status, 0) == killed);
+  CHECK(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
+  OK(libraft_node_open(&options, &node, &failure));
+  OK(libraft_node_close(node, &failure));
+  libraft_node_free(node);
+  close(lifeline[0]);
+  close(lifeline[1]);
+}
+
+static void a_child_keeps_neither_the_directory_nor_the_port_of_a_killed_parent(void) {
+  in_child(reopen_beside_an_orphan, NULL);
+}
+
+static void a_node_closes_and_opens_again_while_a_forked_child_lives(void) {
+  libraft_node_options options = node_options(1, fresh_directory());
+  pid_t workers[2];
+  int lifeline[2];
+  options.listen_address = fresh_address();
+  CHECK(pipe(lifeline) == 0);
+  for (int i = 0; i < 2; i++) {
+    libraft_node *node = NULL;
+    OK(libraft_node_open(&options, &node, &failure));
+    workers[i] = fork();
+    CHECK(workers[i] >= 0);
+    if (workers[i] == 0) {
+      char byte;
+      close(lifeline[1]);
+      CHECK(read(lifeline[0], &byte, 1) == 0);
+      execl("/bin/true", "true", (char *)NULL);
+      _exit(1);
+    }
+    OK(libraft_node_close(node, &failure));
+    libraft_node_free(node);
+  }
+  close(lifeline[0]);
+  close(lifeline[1]);
+  for (int i = 0; i < 2; i++) {
+    CHECK(waitpid(workers[i], NULL, 0) == workers[i]);
+  }
+}
+
 static volatile sig_atomic_t signals_elsewhere;
 static pthread_t main_thread;
 
@@ -164,7 +238,10 @@ static void closing_gives_back_threads_and_descriptors(void) {
 }
 
 int main(void) {
-  RUN(a_child_of_a_process_that_opened_no_node_may_open_one); /* so it must come first */
+  /* These two need a process that has opened no node. */
+  RUN(a_child_of_a_process_that_opened_no_node_may_open_one);
+  RUN(a_child_keeps_neither_the_directory_nor_the_port_of_a_killed_parent);
+  RUN(a_node_closes_and_opens_again_while_a_forked_child_lives);
   RUN(a_forked_child_cannot_use_its_parents_handles);
   RUN(a_forked_child_cannot_open_a_node_if_its_parent_did);
   RUN(signals_never_arrive_on_the_librarys_threads);

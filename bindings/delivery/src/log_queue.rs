@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use libraft::lock::Mutex;
 use libraft::logging::{set_log_listener, LogLevel, LogListener, LogRecord};
+use libraft::process_local::ProcessLocal;
 use libraft::Result;
 
 use crate::{Queue, Wake};
@@ -14,7 +15,7 @@ use crate::{Queue, Wake};
 /// How many records may wait in a queue. Further records are counted and dropped.
 const RECORDS_MAX: usize = 4_096;
 
-static SUBSCRIBERS: Mutex<Vec<Subscriber>> = Mutex::new(Vec::new());
+static SUBSCRIBERS: ProcessLocal<Mutex<Vec<Subscriber>>> = ProcessLocal::new();
 
 #[derive(Clone)]
 struct Subscriber {
@@ -48,7 +49,7 @@ impl<W: Wake + Send + Sync + 'static> LogQueue<W> {
     /// **Errors**: `Unsupported` if the process has a `tracing` subscriber of its own.
     pub fn set_level(self: &Arc<Self>, level: LogLevel) -> Result<()> {
         let (origin, queue) = (self.origin(), self.clone());
-        let mut subscribers = SUBSCRIBERS.lock();
+        let mut subscribers = SUBSCRIBERS.get().lock();
         subscribers.retain(|subscriber| subscriber.origin != origin);
         if level != LogLevel::Off && !self.records.is_closed() {
             let push = Arc::new(move |record: &LogRecord| queue.push(record));

@@ -6,7 +6,6 @@ use pyo3::sync::PyOnceLock;
 
 use crate::arguments::{boolean, number};
 use crate::error::OrRaise;
-use crate::interpreter::check_process;
 use crate::storage::storage;
 
 /// Finds the newest backup of a group, or the newest one whose index is below `before_index`.
@@ -32,7 +31,6 @@ pub fn find_backup<'py>(
     before_index: Option<&Bound<'py, PyAny>>,
     verify: Option<&Bound<'py, PyAny>>,
 ) -> PyResult<Option<Bound<'py, PyAny>>> {
-    check_process().or_raise(py)?;
     let archive = storage(archive, "`archive`")?;
     let group_id = number(group_id, "`group_id`")?;
     let before = before_index.map_or(Ok(0), |index| number(index, "`before_index`"))?;
@@ -52,7 +50,6 @@ pub fn remove_backup(
     group_id: &Bound<'_, PyAny>,
     index: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    check_process().or_raise(py)?;
     let archive = storage(archive, "`archive`")?;
     let (group_id, index) = (number(group_id, "`group_id`")?, number(index, "`index`")?);
     py.detach(|| backup::remove(&*archive, group_id, index)).or_raise(py)
@@ -66,7 +63,6 @@ pub fn list_backups<'py>(
     py: Python<'py>,
     archive: &Bound<'py, PyAny>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    check_process().or_raise(py)?;
     let archive = storage(archive, "`archive`")?;
     let module = py.import("libraft.backup")?;
     let (mut backups, mut problems) = (Vec::new(), Vec::new());
@@ -93,7 +89,6 @@ pub fn list_backups<'py>(
 ///         cannot be read (Code.CORRUPTED), or the archive failed.
 #[pyfunction]
 pub fn prune_backups(py: Python<'_>, archive: &Bound<'_, PyAny>) -> PyResult<u64> {
-    check_process().or_raise(py)?;
     let archive = storage(archive, "`archive`")?;
     py.detach(|| backup::prune(&*archive, &mut |_, _| ())).or_raise(py)
 }

@@ -14,7 +14,7 @@ use pyo3::types::PyList;
 use crate::backup;
 use crate::error::{invalid, new_exception, to_exception, OrRaise};
 use crate::future::Completion;
-use crate::interpreter;
+use crate::interpreter::Process;
 use crate::lifecycle::GroupState;
 use crate::mailbox::Mailbox;
 
@@ -36,6 +36,7 @@ pub enum Value {
 /// A call in progress. A library thread completes it once, without waiting for the interpreter.
 #[derive(Default)]
 pub struct Call {
+    pub process: Process,
     outcome: OnceLock<Result<Value, Error>>,
     waiters: Mutex<Vec<Waiter>>,
     completed: Condvar,
@@ -93,7 +94,7 @@ impl Call {
 
     /// Blocks until the call is done. Other Python threads continue.
     pub fn wait(&self, py: Python<'_>, timeout: Option<Duration>) -> PyResult<()> {
-        interpreter::check_process().or_raise(py)?;
+        self.process.check().or_raise(py)?;
         if self.is_done() {
             return Ok(());
         }

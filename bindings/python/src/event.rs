@@ -10,7 +10,8 @@ use pyo3::prelude::*;
 use crate::call::{Call, Value};
 use crate::error::OrRaise;
 use crate::future::Future;
-use crate::{interface, interpreter};
+use crate::interface;
+use crate::interpreter::Process;
 
 /// How many events may wait for one listener. Further events are dropped, but the listener can
 /// still read the group's status.
@@ -82,7 +83,7 @@ impl EventHub {
         // Remove unused listeners here too, because the next event may be a long time away.
         state.listeners.retain(|listener| listener.strong_count() > 0);
         state.listeners.push(Arc::downgrade(&listener));
-        EventQueue(listener)
+        EventQueue(listener, Process::default())
     }
 }
 
@@ -94,26 +95,26 @@ fn end(listener: &Listener) {
 
 /// The events of one listener; `libraft.Events` iterates over it.
 #[pyclass(frozen, module = "libraft._libraft")]
-pub struct EventQueue(Arc<Listener>);
+pub struct EventQueue(Arc<Listener>, Process);
 
 #[pymethods]
 impl EventQueue {
     /// The next event, or None if there is none yet.
     fn take<'py>(&self, py: Python<'py>) -> PyResult<Option<Bound<'py, PyAny>>> {
-        interpreter::check_process().or_raise(py)?;
+        self.1.check().or_raise(py)?;
         let event = self.0.pop();
         event.map(|event| interface::event(py, &event)).transpose()
     }
 
     /// Whether no more events will come after those that can be taken now.
     fn ended(&self, py: Python<'_>) -> PyResult<bool> {
-        interpreter::check_process().or_raise(py)?;
+        self.1.check().or_raise(py)?;
         Ok(self.0.is_closed())
     }
 
     /// Completes when an event has arrived since `take` last returned None, or at their end.
     fn changed(&self, py: Python<'_>) -> PyResult<Future> {
-        interpreter::check_process().or_raise(py)?;
+        self.1.check().or_raise(py)?;
         Ok(Future(self.0.waker().0.lock().clone()))
     }
 }

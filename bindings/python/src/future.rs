@@ -12,7 +12,6 @@ use pyo3::types::PyBytes;
 use crate::arguments::type_name;
 use crate::call::{Call, Listener};
 use crate::error::{invalid, new_exception, wrong_type, OrRaise};
-use crate::interpreter;
 use crate::mailbox::{CompletionQueue, Mailbox};
 
 /// A call whose result the program receives as a `libraft.Future`.
@@ -115,7 +114,7 @@ impl NativeFuture {
 
     /// Calls `callback`, without arguments, on the running event loop when the call is done.
     fn _notify_loop(&self, event_loop: &Bound<'_, PyAny>, callback: Py<PyAny>) -> PyResult<()> {
-        interpreter::check_process().or_raise(event_loop.py())?;
+        self.call.process.check().or_raise(event_loop.py())?;
         let mailbox = Mailbox::of(event_loop)?;
         self.call.notify(event_loop.py(), mailbox, Listener::Callback(callback));
         Ok(())
@@ -137,14 +136,13 @@ impl NativeFuture {
     }
 
     /// Fails with Code.FORKED in a forked child, where waiting for a lock might never end.
-    #[staticmethod]
-    fn _check_process(py: Python<'_>) -> PyResult<()> {
-        interpreter::check_process().or_raise(py)
+    fn _check_process(&self, py: Python<'_>) -> PyResult<()> {
+        self.call.process.check().or_raise(py)
     }
 
     fn __await__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         static RUNNING_LOOP: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        interpreter::check_process().or_raise(py)?;
+        self.call.process.check().or_raise(py)?;
         if self.call.is_done() {
             let value = self.call.result(py)?.unbind();
             return Ok(Bound::new(py, Ready { value })?.into_any());

@@ -2,9 +2,9 @@
 //! forked child.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Once;
 use std::time::Duration;
 
+use libraft::fork::fork_generation;
 use libraft::{Code, Error};
 use pyo3::ffi;
 use pyo3::prelude::*;
@@ -12,8 +12,6 @@ use pyo3::types::PyTuple;
 
 /// Set when the interpreter is about to end: no library thread may enter it any more.
 static ENDED: AtomicBool = AtomicBool::new(false);
-/// Set in a forked child of a process that had imported the library.
-static FORKED: AtomicBool = AtomicBool::new(false);
 
 /// Runs `body` attached to the interpreter, on a library thread. If the interpreter is already
 /// ending, the thread sleeps here until the process ends, which is soon.
@@ -84,32 +82,31 @@ fn freeze() -> ! {
     }
 }
 
-/// Registers a handler that notices forks. A child has none of the library's threads, and its locks
-/// may be held forever.
-pub fn watch_forks() {
-    extern "C" fn in_child() {
-        FORKED.store(true, Ordering::Relaxed);
+/// The process that created an object; by default the current one. In a forked child an inherited
+/// object has none of its threads, and its locks may be held forever.
+#[derive(Clone, Copy)]
+pub struct Process(u64);
+
+impl Default for Process {
+    fn default() -> Process {
+        Process(fork_generation())
     }
-    static REGISTER: Once = Once::new();
-    REGISTER.call_once(|| {
-        // SAFETY: the handler only touches an atomic, which is allowed in a forked child. If this
-        //     fails for lack of memory, the core still refuses its own calls.
-        unsafe { libc::pthread_atfork(None, None, Some(in_child)) };
-    });
 }
 
-pub fn is_forked() -> bool {
-    FORKED.load(Ordering::Relaxed)
-}
-
-/// Returns an error in a forked child, where calls cannot work.
-pub fn check_process() -> Result<(), Error> {
-    if !is_forked() {
-        return Ok(());
+impl Process {
+    pub fn is_current(self) -> bool {
+        self.0 == fork_generation()
     }
-    Err(Error::rejected(
-        Code::Forked,
-        "this process was forked from one that had imported libraft, and has none of its \
-         threads: use multiprocessing's 'spawn', or import libraft in the child only",
-    ))
+
+    /// Fails with `Forked` in any other process.
+    pub fn check(self) -> Result<(), Error> {
+        if self.is_current() {
+            return Ok(());
+        }
+        Err(Error::rejected(
+            Code::Forked,
+            "this object belongs to the process that this one was forked from: fork before you \
+             open a node, or use multiprocessing's 'spawn'",
+        ))
+    }
 }

@@ -46,7 +46,6 @@ fn generate_cluster_key(py: Python<'_>) -> PyResult<String> {
 
 #[pymodule]
 fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
-    interpreter::watch_forks();
     module.add_function(wrap_pyfunction!(version, module)?)?;
     module.add_function(wrap_pyfunction!(generate_cluster_key, module)?)?;
     module.add_function(wrap_pyfunction!(lifecycle::close_all_at_exit, module)?)?;

@@ -11,10 +11,12 @@ use std::time::{Duration, Instant};
 
 use libraft::ids::GroupId;
 use libraft::lock::{Condvar, Mutex, MutexGuard};
+use libraft::process_local::ProcessLocal;
 use libraft::{Code, Error, NodeOptions};
 use pyo3::prelude::*;
 
-use crate::{interpreter, log};
+use crate::interpreter::{self, Process};
+use crate::log;
 
 /// How long the end of the interpreter waits for running callbacks. The process then ends without
 /// those that take longer, as in a crash.
@@ -23,6 +25,7 @@ const GRACE_AT_EXIT: Duration = Duration::from_secs(3);
 /// An open node. Its groups refer to it too. It begins to close when the last reference is dropped.
 pub struct OpenNode {
     pub node: libraft::Node,
+    pub process: Process,
     number: u64,
     started: Arc<Started>,
 }
@@ -60,10 +63,10 @@ impl GroupState {
     }
 }
 
-static NODES: Mutex<Nodes> =
-    Mutex::new(Nodes { open: BTreeMap::new(), opened: 0, closing: 0, ended: false });
-static CLOSED: Condvar = Condvar::new();
+static NODES: ProcessLocal<Mutex<Nodes>> = ProcessLocal::new();
+static CLOSED: ProcessLocal<Condvar> = ProcessLocal::new();
 
+#[derive(Default)]
 struct Nodes {
     open: BTreeMap<u64, Weak<OpenNode>>,
     opened: u64,
@@ -76,7 +79,6 @@ struct Nodes {
 impl OpenNode {
     /// Blocks while the log is recovered.
     pub fn open(options: NodeOptions) -> Result<Arc<OpenNode>, Error> {
-        interpreter::check_process()?;
         let node = libraft::Node::open(options)?;
         let mut nodes = lock();
         if nodes.ended {
@@ -85,7 +87,8 @@ impl OpenNode {
         }
         nodes.opened += 1;
         let number = nodes.opened;
-        let open = Arc::new(OpenNode { node, number, started: Arc::default() });
+        let process = Process::default();
+        let open = Arc::new(OpenNode { node, process, number, started: Arc::default() });
         nodes.open.insert(number, Arc::downgrade(&open));
         Ok(open)
     }
@@ -143,8 +146,8 @@ fn of_callback(failure: &Error) -> bool {
 
 impl Drop for OpenNode {
     fn drop(&mut self) {
-        // In a forked child there is nothing to close, and the lock may be held forever.
-        if !interpreter::is_forked() {
+        // In a forked child there is nothing to close.
+        if self.process.is_current() {
             lock().open.remove(&self.number);
             begin_close(&self.node);
         }
@@ -155,7 +158,7 @@ fn begin_close(node: &libraft::Node) {
     lock().closing += 1;
     let closed = |_| {
         lock().closing -= 1;
-        CLOSED.notify_all();
+        CLOSED.get().notify_all();
     };
     if let Err(error) = node.close().on_complete(closed) {
         closed(Err(error));
@@ -165,9 +168,6 @@ fn begin_close(node: &libraft::Node) {
 /// Closes all open nodes. Called by `atexit`.
 #[pyfunction]
 pub fn close_all_at_exit(py: Python<'_>) {
-    if interpreter::is_forked() {
-        return;
-    }
     py.detach(|| {
         let deadline = Instant::now() + GRACE_AT_EXIT;
         let mut nodes = lock();
@@ -192,10 +192,10 @@ fn wait_closed(deadline: Instant) {
         if left.is_zero() {
             return;
         }
-        nodes = CLOSED.wait_timeout(nodes, left);
+        nodes = CLOSED.get().wait_timeout(nodes, left);
     }
 }
 
 fn lock() -> MutexGuard<'static, Nodes> {
-    NODES.lock()
+    NODES.get().lock()
 }

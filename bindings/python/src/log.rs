@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use libraft::lock::Mutex;
 use libraft::logging::{LogLevel, LogRecord};
+use libraft::process_local::ProcessLocal;
 use libraft::runtime::with_signals_blocked;
 use libraft_delivery::LogQueue;
 use pyo3::prelude::*;
@@ -17,9 +18,11 @@ use pyo3::types::PyTuple;
 
 use crate::interpreter;
 
-static STATE: Mutex<State> = Mutex::new(State::NotStarted);
+static STATE: ProcessLocal<Mutex<State>> = ProcessLocal::new();
 
+#[derive(Default)]
 enum State {
+    #[default]
     NotStarted,
     /// The channel disconnects when the thread ends.
     Running(Arc<LogQueue>, Receiver<()>),
@@ -28,7 +31,7 @@ enum State {
 
 /// Starts to receive log records when the first node is opened. Later calls do nothing.
 pub fn start() {
-    let mut state = STATE.lock();
+    let mut state = STATE.get().lock();
     if !matches!(*state, State::NotStarted) {
         return;
     }
@@ -54,7 +57,7 @@ pub fn start() {
 
 /// Passes on the remaining records, and ends the thread.
 pub fn finish(deadline: Instant) {
-    let state = std::mem::replace(&mut *STATE.lock(), State::Finished);
+    let state = std::mem::replace(&mut *STATE.get().lock(), State::Finished);
     if let State::Running(queue, ended) = state {
         queue.close();
         // A log handler of the program that blocks must not keep the process alive.

@@ -14,10 +14,10 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyList, PyTuple, PyWeakrefMethods, PyWeakrefReference};
 
 use crate::call::{Call, Listener};
-use crate::interpreter;
+use crate::interpreter::{self, Process};
 
 /// The completions for one event loop. The limits on pending calls also limit their number.
-pub struct Mailbox(Queue<(Listener, Arc<Call>), EventFd>);
+pub struct Mailbox(Queue<(Listener, Arc<Call>), EventFd>, Process);
 
 thread_local! {
     /// The mailbox that this thread used last. The next call nearly always needs the same one.
@@ -32,7 +32,7 @@ impl Mailbox {
         let last = LAST.with_borrow(|last| {
             let (known, mailbox) = last.as_ref()?;
             let known = known.bind(py).upgrade()?;
-            known.is(event_loop).then(|| mailbox.clone())
+            (known.is(event_loop) && mailbox.1.is_current()).then(|| mailbox.clone())
         });
         if let Some(mailbox) = last {
             return Ok(mailbox);
@@ -54,8 +54,9 @@ impl Mailbox {
         })?;
         let mailboxes = mailboxes.bind(py);
         let found = mailboxes.call_method1("get", (event_loop,))?;
-        if let Ok(found) = found.cast::<Reader>() {
-            return Ok(found.get().mailbox.clone());
+        let found = found.cast::<Reader>().ok().map(|reader| &reader.get().mailbox);
+        if let Some(mailbox) = found.filter(|mailbox| mailbox.1.is_current()) {
+            return Ok(mailbox.clone());
         }
         forget_closed(mailboxes)?;
         let mailbox = Mailbox::new()?;
@@ -66,7 +67,7 @@ impl Mailbox {
     }
 
     fn new() -> io::Result<Arc<Mailbox>> {
-        Ok(Arc::new(Mailbox(Queue::new(EventFd::new()?))))
+        Ok(Arc::new(Mailbox(Queue::new(EventFd::new()?), Process::default())))
     }
 
     /// Adds a completion, or drops it if the event loop was closed.
@@ -88,8 +89,8 @@ fn forget_closed(mailboxes: &Bound<'_, PyAny>) -> PyResult<()> {
     known.call_method1("extend", (mailboxes.call_method0("items")?,))?;
     for item in known {
         let (event_loop, reader): (Bound<'_, PyAny>, Bound<'_, Reader>) = item.extract()?;
-        if event_loop.call_method0("is_closed")?.is_truthy()? {
-            let mailbox = &reader.get().mailbox;
+        let mailbox = &reader.get().mailbox;
+        if mailbox.1.is_current() && event_loop.call_method0("is_closed")?.is_truthy()? {
             mailbox.0.close();
             drop(mailbox.0.take_all());
         }

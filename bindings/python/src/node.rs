@@ -18,8 +18,8 @@ use crate::group::Group;
 use crate::interface::{self, group_options, node_options};
 use crate::interface::{open_options, open_signature, start_group_options, start_group_signature};
 use crate::lifecycle::{GroupState, OpenNode};
+use crate::log;
 use crate::machine::Checked;
-use crate::{interpreter, log};
 
 /// A member of a cluster: an address, a data directory, and the groups that run on it.
 ///
@@ -67,7 +67,6 @@ impl Node {
         options: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<Node> {
         let options = node_options(py, options)?;
-        interpreter::check_process().or_raise(py)?;
         log::start();
         let open = py.detach(|| OpenNode::open(options)).or_raise(py)?;
         Ok(Node { open })
@@ -95,7 +94,7 @@ impl Node {
     ) -> PyResult<Group> {
         let group_id = number(group_id, "`group_id`")?;
         let options = GroupOptions { group_id, ..group_options(py, options)? };
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         let checked = Checked::new(machine)?;
         let state = GroupState::new(checked.callback_loop());
         let group = self.open.node.start_group(options, checked.into_machine()).or_raise(py)?;
@@ -117,7 +116,7 @@ impl Node {
     ///         the data of this node (Code.MEMBERSHIP_INVALID).
     fn forget_group(&self, py: Python<'_>, group_id: &Bound<'_, PyAny>) -> PyResult<Future> {
         let group_id = number(group_id, "`group_id`")?;
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         let call = Arc::new(Call::default());
         let forgotten = call.clone();
         let done = move |result: libraft::Result<()>| {
@@ -144,7 +143,7 @@ impl Node {
     ) -> PyResult<()> {
         let send = number(send_bytes_per_second, "`send_bytes_per_second`")?;
         let receive = number(receive_bytes_per_second, "`receive_bytes_per_second`")?;
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         self.open.node.limit_snapshots(send, receive);
         Ok(())
     }
@@ -154,7 +153,7 @@ impl Node {
     /// Answer HTTP requests for `/metrics` with it, with the content type
     /// `text/plain; version=0.0.4`.
     fn metrics(&self, py: Python<'_>) -> PyResult<String> {
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         self.open.node.metrics().or_raise(py)
     }
 
@@ -163,7 +162,7 @@ impl Node {
     /// Use it for a readiness probe. Never blocks, and also works after the node was closed.
     fn health<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         let Health { healthy, can_stop, problems } = self.open.node.health().or_raise(py)?;
         CLASS.import(py, "libraft.health", "Health")?.call1((healthy, can_stop, problems))
     }
@@ -193,7 +192,7 @@ impl Node {
             pem(&parts.get_item(2)?, "`private_key`")?,
             pem(&parts.get_item(3)?, "`authorities`")?,
         );
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         let node = &self.open.node;
         py.detach(|| made.and_then(|made| node.set_credentials(&made))).or_raise(py)
     }
@@ -222,14 +221,14 @@ impl Node {
     ) -> PyResult<()> {
         let already_read = already_read.map(|it| bytes(it, "`already_read`")).transpose()?;
         let socket = detach_socket(connection, "`connection`")?;
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         let already_read = already_read.as_ref().map_or(&[][..], |it| it.as_bytes());
         self.open.node.accept(socket, already_read).or_raise(py)
     }
 
     /// The status of this node.
     fn status<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         interface::node_status(py, &self.open.node.status().or_raise(py)?)
     }
 
@@ -283,7 +282,7 @@ impl Node {
     }
 
     fn __repr__(&self) -> String {
-        match interpreter::check_process().and_then(|()| self.open.node.status()) {
+        match self.open.process.check().and_then(|()| self.open.node.status()) {
             Ok(status) => format!(
                 "<libraft.Node {} of cluster '{}' at {}>",
                 status.node_id, status.cluster, status.address
@@ -296,7 +295,7 @@ impl Node {
 impl Node {
     /// With `quietly`, the failure of a group is not reported.
     fn begin_close(&self, py: Python<'_>, quietly: bool) -> PyResult<Future> {
-        interpreter::check_process().or_raise(py)?;
+        self.open.process.check().or_raise(py)?;
         let call = Arc::new(Call::default());
         let closed = call.clone();
         self.open

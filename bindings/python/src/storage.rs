@@ -4,8 +4,10 @@
 //! while they write or read a snapshot, or open a node.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use libraft::lock::Mutex;
 use libraft::snapshot::DirectoryStorage;
 use libraft::storage::OBJECT_BYTES_MAX;
 use libraft::{Cancellation, Code, Error, Storage};
@@ -16,7 +18,7 @@ use pyo3::types::{PyBytes, PyList, PyString, PyTuple};
 
 use crate::arguments::{bytes, object_name, path, text, type_name};
 use crate::error::{describe, invalid, wrong_type, OrRaise};
-use crate::interpreter::{call, check_process, try_attach};
+use crate::interpreter::{call, try_attach, Process};
 use crate::request::is_awaitable;
 
 /// The methods of `libraft.Storage`.
@@ -47,7 +49,7 @@ pub fn storage(value: &Bound<'_, PyAny>, what: &str) -> PyResult<Arc<dyn Storage
     // The core uses its own storage without the interpreter. A subclass may have other methods.
     if value.get_type().is(DIRECTORY.import(py, "libraft.storage", "DirectoryStorage")?) {
         let native = value.getattr("_native")?.cast_into::<NativeStorage>()?;
-        return Ok(native.get().0.clone());
+        return native.get().storage(py);
     }
     let inspect = py.import("inspect")?;
     for name in METHODS {
@@ -205,17 +207,35 @@ impl Drop for PythonStorage {
 
 /// The storage of the core that `libraft.DirectoryStorage` uses.
 #[pyclass(frozen, module = "libraft._libraft")]
-pub struct NativeStorage(Arc<dyn Storage>);
+pub struct NativeStorage {
+    directory: PathBuf,
+    /// Locked only together with the interpreter, so never during a fork.
+    opened: Mutex<(Process, Arc<dyn Storage>)>,
+}
+
+impl NativeStorage {
+    /// A forked child opens the directory again, since its parent's storage may be locked forever.
+    fn storage(&self, py: Python<'_>) -> PyResult<Arc<dyn Storage>> {
+        let (process, storage) = self.opened.lock().clone();
+        if process.is_current() {
+            return Ok(storage);
+        }
+        let storage = Arc::new(DirectoryStorage::at(&self.directory).or_raise(py)?);
+        *self.opened.lock() = (Process::default(), storage.clone());
+        Ok(storage)
+    }
+}
 
 #[pymethods]
 impl NativeStorage {
     /// Opens a storage in a directory.
     #[staticmethod]
     fn open_directory(py: Python<'_>, directory: &Bound<'_, PyAny>) -> PyResult<NativeStorage> {
-        check_process().or_raise(py)?;
         let directory = path(directory, "`path`")?;
         let opened = py.detach(|| DirectoryStorage::at(&directory));
-        Ok(NativeStorage(Arc::new(opened.or_raise(py)?)))
+        let storage: Arc<dyn Storage> = Arc::new(opened.or_raise(py)?);
+        let directory = std::path::absolute(directory)?;
+        Ok(NativeStorage { directory, opened: Mutex::new((Process::default(), storage)) })
     }
 
     /// Whether the storage call on this thread was cancelled.
@@ -226,35 +246,35 @@ impl NativeStorage {
 
     /// Stores an object.
     fn put(&self, py: Python<'_>, name: &str, data: &Bound<'_, PyAny>) -> PyResult<()> {
-        check_process().or_raise(py)?;
+        let storage = self.storage(py)?;
         let data = bytes(data, "data")?;
         let data = data.as_bytes();
-        py.detach(|| self.0.put(name, data)).or_raise(py)
+        py.detach(|| storage.put(name, data)).or_raise(py)
     }
 
     /// Returns an object, or None.
     fn get<'py>(&self, py: Python<'py>, name: &str) -> PyResult<Option<Bound<'py, PyBytes>>> {
-        check_process().or_raise(py)?;
+        let storage = self.storage(py)?;
         let mut content = Vec::new();
-        let is_found = py.detach(|| self.0.get(name, &mut content)).or_raise(py)?;
+        let is_found = py.detach(|| storage.get(name, &mut content)).or_raise(py)?;
         Ok(is_found.then(|| PyBytes::new(py, &content)))
     }
 
     /// Removes an object.
     fn remove(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        check_process().or_raise(py)?;
-        py.detach(|| self.0.remove(name)).or_raise(py)
+        let storage = self.storage(py)?;
+        py.detach(|| storage.remove(name)).or_raise(py)
     }
 
     /// The names that begin with `prefix`.
     fn list(&self, py: Python<'_>, prefix: &str) -> PyResult<Vec<String>> {
-        check_process().or_raise(py)?;
-        py.detach(|| self.0.list(prefix)).or_raise(py)
+        let storage = self.storage(py)?;
+        py.detach(|| storage.list(prefix)).or_raise(py)
     }
 
     /// Makes all earlier puts and removals durable.
     fn sync(&self, py: Python<'_>) -> PyResult<()> {
-        check_process().or_raise(py)?;
-        py.detach(|| self.0.sync()).or_raise(py)
+        let storage = self.storage(py)?;
+        py.detach(|| storage.sync()).or_raise(py)
     }
 }

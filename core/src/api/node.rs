@@ -36,7 +36,8 @@ impl Node {
     ///
     /// **Errors**: `InvalidArgument`; `DirectoryInUse`, `WrongIdentity`, `NewerFormat`,
     /// `Corrupted`, `PermissionDenied`, `NoSpace`, `Io`; `AddressInUse`, `AddressInvalid`,
-    /// `InsecureAddress`; `Forked` if this process was forked from one that had opened a node.
+    /// `InsecureAddress`; `Forked` if this process was forked from one that had opened a node,
+    /// unless either node has a `checkpoint_store`.
     pub fn open(options: NodeOptions) -> Result<Node> {
         let handle = crate::runtime::open(options, crate::api::control::serve)?;
         Ok(Node::of_handle(handle))

@@ -7,7 +7,7 @@
 use std::cell::Cell;
 use std::fmt::Write;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::{AtomicI32, AtomicPtr, Ordering};
+use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use tracing_core::field::{Field, Visit};
@@ -15,6 +15,7 @@ use tracing_core::{span, Event, Interest, Level, LevelFilter, Metadata, Subscrib
 
 use crate::diagnostics::printable::printable;
 use crate::os::lock::RwLock;
+use crate::os::process_local::ProcessLocal;
 use crate::types::error::{Code, Error, Result};
 
 /// Maximum length of a record's message.
@@ -103,7 +104,7 @@ pub fn set_log_listener(level: LogLevel, listener: Option<LogListener>) -> Resul
     let hook = listener.map(|listener| Hook { level, listener });
     let level = hook.as_ref().map_or(LogLevel::Off, |hook| hook.level);
     let old = {
-        let mut current = cell().hook.write();
+        let mut current = HOOK.get().write();
         LEVEL.store(level as i32, Ordering::Relaxed);
         std::mem::replace(&mut *current, hook)
     };
@@ -119,35 +120,10 @@ struct Hook {
     listener: LogListener,
 }
 
-/// The hook of one process. A forked child starts without one. It must never touch its parent's
-/// lock, which may be held by a thread that does not exist in the child.
-struct ProcessCell {
-    process: u32,
-    hook: RwLock<Option<Hook>>,
-    /// Points to the parent's cell, so that leak checkers do not report it.
-    _parent: *mut ProcessCell,
-}
-
-static CELL: AtomicPtr<ProcessCell> = AtomicPtr::new(std::ptr::null_mut());
+/// A forked child starts without a hook.
+static HOOK: ProcessLocal<RwLock<Option<Hook>>> = ProcessLocal::new();
 /// The level of the hook, which the subscriber can read without a lock.
 static LEVEL: AtomicI32 = AtomicI32::new(LogLevel::Off as i32);
-
-fn cell() -> &'static ProcessCell {
-    let process = std::process::id();
-    loop {
-        let current = CELL.load(Ordering::Acquire);
-        // SAFETY: a published cell is never freed.
-        if let Some(cell) = unsafe { current.as_ref() }.filter(|cell| cell.process == process) {
-            return cell;
-        }
-        let fresh = ProcessCell { process, hook: RwLock::new(None), _parent: current };
-        let fresh = Box::into_raw(Box::new(fresh));
-        if CELL.compare_exchange(current, fresh, Ordering::AcqRel, Ordering::Acquire).is_err() {
-            // SAFETY: `fresh` was made by `Box::into_raw` above and was not published.
-            drop(unsafe { Box::from_raw(fresh) });
-        }
-    }
-}
 
 fn install_subscriber() -> Result<()> {
     static INSTALLED: OnceLock<bool> = OnceLock::new();
@@ -198,7 +174,7 @@ impl Subscriber for HookSubscriber {
 
     fn event(&self, event: &Event<'_>) {
         let level = level_of(event.metadata());
-        let hook = cell().hook.read().clone();
+        let hook = HOOK.get().read().clone();
         let Some(hook) = hook.filter(|hook| level <= hook.level) else { return };
         if INSIDE.replace(true) {
             return;

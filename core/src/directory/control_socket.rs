@@ -5,13 +5,15 @@
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use socket2::{Domain, SockAddr, Socket, Type};
+
+use crate::os::fork::CloseOnFork;
 
 /// The socket's name in the data directory.
 pub const FILE: &str = "control";
@@ -21,7 +23,7 @@ const PATH_BYTES_MAX: usize = 100;
 
 /// Creates the socket, replacing one that a killed process left behind. The caller has locked the
 /// directory, and `temporary` is a folder in it.
-pub fn listen(directory: &Path, temporary: &Path) -> io::Result<UnixListener> {
+pub fn listen(directory: &Path, temporary: &Path) -> io::Result<CloseOnFork<UnixListener>> {
     // Bind in a private folder, so that no other user can connect before the mode is set.
     let private = temporary.join(FILE);
     match fs::remove_dir_all(&private) {
@@ -29,17 +31,35 @@ pub fn listen(directory: &Path, temporary: &Path) -> io::Result<UnixListener> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => DirBuilder::new().mode(0o700).create(&private)?,
     }
-    let listener = with_short_path(&private, |folder| UnixListener::bind(folder.join(FILE)))?;
+    let listener = new_socket()?;
+    with_short_path(&private, |folder| listener.bind(&SockAddr::unix(folder.join(FILE))?))?;
+    // The kernel reduces the backlog to its own limit.
+    listener.listen(i32::MAX)?;
+    listener.set_nonblocking(true)?;
     fs::set_permissions(private.join(FILE), Permissions::from_mode(0o600))?;
     fs::rename(private.join(FILE), directory.join(FILE))?;
-    Ok(listener)
+    Ok(listener.convert())
+}
+
+/// Waits for the next client of a socket from [`listen`]. Fails once that is shut down.
+pub fn accept(listener: &UnixListener) -> io::Result<CloseOnFork<UnixStream>> {
+    // Reserve a descriptor, so that `raftctl` can reach a process that has run out of them since.
+    let reserved = new_socket()?;
+    // A fork waits while a connection is accepted, so that call must not block.
+    let mut readable = libc::pollfd { fd: listener.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+    // SAFETY: `readable` is one valid `pollfd`.
+    if unsafe { libc::poll(&mut readable, 1, -1) } < 0 {
+        return Err(io::Error::last_os_error());
+    }
+    drop(reserved);
+    CloseOnFork::create(|| Ok(listener.accept()?.0))
 }
 
 /// Connects to the node that has the directory open. **Errors**: `NotFound` if there is no socket,
 /// `ConnectionRefused` if its process has ended, `WouldBlock` if its backlog stays full for
 /// `timeout`.
-pub fn connect(directory: &Path, timeout: Duration) -> io::Result<UnixStream> {
-    let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
+pub fn connect(directory: &Path, timeout: Duration) -> io::Result<CloseOnFork<UnixStream>> {
+    let socket = new_socket()?;
     socket.set_write_timeout(Some(timeout))?;
     let connect = |folder: &Path| socket.connect(&SockAddr::unix(folder.join(FILE))?);
     while let Err(error) = with_short_path(directory, connect) {
@@ -47,7 +67,11 @@ pub fn connect(directory: &Path, timeout: Duration) -> io::Result<UnixStream> {
             return Err(error);
         }
     }
-    Ok(OwnedFd::from(socket).into())
+    Ok(socket.convert())
+}
+
+fn new_socket() -> io::Result<CloseOnFork<Socket>> {
+    CloseOnFork::create(|| Socket::new(Domain::UNIX, Type::STREAM, None))
 }
 
 /// The user id and the process id of the process that connected.

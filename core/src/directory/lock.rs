@@ -11,6 +11,7 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::disk::open_regular;
+use crate::os::fork::CloseOnFork;
 use crate::types::error::{Code, Error, Result};
 
 pub(super) const FILE: &str = "lock";
@@ -18,11 +19,9 @@ pub(super) const FILE: &str = "lock";
 /// Holds the lock of one folder until dropped.
 pub(super) struct DirectoryLock {
     /// Close-on-exec, like every file that the standard library opens.
-    file: fs::File,
+    file: CloseOnFork<fs::File>,
     path: PathBuf,
-    /// The process that took the lock; `None` for a shared lock, which is released when its
-    /// file is closed.
-    process_id: Option<u32>,
+    is_shared: bool,
 }
 
 impl DirectoryLock {
@@ -33,7 +32,8 @@ impl DirectoryLock {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
         // The process id is written into this file, so it must not be a link to another one.
-        let mut file = open_regular(&mut options, &path).map_err(failed)?;
+        let mut file =
+            CloseOnFork::open_file(|| open_regular(&mut options, &path)).map_err(failed)?;
         try_lock(&mut file, folder, libc::LOCK_EX)?;
         // Any user who can read the file can lock it and keep the node from starting, and earlier
         // versions made it world-readable. This fails on file systems without permissions.
@@ -42,33 +42,34 @@ impl DirectoryLock {
         // durable, and writing it may fail on a full disk.
         let process_id = std::process::id();
         let _ = file.set_len(0).and_then(|()| writeln!(file, "{process_id}"));
-        Ok(DirectoryLock { file, path, process_id: Some(process_id) })
+        Ok(DirectoryLock { file, path, is_shared: false })
     }
 
     /// Takes a shared lock, which excludes nodes but not other readers, and writes nothing. `None`
     /// if the folder has no lock file, in which case no node is running there.
     pub(super) fn share(folder: &Path) -> Result<Option<DirectoryLock>> {
         let path = folder.join(FILE);
-        let mut file = match open_regular(OpenOptions::new().read(true), &path) {
+        let open = || open_regular(OpenOptions::new().read(true), &path);
+        let mut file = match CloseOnFork::open_file(open) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(|error| Error::from_io("lock", path.display(), &error))?,
         };
         try_lock(&mut file, folder, libc::LOCK_SH)?;
-        Ok(Some(DirectoryLock { file, path, process_id: None }))
+        Ok(Some(DirectoryLock { file, path, is_shared: true }))
     }
 
     pub(super) fn release(self) -> Result<()> {
         self.unlock().map_err(|error| Error::from_io("unlock", self.path.display(), &error))
     }
 
-    /// A forked child shares the lock with its parent: closing the file in the parent would leave
-    /// it locked, and unlocking it in the child would release the parent's lock. So only the
-    /// parent unlocks.
+    /// Closing the file is not enough: a child has a copy of the descriptor until it first runs.
     fn unlock(&self) -> io::Result<()> {
-        if self.process_id != Some(std::process::id()) {
+        if self.file.is_inherited() {
             return Ok(());
         }
-        let _ = self.file.set_len(0);
+        if !self.is_shared {
+            let _ = self.file.set_len(0);
+        }
         flock(&self.file, libc::LOCK_UN)
     }
 }

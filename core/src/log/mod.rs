@@ -43,6 +43,7 @@ mod recovery;
 mod segment;
 mod setback;
 mod sled_checkpoint;
+mod sled_process;
 mod state;
 mod summary;
 mod value_files;
@@ -56,6 +57,8 @@ pub use program_store::ProgramStore;
 pub use record::{HardState, LogId, Record, RecoveredGroup};
 pub use segment::check_journal_exists;
 
+use self::sled_checkpoint::SledCheckpoints;
+pub(crate) use self::sled_process::check_sled_usable;
 use batch::{Batch, BLOCK_BYTES};
 use builtin_store::BuiltinStore;
 use checkpoint::KeyValueStore;
@@ -70,7 +73,6 @@ use reader::Reader;
 use reclaim::{Deletion, Reclaim};
 use segment::{CheckpointMark, SegmentFile, SegmentFiles};
 use setback::Setback;
-use sled_checkpoint::SledCheckpoints;
 
 /// A position in the sequence of all records of a node (log sequence number). It increases
 /// monotonically; 0 is before the first record.

@@ -17,8 +17,10 @@ use super::checkpoint::{
     space_for, Changes, CheckpointState, KeyValueStore, Visit, ROW_AMPLIFICATION_MAX, STATE_KEY,
 };
 use super::generation::CheckpointFolder;
+use super::sled_process::claim_sled;
 use super::Lsn;
 use crate::disk::{is_missing, Disk, FileSystem, OpenMode};
+use crate::os::fork::CloseOnFork;
 use crate::os::lock::{Mutex, RwLock};
 use crate::types::error::{Code, Error, Result};
 
@@ -70,7 +72,7 @@ struct OpenSled {
     database: sled::Db,
     /// Opened before the first write, because the kernel reports a failed write-back only to
     /// descriptors that were open at the time.
-    file: File,
+    file: CloseOnFork<File>,
     synced: File,
     /// The last batch, if sled has failed to apply it. sled keeps the part that it has applied, so
     /// reads see the whole batch from here, and nothing is flushed until it is complete.
@@ -286,6 +288,7 @@ fn has_reached(opened: &Result<SledCheckpoint>, lsn: Lsn) -> Result<bool> {
 
 #[expect(clippy::disallowed_methods, reason = "simulations have a checkpoint without sled")]
 fn open_database(folder: &Path) -> Result<sled::Db> {
+    claim_sled()?;
     // sled starts its threads once per process, and waits forever if it gets none.
     let probe = std::thread::Builder::new().name("libraft-sled".to_string()).spawn(|| {});
     let _ = probe.map_err(|error| Error::of_system("cannot start sled's threads", &error))?.join();
@@ -399,6 +402,10 @@ impl SledCheckpoint {
         let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
         FileSystem::new(folder.to_path_buf()).create_dir(Path::new("")).map_err(fail)?;
         delete_files(folder, is_incomplete).map_err(fail)?;
+        let mut options = File::options();
+        options.read(true).write(true).create(true).truncate(false);
+        // Before sled opens and locks this file, so that no forked child keeps that lock.
+        let file = CloseOnFork::open_file(|| options.open(folder.join(DATABASE))).map_err(fail)?;
         let database = match open_database(folder) {
             Ok(database) => database,
             Err(first) if first.code != Code::Corrupted => return Err(first),
@@ -407,16 +414,14 @@ impl SledCheckpoint {
                 open_database(folder)?
             }
         };
-        let open_files = || {
-            let mut options = File::options();
-            let file = options.read(true).write(true).open(folder.join(DATABASE))?;
-            let synced = options.create(true).truncate(false).open(folder.join(SYNCED))?;
+        let finish_opening = || {
+            let synced = options.open(folder.join(SYNCED))?;
             make_private(folder)?;
             sync_all(folder, &file)?;
-            Ok((file, synced))
+            Ok(synced)
         };
-        let (file, synced) = match open_files() {
-            Ok(files) => files,
+        let synced = match finish_opening() {
+            Ok(synced) => synced,
             Err(error) => return drop_database(folder, database).and(Err(fail(error))),
         };
         let bytes_min = AtomicU64::new(length_min(&file));
@@ -470,7 +475,7 @@ impl SledCheckpoint {
         for _ in 0..UNLOCK_TIMEOUT.as_millis() / UNLOCK_POLL.as_millis() {
             // SAFETY: takes no pointers; the descriptor is open as long as `file` is borrowed.
             if unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) } == 0 {
-                // A forked child may share the descriptor, so closing it would not be enough.
+                // A child that has not run yet shares the descriptor, so closing is not enough.
                 // SAFETY: as above.
                 unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_UN) };
                 return Ok(());
@@ -612,8 +617,9 @@ impl KeyValueStore for SledCheckpoint {
         let Some(open) = self.open.write().take() else { return Ok(()) };
         if let Err(error) = self.write(&open, Values::new()) {
             if open.database.context.global_error().is_ok() {
-                // Dropping it would flush the torn batch. It stays locked until the process ends.
-                std::mem::forget(open.database);
+                // Dropping it would flush the torn batch. It stays locked until the process ends,
+                // so children must still close its file.
+                std::mem::forget(open);
                 return Err(error);
             }
         }

@@ -1,5 +1,7 @@
-//! Thin wrappers around the operating system's locks and blocking sockets.
+//! Thin wrappers around the operating system's locks, blocking sockets and forks.
 
+pub mod fork;
 pub mod lock;
+pub mod process_local;
 pub(crate) mod spin;
 pub mod stream;

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 use socket2::{SockRef, TcpKeepalive};
 
+use super::fork::CloseOnFork;
+
 /// A state machine may send nothing while it is busy, so idle connections are not closed. Keepalive
 /// detects a dead peer after about a minute.
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(15);
@@ -80,12 +82,12 @@ impl fmt::Debug for dyn Stream {
 
 impl From<TcpStream> for Box<dyn Stream> {
     fn from(stream: TcpStream) -> Box<dyn Stream> {
-        Box::new(stream)
+        Box::new(CloseOnFork::adopt(stream))
     }
 }
 
 #[allow(clippy::disallowed_methods)] // A TCP connection uses the real clock.
-impl Stream for TcpStream {
+impl Stream for CloseOnFork<TcpStream> {
     fn prepare(&self) -> io::Result<()> {
         let keepalive =
             TcpKeepalive::new().with_time(KEEPALIVE_AFTER).with_interval(KEEPALIVE_INTERVAL);
@@ -117,12 +119,12 @@ impl Stream for TcpStream {
     }
 
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        TcpStream::try_clone(self).map(Box::from)
+        Ok(Box::new(CloseOnFork::create(|| TcpStream::try_clone(self))?))
     }
 }
 
 #[allow(clippy::disallowed_methods)] // As above.
-impl Stream for UnixStream {
+impl Stream for CloseOnFork<UnixStream> {
     /// No keepalive is needed: the OS notices immediately when the other process exits.
     fn prepare(&self) -> io::Result<()> {
         Ok(())
@@ -152,6 +154,6 @@ impl Stream for UnixStream {
     }
 
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(UnixStream::try_clone(self)?))
+        Ok(Box::new(CloseOnFork::create(|| UnixStream::try_clone(self))?))
     }
 }

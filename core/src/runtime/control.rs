@@ -14,6 +14,7 @@ use socket2::SockRef;
 use super::background::{Background, Jobs};
 use super::system::System;
 use crate::directory::control_socket;
+use crate::os::fork::CloseOnFork;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 use crate::types::error::{Code, Error};
@@ -76,7 +77,7 @@ pub(super) struct Control {
 
 #[derive(Default)]
 struct Socket {
-    open: Option<(Arc<UnixListener>, PathBuf)>,
+    open: Option<(Arc<CloseOnFork<UnixListener>>, PathBuf)>,
     is_closed: bool,
 }
 
@@ -165,9 +166,8 @@ impl Control {
             while self.jobs.is_full() && !self.socket.lock().is_closed {
                 self.system.sleep(QUEUE_POLL_INTERVAL);
             }
-            let accepted = listener
-                .accept()
-                .and_then(|(stream, _)| Ok((control_socket::client_of(&stream)?, stream)));
+            let accepted = control_socket::accept(listener)
+                .and_then(|stream| Ok((control_socket::client_of(&stream)?, stream)));
             match accepted {
                 Ok(((user_id, process_id), stream)) => {
                     self.serve(Box::new(stream), Origin::Socket { user_id, process_id })

@@ -48,7 +48,6 @@ pub use event_loop::stepped::{Environment, SteppedNode};
 pub use event_loop::{Observer, Turn};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
-pub(crate) use system::spawn::refuse_in_forked_child;
 pub use system::spawn::{is_library_thread, with_signals_blocked};
 #[doc(hidden)]
 pub use system::{Signal, System, Wake};

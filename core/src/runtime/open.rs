@@ -13,11 +13,11 @@ use super::node::NodeHandle;
 use super::snapshots::program_storage::ProgramStorages;
 use super::storage::{Disks, Storage};
 use super::system::random::{new_incarnation, new_secret, Random};
-use super::system::spawn::{refuse_in_forked_child, spawn, with_signals_blocked};
+use super::system::spawn::{spawn, with_signals_blocked};
 use super::system::OperatingSystem;
 use crate::directory::{Directory, Secret};
 use crate::disk::FileSystem;
-use crate::log::{CheckpointPlace, SLED_FOLDER};
+use crate::log::{check_sled_usable, CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
 use crate::os::stream::Stream;
 use crate::security::Security;
@@ -37,7 +37,10 @@ pub(crate) fn open(
 ) -> Result<Arc<NodeHandle>> {
     options.check()?;
     let security = security(&options)?;
-    refuse_in_forked_child()?;
+    // Before the directory is locked, which would keep out a process that can open it.
+    if options.checkpoint_store.is_none() {
+        check_sled_usable()?;
+    }
     let mut random = Random::from_system()?;
     let mut directory = Directory::open(
         &options.directory,

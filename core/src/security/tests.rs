@@ -55,7 +55,8 @@ fn a_part_of_a_record_is_reported_before_the_rest_arrives() {
     let key = generate_cluster_key().unwrap();
     let (one, two) = (security(&key, "orchard", 1), security(&key, "orchard", 2));
     let [mut dialed, accepted] = connect(&one, &two).unwrap();
-    let (mut near, far) = std::os::unix::net::UnixStream::pair().unwrap();
+    let (near, far) = std::os::unix::net::UnixStream::pair().unwrap();
+    let [mut near, far] = [near, far].map(crate::os::fork::CloseOnFork::adopt);
     let mut stream = TlsStream::new(Box::new(far), accepted, &two);
     dialed.write(&[IoSlice::new(b"a state")]).unwrap();
     let (first, rest) = dialed.to_send().split_at(10);

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use crate::directory::{Access, Claim, Directory, Identity, Mark, Secret};
 use crate::disk::FileSystem;
 use crate::log::{
-    check_journal_exists, CheckpointPlace, Log, LogOptions, LogStatus, ProgramStore,
-    RecoveredGroup, SLED_FOLDER,
+    check_journal_exists, check_sled_usable, CheckpointPlace, Log, LogOptions, LogStatus,
+    ProgramStore, RecoveredGroup, SLED_FOLDER,
 };
 use crate::options::NodeOptions;
 use crate::replica::{is_tombstone, may_keep_skipped, recover_alone, tombstone, HeldGroup};
-use crate::runtime::{refuse_in_forked_child, with_signals_blocked};
+use crate::runtime::with_signals_blocked;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RawRaftId, Term, Uuid};
@@ -321,7 +321,9 @@ pub(super) fn program_store(options: &NodeOptions, directory: &Directory) -> Opt
 }
 
 pub(super) fn open_directory(access: Access, options: &NodeOptions) -> Result<Directory> {
-    refuse_in_forked_child()?;
+    if options.checkpoint_store.is_none() {
+        check_sled_usable()?;
+    }
     let path = &options.directory;
     let log_directory = options.log_directory.as_deref();
     let snapshot_directory = options.snapshot_directory.as_deref();

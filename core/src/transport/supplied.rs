@@ -10,6 +10,7 @@ use bytes::{Buf, Bytes, BytesMut};
 
 use super::sockets::Socket;
 use super::tcp::TcpSocket;
+use crate::os::fork::CloseOnFork;
 use crate::os::stream::Stream;
 
 /// Limit on the bytes that the program has read from a socket before it hands the socket over.
@@ -17,7 +18,7 @@ const ALREADY_READ_BYTES_MAX: usize = 64 << 10;
 
 /// A connected, non-blocking TCP or Unix stream socket on its way to the event loop.
 pub struct SuppliedSocket {
-    socket: OwnedFd,
+    socket: CloseOnFork<OwnedFd>,
     /// `None` for a Unix socket.
     remote: Option<SocketAddr>,
     already_read: Bytes,
@@ -33,7 +34,7 @@ impl SuppliedSocket {
                 already_read.len()
             ));
         }
-        let socket = socket2::Socket::from(socket);
+        let socket = CloseOnFork::adopt(socket2::Socket::from(socket));
         let failed = |error| format!("{error}; {EXPECTED}");
         if socket.r#type().map_err(failed)? != socket2::Type::STREAM {
             return Err(format!("it is not a stream socket; {EXPECTED}"));
@@ -45,7 +46,7 @@ impl SuppliedSocket {
         }
         socket.set_nonblocking(true).and_then(|()| socket.set_cloexec(true)).map_err(failed)?;
         let already_read = Bytes::copy_from_slice(already_read);
-        Ok(SuppliedSocket { socket: socket.into(), remote, already_read })
+        Ok(SuppliedSocket { socket: socket.convert(), remote, already_read })
     }
 
     /// The address of the other end; `0.0.0.0:0` for a Unix socket.
@@ -54,7 +55,10 @@ impl SuppliedSocket {
     }
 
     /// `attach` ties the descriptor to an event queue.
-    pub(super) fn adopt(self, attach: impl FnOnce(OwnedFd) -> TcpSocket) -> Box<dyn Socket> {
+    pub(super) fn adopt(
+        self,
+        attach: impl FnOnce(CloseOnFork<OwnedFd>) -> TcpSocket,
+    ) -> Box<dyn Socket> {
         let SuppliedSocket { socket, remote, already_read } = self;
         Box::new(AdoptedSocket { inner: attach(socket), is_tcp: remote.is_some(), already_read })
     }
@@ -141,7 +145,7 @@ impl Socket for AdoptedSocket {
         if self.is_tcp {
             return Box::new(self.inner).into_stream();
         }
-        let stream = UnixStream::from(self.inner.into_descriptor());
+        let stream = self.inner.into_descriptor().convert::<UnixStream>();
         stream.set_nonblocking(false)?;
         Ok(Box::new(stream))
     }

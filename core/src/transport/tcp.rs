@@ -15,6 +15,7 @@ use super::resolver::{self, Resolver};
 use super::sockets::{Ready, Resolved, Socket, Sockets};
 use super::supplied::SuppliedSocket;
 use super::TransportOptions;
+use crate::os::fork::CloseOnFork;
 use crate::os::spin::AdaptiveSpin;
 use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
@@ -45,7 +46,7 @@ pub struct TcpSockets {
     poll: mio::Poll,
     registry: Arc<Registry>,
     events: mio::Events,
-    listener: TcpListener,
+    listener: CloseOnFork<TcpListener>,
     local_address: SocketAddr,
     resolver: Resolver,
     spin: AdaptiveSpin,
@@ -72,7 +73,7 @@ impl TcpSockets {
             options.advertised_address = advertise(local_address)?;
         }
         registry
-            .register(&mut listener, LISTENER, Interest::READABLE)
+            .register(&mut *listener, LISTENER, Interest::READABLE)
             .map_err(|error| listen_error(&options.listen_address, &error))?;
         let sockets = TcpSockets {
             poll,
@@ -93,7 +94,7 @@ impl TcpSockets {
         self.local_address
     }
 
-    fn socket(&self, stream: TcpStream) -> TcpSocket {
+    fn socket(&self, stream: CloseOnFork<TcpStream>) -> TcpSocket {
         let registry = self.registry.clone();
         TcpSocket { stream, registry, token: WAKER, is_watched_writable: true }
     }
@@ -169,16 +170,21 @@ impl Sockets for TcpSockets {
     }
 
     fn accept(&mut self) -> io::Result<(Box<dyn Socket>, SocketAddr)> {
-        let (stream, remote) = self.listener.accept()?;
+        let mut remote = self.local_address;
+        let stream = CloseOnFork::create(|| {
+            let (stream, address) = self.listener.accept()?;
+            remote = address;
+            Ok(stream)
+        })?;
         Ok((Box::new(self.socket(stream)), remote))
     }
 
     fn connect(&mut self, remote: SocketAddr) -> io::Result<Box<dyn Socket>> {
-        Ok(Box::new(self.socket(TcpStream::connect(remote)?)))
+        Ok(Box::new(self.socket(CloseOnFork::create(|| TcpStream::connect(remote))?)))
     }
 
     fn adopt(&mut self, socket: SuppliedSocket) -> io::Result<Box<dyn Socket>> {
-        Ok(socket.adopt(|descriptor| self.socket(TcpStream::from_std(descriptor.into()))))
+        Ok(socket.adopt(|descriptor| self.socket(descriptor.convert())))
     }
 
     fn resolve(&mut self, name: &str) {
@@ -190,8 +196,15 @@ impl Sockets for TcpSockets {
     }
 }
 
+impl Drop for TcpSockets {
+    /// Frees the port even if a child has a copy of the socket, as it does until it first runs.
+    fn drop(&mut self) {
+        let _ = SockRef::from(&self.listener).shutdown(Shutdown::Both);
+    }
+}
+
 /// Listens on the first resolved address that can be bound.
-fn listen(options: &TransportOptions) -> Result<(TcpListener, SocketAddr)> {
+fn listen(options: &TransportOptions) -> Result<(CloseOnFork<TcpListener>, SocketAddr)> {
     let given = &options.listen_address;
     let mut failure = None;
     for candidate in resolver::resolve(given)? {
@@ -205,7 +218,7 @@ fn listen(options: &TransportOptions) -> Result<(TcpListener, SocketAddr)> {
             );
             return Err(Error::rejected(Code::InsecureAddress, message));
         }
-        let bound = TcpListener::bind(candidate)
+        let bound = CloseOnFork::create(|| TcpListener::bind(candidate))
             .and_then(|listener| listener.local_addr().map(|local| (listener, local)));
         match bound {
             Ok(bound) => return Ok(bound),
@@ -247,7 +260,7 @@ fn advertise(local: SocketAddr) -> Result<String> {
 }
 
 pub(super) struct TcpSocket {
-    stream: TcpStream,
+    stream: CloseOnFork<TcpStream>,
     registry: Arc<Registry>,
     token: Token,
     /// The system reports writability with every ACK from the peer, which causes useless wakeups
@@ -256,8 +269,8 @@ pub(super) struct TcpSocket {
 }
 
 impl TcpSocket {
-    pub(super) fn into_descriptor(self) -> OwnedFd {
-        self.stream.into()
+    pub(super) fn into_descriptor(self) -> CloseOnFork<OwnedFd> {
+        self.stream.convert()
     }
 }
 
@@ -265,7 +278,7 @@ impl Socket for TcpSocket {
     fn watch(&mut self, slot: usize) -> io::Result<()> {
         self.token = Token(FIRST_SLOT + slot);
         self.registry.register(
-            &mut self.stream,
+            &mut *self.stream,
             self.token,
             Interest::READABLE | Interest::WRITABLE,
         )
@@ -279,14 +292,14 @@ impl Socket for TcpSocket {
             true => Interest::READABLE | Interest::WRITABLE,
             false => Interest::READABLE,
         };
-        self.registry.reregister(&mut self.stream, self.token, interest)?;
+        self.registry.reregister(&mut *self.stream, self.token, interest)?;
         self.is_watched_writable = is_wanted;
         Ok(())
     }
 
     fn unwatch(&mut self) {
         // This fails only if the stream is not registered, and then there is nothing to undo.
-        let _ = self.registry.deregister(&mut self.stream);
+        let _ = self.registry.deregister(&mut *self.stream);
     }
 
     fn is_connected(&self) -> io::Result<bool> {
@@ -374,7 +387,7 @@ impl Socket for TcpSocket {
     }
 
     fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>> {
-        let stream = std::net::TcpStream::from(self.into_descriptor());
+        let stream = self.into_descriptor().convert::<std::net::TcpStream>();
         // Snapshot transfers have their own deadlines, and the application may take long to produce
         // or take the data.
         #[cfg(target_os = "linux")]
@@ -383,7 +396,7 @@ impl Socket for TcpSocket {
             SockRef::from(&stream).set_tcp_notsent_lowat(0)?;
         }
         stream.set_nonblocking(false)?;
-        Ok(stream.into())
+        Ok(Box::new(stream))
     }
 }
 

@@ -147,8 +147,7 @@ class NativeFuture(Generic[_T]):
     def _outcome(self) -> tuple[Any, Error | None]:
         """The result and the error, one of which is None. Does not mark the error as raised."""
 
-    @staticmethod
-    def _check_process() -> None:
+    def _check_process(self) -> None:
         """Fails with Code.FORKED in a forked child, where waiting for a lock might never end."""
 
 @final

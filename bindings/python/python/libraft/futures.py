@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import contextvars
+import os
 import select
 import sys
 import threading
@@ -197,6 +198,16 @@ class _CompletionThread(threading.Thread):
             self._pending -= len(completed)
             if self._pending == 0 and _CompletionThread._current is self:
                 _CompletionThread._current = None
+
+
+def _reset_in_child() -> None:
+    """A forked child has no completion thread, and the lock may be held forever."""
+    global _lock
+    _lock = threading.RLock()
+    _CompletionThread._current = None
+
+
+os.register_at_fork(after_in_child=_reset_in_child)
 
 
 def finish(timeout: float) -> None:

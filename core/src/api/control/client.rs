@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::encode;
 use crate::directory::{control_socket, lock};
+use crate::os::fork::CloseOnFork;
 use crate::types::error::{Code, Error, Result};
 
 /// A node sends a line every second. After this much silence it is considered hung.
@@ -14,7 +15,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The lines of an answer, without the empty ones. See [`super`] for their format.
 pub struct Answer {
-    lines: BufReader<UnixStream>,
+    lines: BufReader<CloseOnFork<UnixStream>>,
 }
 
 /// Sends a request to the node that has this data directory open.

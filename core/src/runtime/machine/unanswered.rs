@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use crate::os::lock::Mutex;
+use crate::os::process_local::ProcessLocal;
 use crate::types::ids::{GroupId, Uuid};
 
 /// Identifies the durable state of an on-disk state machine.
@@ -21,21 +22,21 @@ pub(in crate::runtime) struct StateId {
 
 type Waiter = Box<dyn FnOnce() + Send>;
 
-static UNANSWERED: Mutex<BTreeMap<StateId, Vec<Waiter>>> = Mutex::new(BTreeMap::new());
+static UNANSWERED: ProcessLocal<Mutex<BTreeMap<StateId, Vec<Waiter>>>> = ProcessLocal::new();
 
 /// Records that the program may change the state until [`remove`] is called.
 pub(super) fn insert(state: StateId) {
-    UNANSWERED.lock().entry(state).or_default();
+    UNANSWERED.get().lock().entry(state).or_default();
 }
 
 /// Records the answer, and calls the waiters.
 pub(super) fn remove(state: StateId) {
-    let waiters = UNANSWERED.lock().remove(&state);
+    let waiters = UNANSWERED.get().lock().remove(&state);
     waiters.into_iter().flatten().for_each(|waiter| waiter());
 }
 
 /// Returns whether a request is unanswered. If so, `waiter` is called after the answer.
 pub(super) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
-    let mut unanswered = UNANSWERED.lock();
+    let mut unanswered = UNANSWERED.get().lock();
     unanswered.get_mut(&state).map(|waiters| waiters.push(Box::new(waiter))).is_some()
 }

@@ -26,7 +26,6 @@ use super::super::snapshots::rate_limit::RateLimit;
 use super::super::snapshots::transfers::Transfers;
 use super::super::snapshots::watched_storage::StorageCalls;
 use super::super::snapshots::MachineSnapshots;
-use super::super::system::spawn::fork_generation;
 use super::super::system::System;
 use super::super::watched_store::WatchedStore;
 use super::health::{self, NodeFacts};
@@ -36,6 +35,7 @@ use crate::disk::Disk;
 use crate::log::FinishedMaintenance;
 use crate::machine::RequestHandler;
 use crate::options::{GroupOptions, NodeOptions};
+use crate::os::fork::fork_generation;
 use crate::os::lock::{Condvar, Mutex};
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
@@ -237,7 +237,7 @@ impl NodeHandle {
         }
         Err(Error::rejected(
             Code::Forked,
-            "this process was forked from the one that opened the node: open a node of its own, after the fork",
+            "this process was forked from the one that opened the node, and cannot use it",
         ))
     }
 

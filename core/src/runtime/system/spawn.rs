@@ -2,14 +2,11 @@
 //! library's own.
 
 use std::cell::Cell;
-use std::io;
 use std::mem::MaybeUninit;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::Once;
 use std::thread::{Builder, JoinHandle};
 
 use crate::diagnostics::logging::{log_origin, with_log_origin};
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Error, Result};
 
 thread_local! {
     static OURS: Cell<bool> = const { Cell::new(false) };
@@ -64,36 +61,4 @@ fn restore_signals(previous: &libc::sigset_t) {
     unsafe {
         libc::pthread_sigmask(libc::SIG_SETMASK, previous, std::ptr::null_mut());
     }
-}
-
-/// Refuses to open a node in a forked child of a process that has opened one. sled keeps threads
-/// and locks for the whole process. The child has copies of the locks, but not the threads.
-pub(crate) fn refuse_in_forked_child() -> Result<()> {
-    if fork_generation() == 0 {
-        return Ok(());
-    }
-    Err(Error::rejected(
-        Code::Forked,
-        "the process that this one was forked from had opened a node: fork before opening any, or exec in the child",
-    ))
-}
-
-static FORKS: AtomicU64 = AtomicU64::new(0);
-
-extern "C" fn count_fork() {
-    FORKS.fetch_add(1, Ordering::Relaxed);
-}
-
-/// How many forks lie between the process that opened the first node and this one. A node only
-/// works in the process that opened it, since a forked child has none of its threads.
-pub(in crate::runtime) fn fork_generation() -> u64 {
-    static REGISTER: Once = Once::new();
-    REGISTER.call_once(|| {
-        // SAFETY: the handler only touches an atomic, which is allowed in a forked child.
-        let failed = unsafe { libc::pthread_atfork(None, None, Some(count_fork)) };
-        if failed != 0 {
-            tracing::warn!(error = %io::Error::from_raw_os_error(failed), "forks cannot be detected");
-        }
-    });
-    FORKS.load(Ordering::Relaxed)
 }

@@ -498,7 +498,7 @@ fn only_what_the_receiver_does_not_have_is_sent() {
         let source = if live_source { live(&changed, false) } else { stored(&from) };
         let (ours, theirs) = connection();
         let receiving = to.clone();
-        let counter = Counted { stream: Box::new(ours), sent: Arc::default() };
+        let counter = Counted { stream: ours.into(), sent: Arc::default() };
         let sent = counter.sent.clone();
         let receiver = thread::spawn(move || {
             receive_snapshot(theirs, &receiving, |_| Ok(()), 1 << 30, STALL_MAX, |_| {})
@@ -828,7 +828,7 @@ fn a_peer_that_has_closed_without_a_reset_is_not_waited_for() {
 fn a_transfer_that_moves_takes_as_long_as_it_needs() {
     /// Writes only a few bytes per call, and reports that a long time has passed.
     struct Slow {
-        stream: TcpStream,
+        stream: Box<dyn Stream>,
         now: std::time::Instant,
     }
     impl Stream for Slow {
@@ -840,11 +840,11 @@ fn a_transfer_that_moves_takes_as_long_as_it_needs() {
         }
         fn read(&mut self, buffer: &mut [u8], _: Duration) -> std::io::Result<usize> {
             self.now += Duration::from_secs(3000);
-            Stream::read(&mut self.stream, buffer, STALL_MAX)
+            self.stream.read(buffer, STALL_MAX)
         }
         fn write(&mut self, bytes: &[u8], _: Duration) -> std::io::Result<usize> {
             self.now += Duration::from_secs(3000);
-            Stream::write(&mut self.stream, &bytes[..bytes.len().min(100)], STALL_MAX)
+            self.stream.write(&bytes[..bytes.len().min(100)], STALL_MAX)
         }
         fn has_input(&self) -> bool {
             self.stream.has_input()
@@ -853,13 +853,14 @@ fn a_transfer_that_moves_takes_as_long_as_it_needs() {
             self.stream.shut_down(how)
         }
         fn try_clone(&self) -> std::io::Result<Box<dyn Stream>> {
-            Stream::try_clone(&self.stream)
+            self.stream.try_clone()
         }
     }
     let (_, from) = store_with(&content(50_000));
     let (_, to) = empty_store();
     let (sent, received) = against_receiver(&to, |stream| {
-        let slow: Box<dyn Stream> = Box::new(Slow { stream, now: std::time::Instant::now() });
+        let slow: Box<dyn Stream> =
+            Box::new(Slow { stream: stream.into(), now: std::time::Instant::now() });
         send_snapshot(slow, &begin(), stored(&from), Duration::from_secs(3600), |_| {})
     });
     sent.unwrap();
@@ -978,14 +979,14 @@ fn a_state_of_any_length_arrives() {
 
 /// A connection whose clock runs a thousand times as fast. Reports each ping that it sends.
 struct Hurried {
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     begun_at: Instant,
     pinged: mpsc::Sender<()>,
 }
 
 fn hurried(stream: TcpStream) -> (Box<dyn Stream>, mpsc::Receiver<()>) {
     let (pinged, pings) = mpsc::channel();
-    (Box::new(Hurried { stream, begun_at: Instant::now(), pinged }), pings)
+    (Box::new(Hurried { stream: stream.into(), begun_at: Instant::now(), pinged }), pings)
 }
 
 impl Stream for Hurried {
@@ -998,14 +999,14 @@ impl Stream for Hurried {
     }
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> std::io::Result<usize> {
-        Stream::read(&mut self.stream, buffer, (timeout / 1000).max(Duration::from_micros(1)))
+        self.stream.read(buffer, (timeout / 1000).max(Duration::from_micros(1)))
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> std::io::Result<usize> {
         if bytes == encode(FrameKind::Ping, &[]) {
             self.pinged.send(()).unwrap_or_default();
         }
-        Stream::write(&mut self.stream, bytes, timeout)
+        self.stream.write(bytes, timeout)
     }
 
     fn has_input(&self) -> bool {
@@ -1017,7 +1018,7 @@ impl Stream for Hurried {
     }
 
     fn try_clone(&self) -> std::io::Result<Box<dyn Stream>> {
-        Stream::try_clone(&self.stream)
+        self.stream.try_clone()
     }
 }
 
@@ -1063,7 +1064,8 @@ fn a_connection_is_not_idle_while_either_end_is_in_a_callback() {
 fn pings_are_no_progress_and_an_earlier_build_gets_none() {
     for accepts_pings in [true, false] {
         let (ours, theirs) = connection();
-        let ((theirs, pings), mut raw) = (hurried(theirs), Stream::try_clone(&ours).unwrap());
+        let ((theirs, pings), mut raw) =
+            (hurried(theirs), Box::<dyn Stream>::from(ours.try_clone().unwrap()));
         let mut framed = FramedStream::new(ours, STALL_MAX).unwrap();
         framed.send(&Message::Begin(Begin { accepts_pings, ..begin() }).encode(), &[]).unwrap();
         let receiver = thread::spawn(move || {
